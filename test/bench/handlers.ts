@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import type { RpcClient } from '../../src/rpc/client/client.ts';
 import { type Agent, connect, median, sleep, statuses, stopAll, treeCpuSeconds, until } from './fleet.ts';
 import { memory } from './handlers-hung.ts';
@@ -21,7 +22,7 @@ import {
  */
 
 const RUNS = 1_000;
-const ROUNDS = Number(process.env['ROUNDS'] ?? 3);
+const ROUNDS = Number(process.env['ROUNDS'] ?? 5);
 /** Fewer than any queue holds on its way: Serf's own is 64 events long. */
 const WINDOW = 40;
 const STREAMED = 100_000;
@@ -64,11 +65,11 @@ interface RunCost {
 async function runCost(
   kind: Agent['kind'],
   ip: string,
+  scriptOf: (file: string) => string,
   args: readonly string[] = [],
-  before = '',
 ): Promise<RunCost | undefined> {
   const out = `runs-${ip}`;
-  const script = `user:e=${before}printf x >> ${path(out)}`;
+  const script = `user:e=${scriptOf(path(out))}`;
   const agent = await agentOf(kind, `runs-${kind}`, ip, [`-event-handler=${script}`, ...args]);
   if (agent === undefined) return undefined;
   await using client = await connect(agent);
@@ -85,45 +86,42 @@ async function runCost(
   return { perSecond: RUNS / seconds, cpuMs };
 }
 
-/** With this a script is more than plain commands. */
-const MORE = 'n=$SERF_USER_LTIME; ';
+const COMMAND = (file: string): string => `printf x >> ${file}`;
 
-/** Both programs in turn, so that a busy minute of the machine meets both; the best of each counts. */
+/** Scripts that add one byte to a file. */
+const SCRIPTS: Readonly<Record<string, typeof COMMAND>> = {
+  'one command': COMMAND,
+  'a line with variables and a loop': (file) => `n=$SERF_EVENT; while read -r a; do ${COMMAND(file)}; done`,
+  'a file of one line': (file) => {
+    writeFileSync(`${file}.sh`, `#!/bin/sh\n${COMMAND(file)}\n`, { mode: 0o755 });
+    return `${file}.sh`;
+  },
+  'a line that needs a shell of its own': (file) => `n=$$; ${COMMAND(file)}`,
+};
+
+/** Both programs in turn, so that a busy minute of the machine meets both; the median of each counts. */
 async function runs(): Promise<void> {
-  const costs = new Map<string, RunCost>();
-  const note = (name: string, cost: RunCost | undefined): void => {
-    if (cost === undefined) return;
-    const { perSecond, cpuMs } = costs.get(name) ?? { perSecond: 0, cpuMs: Number.POSITIVE_INFINITY };
-    costs.set(name, {
-      perSecond: Math.max(perSecond, cost.perSecond),
-      cpuMs: Math.min(cpuMs, cost.cpuMs),
-    });
+  let host = 0;
+  const compare = async (what: string, scriptOf: typeof COMMAND, isRecorded = false): Promise<void> => {
+    const costs = { serf: [] as RunCost[], reeve: [] as RunCost[] };
+    for (let round = 0; round < ROUNDS; round += 1) {
+      for (const kind of ['serf', 'reeve'] as const) {
+        host += 1;
+        const args = isRecorded && kind === 'reeve' ? [`-state-dir=${path(`state-${host}`)}`] : [];
+        const cost = await runCost(kind, `127.112.0.${host}`, scriptOf, args);
+        if (cost !== undefined) costs[kind].push(cost);
+      }
+    }
+    const told = (part: keyof RunCost, digits: number): string => {
+      const [serf = 0, ours = 0] = [costs.serf, costs.reeve].map((all) =>
+        median(all.map((cost) => cost[part])),
+      );
+      return `Serf ${serf.toFixed(digits)}, ours ${ours.toFixed(digits)}, ${ratio(ours, serf)} x`;
+    };
+    line(what, `runs a second: ${told('perSecond', 0)}; ms of CPU each: ${told('cpuMs', 2)}`);
   };
-  for (let round = 1; round <= ROUNDS; round += 1) {
-    const at = (n: number): string => `127.112.0.${10 * round + n}`;
-    note('serf', await runCost('serf', at(1)));
-    note('reeve', await runCost('reeve', at(2)));
-    const state = `-state-dir=${path(`state-${round}`)}`;
-    note('recorded', await runCost('reeve', at(3), [state]));
-    note('serf, more', await runCost('serf', at(4), [], MORE));
-    note('reeve, more', await runCost('reeve', at(5), [], MORE));
-  }
-  const told = (name: string): string => {
-    const cost = costs.get(name);
-    if (cost === undefined) return 'no serf is installed';
-    return `${cost.perSecond.toFixed(0)} a second, ${cost.cpuMs.toFixed(1)} ms of CPU each`;
-  };
-  line('serf: handler runs, one handler, in order', told('serf'));
-  line('reeve: the same', told('reeve'));
-  line('reeve: the same, with the record on disk', told('recorded'));
-  line('serf: a script that is more than plain commands', told('serf, more'));
-  line('reeve: the same', told('reeve, more'));
-  for (const what of ['', ', more']) {
-    const [serf, reeve] = [costs.get(`serf${what}`), costs.get(`reeve${what}`)];
-    if (serf === undefined || reeve === undefined) return;
-    line(`reeve to serf${what}: runs a second`, ratio(reeve.perSecond, serf.perSecond));
-    line(`reeve to serf${what}: CPU of a run`, ratio(reeve.cpuMs, serf.cpuMs));
-  }
+  for (const [what, scriptOf] of Object.entries(SCRIPTS)) await compare(what, scriptOf);
+  await compare('one command, ours with its record on disk', COMMAND, true);
 }
 
 /** What one long run costs the other handlers, and what its agent says to the rest of the cluster meanwhile. */

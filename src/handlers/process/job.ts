@@ -14,15 +14,13 @@ const INPUT_END = 'reeve-end-of-input';
 const TAIL = Buffer.from(`${INPUT_END}\nprintf '\\0%s\\0' $?\n`);
 const NEWLINE = 0x0a;
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
-const BLANK = String.raw`[ \t]`;
-const VARIABLE = String.raw`\$(?:SERF_\w+|\{SERF_\w+\})`;
-/** Of characters that mean nothing to a shell, Serf's variables, and what stands in quotes. */
-const WORD = String.raw`(?:[\w%+,./:@=-]|${VARIABLE}|'[^'\n]*'|"(?:[^"$\x60\\\n]|${VARIABLE})*")+`;
-const OUTPUT = String.raw`\d?>>?(?:&\d|${BLANK}*${WORD})`;
-/** A path, or a name that means the same in every shell, then words and outputs. */
-const COMMAND = String.raw`(?:[\w.-]*/[\w./-]*|cat|echo|logger|printf)(?:${BLANK}+(?:${OUTPUT}|${WORD}))*${BLANK}*`;
-/** What a copy of a shell does as a new one would. All else might tell them apart, such as by `$$`. */
-const PLAIN = new RegExp(`^${COMMAND}(?:(?:;|&&)${BLANK}*${COMMAND})*$`);
+/** What asks for the shell itself: its process, its options, its lines. */
+const OF_THE_SHELL = /\$(?:\{#?)?[$-]|LINENO|\/proc\//;
+/** Commands that read more of a script, that show or change what a shell is, or that mean something else in a function. */
+const OWN_COMMANDS =
+  /(?:^|[\s;&|()`])(?:\.|alias|command|eval|exec|hash|jobs|local|return|set|times|trap|type|unset)(?![\w./=-])/;
+/** What goes on in another line. */
+const MORE_LINES = /\n|<<|\\$/;
 
 /** What a shell changes by itself. */
 const VOLATILE_NAMES = ['SHLVL', '_'];
@@ -87,11 +85,17 @@ function assignment(name: string, value: string): string {
   return `${name}=${quoted(value)} `;
 }
 
+/** True for a line of which no word could tell a copy of a shell from a new one. */
+export function mayRunInCopy(script: string): boolean {
+  const unquoted = script.replace(/['"\\]/g, '');
+  return !MORE_LINES.test(script) && !OF_THE_SHELL.test(script) && !OWN_COMMANDS.test(unquoted);
+}
+
 /** Where a job goes to. */
 export interface JobTarget {
   /** Names of the pipes for stdout, and where they are kept apart, stderr. */
   readonly outputs: readonly string[];
-  /** A copy of the launcher may run plain commands: they cannot tell it from a shell of their own. */
+  /** A copy of the launcher runs the script. Only for one that `mayRunInCopy`, and whose syntax is known to be right. */
   readonly copies: boolean;
 }
 
@@ -107,10 +111,9 @@ export function jobOf(
 ): Buffer | undefined {
   const errorsTo = apart ? ` 3>${errors}` : '';
   const opening = apart ? 'exec 2>&3 3>&-' : 'exec 2>&1';
-  const start =
-    copies && PLAIN.test(script)
-      ? `eval ${quoted(`reeve_run() (${opening}; ${script}; exit)`)}; ${variables}reeve_run`
-      : `${variables}/bin/sh -c ${quoted(`${opening}; ${script}`)}`;
+  const start = copies
+    ? `eval ${quoted(`reeve_run() (${opening}; ${script}\nexit)`)}; ${variables}reeve_run`
+    : `${variables}/bin/sh -c ${quoted(`${opening}; ${script}`)}`;
   const head = `${start} >${output}${errorsTo} <<'${INPUT_END}'\n`;
   const job = Buffer.concat([Buffer.from(head), input, TAIL]);
   const isText = input.length === 0 || (input.at(-1) === NEWLINE && !asBuffer(input).includes(INPUT_END));

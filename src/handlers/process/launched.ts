@@ -1,6 +1,6 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import type { ProgramExit } from '../../system/programs.ts';
-import { jobOf, type ShellLine, shellLine } from './job.ts';
+import { jobOf, mayRunInCopy, type ShellLine, shellLine } from './job.ts';
 import { type Channels, type Launch, launchFailure, spawnOn } from './launch.ts';
 import { Launcher, sharedName } from './launcher.ts';
 import { PipedOutput } from './output.ts';
@@ -12,12 +12,16 @@ const MAX_IDLE = 16;
 const MAX_IDLE_OUTPUTS = 2 * MAX_IDLE;
 /** Where no launcher could be started, the next attempt is made so much later. */
 const RETRY_MS = 60_000;
+/** More scripts than handlers name; with more of them all are tried anew. */
+const MAX_TRIED = 256;
 
 /** Runs scripts by launchers, as many at a time as are asked for. */
 export class LauncherPool {
   readonly #pipes: PipePool;
   #idle: Launcher[] = [];
   #outputs: PipedOutput[] = [];
+  /** Scripts that have succeeded, and whether a copy of a launcher may run them. */
+  readonly #tried = new Map<string, boolean>();
   #notBefore = 0;
   #isClosed = false;
 
@@ -36,13 +40,21 @@ export class LauncherPool {
     const launcher = this.#idleOne(line) ?? (await this.#newOne(line));
     if (launcher !== undefined) {
       const names = outputs.map(({ pipe }) => sharedName(pipe));
-      const job = jobOf(line, input, { outputs: names, copies: launcher.copies });
+      const copies = launcher.copies && this.#tried.get(line.script) === true;
+      const job = jobOf(line, input, { outputs: names, copies });
       if (job !== undefined)
-        return launchedChannels({ launcher, job, input, outputs, launchers: this, pipes: this.#pipes });
+        return launchedChannels({ line, launcher, job, input, outputs, launchers: this, pipes: this.#pipes });
       this.putBack(launcher);
     }
     this.putBackOutputs(outputs);
     return undefined;
+  }
+
+  /** A shell reads a whole line before it runs any of it. So this one has no mistake by which a launcher could lose its place. */
+  succeeded({ script }: ShellLine): void {
+    if (this.#tried.has(script)) return;
+    if (this.#tried.size >= MAX_TRIED) this.#tried.clear();
+    this.#tried.set(script, mayRunInCopy(script));
   }
 
   /** Keeps a launcher for the next script, or ends it. */
@@ -82,6 +94,7 @@ export class LauncherPool {
 }
 
 interface LaunchedParts {
+  readonly line: ShellLine;
   readonly launcher: Launcher;
   readonly job: Uint8Array;
   readonly input: Uint8Array;
@@ -91,7 +104,15 @@ interface LaunchedParts {
 }
 
 /** One run by a launcher. */
-function launchedChannels({ launcher, job, input, outputs, launchers, pipes }: LaunchedParts): Channels {
+function launchedChannels({
+  line,
+  launcher,
+  job,
+  input,
+  outputs,
+  launchers,
+  pipes,
+}: LaunchedParts): Channels {
   let { group } = launcher;
   let isClaimed = false;
   /** Where the shell never took the job, the script is started without it. */
@@ -120,7 +141,9 @@ function launchedChannels({ launcher, job, input, outputs, launchers, pipes }: L
         const { end, remark } = await launcher.run(job);
         // Such as a syntax error, which the script's shell tells before its own stderr is opened.
         if (remark !== '') outputs.at(-1)?.add(remark);
-        return end === 'not-begun' ? await startAnew(launch) : end;
+        if (end === 'not-begun') return await startAnew(launch);
+        if (end.type === 'code' && end.code === 0) launchers.succeeded(line);
+        return end;
       };
       return {
         exited: carryOut().catch(

@@ -145,7 +145,7 @@ export class Launcher {
     return this.#child.pid;
   }
 
-  /** A copy of it runs a plain command as a new shell would. */
+  /** A copy of it runs a line as a new shell would. */
   get copies(): boolean {
     return this.#copies;
   }

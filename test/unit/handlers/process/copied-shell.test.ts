@@ -1,19 +1,14 @@
 import { realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { jobOf } from '../../../../src/handlers/process/job.ts';
+import { mayRunInCopy } from '../../../../src/handlers/process/job.ts';
 import { Launcher } from '../../../../src/handlers/process/launcher.ts';
 import { PipePool } from '../../../../src/handlers/process/pipes.ts';
 import { until } from '../../../support/until.ts';
 import { query, user } from '../../events/samples.ts';
 import { realRunner, supervised, supervisedRunner } from '../harness.ts';
 
-/** Whether the copy of a shell that can do that would run the script. */
-function isPlain(script: string): boolean {
-  const line = { script, environment: {}, key: '', variables: "A='1' ", directory: undefined, apart: false };
-  const job = jobOf(line, Buffer.alloc(0), { outputs: ['/o'], copies: true })?.toString() ?? '';
-  return !job.includes('/bin/sh -c');
-}
+const IS_DASH = realpathSync('/bin/sh').endsWith('/dash');
 
 /** Tells of itself what another way to start it could change. */
 const SHOW = `#!/bin/sh
@@ -28,11 +23,13 @@ exit 7
 `;
 
 /** Before a script, it changes nothing but that the script needs a shell of its own. */
-const NOTHING = ':; ';
+const NOTHING = ': $$; ';
+/** Before a script, it lets its first run succeed: only the later ones are left to a copy. */
+const FIRST_SUCCEEDS = '[ $SERF_USER_LTIME != 1 ] || exit 0; ';
 
 /** What the log tells of a run of `script`, which may name files of a folder made for it. */
 async function told(script: string): Promise<readonly string[]> {
-  const { runner, context, folder } = realRunner([`user=${script}`]);
+  const { runner, context, folder } = realRunner([`user=${FIRST_SUCCEEDS}${script}`]);
   const executable = { mode: 0o755 };
   writeFileSync(join(folder, 'show'), SHOW, executable);
   writeFileSync(join(folder, 'end'), '#!/bin/sh\necho on; kill $$\n', executable);
@@ -40,13 +37,13 @@ async function told(script: string): Promise<readonly string[]> {
   writeFileSync(join(folder, 'plain'), 'echo "$0" "$@"\n', executable);
   writeFileSync(join(folder, 'locked'), SHOW, { mode: 0o644 });
   writeFileSync(join(folder, 'lost'), '#!/no/such/shell\n', executable);
-  // The first run of a shell is another one than the later ones.
-  for (const n of [1, 2]) runner.dispatch(user("it's\n$new *", n, { payload: Buffer.from('first\nsecond') }));
+  for (const n of [1, 2, 3])
+    runner.dispatch(user("it's\n$new *", n, { payload: Buffer.from('first\nsecond') }));
   await runner.stop();
   return context.lines.map((line) => line.replaceAll(folder, 'DIR').replaceAll(NOTHING, ''));
 }
 
-describe('a plain command', () => {
+describe('a script of one line', () => {
   test.each([
     'DIR/show',
     "DIR/show one 'two  $three' \"it's four\" --five=a,b:c %6 > /dev/stderr",
@@ -68,9 +65,24 @@ describe('a plain command', () => {
     `DIR/show $SERF_USER_EVENT "$SERF_USER_EVENT $\{SERF_EVENT}" "$SERF_TAG_NONE" $SERF_TAG_NONE`,
     'cat /none && echo a; echo "$SERF_SELF_NAME"; DIR/show > /dev/null',
     'DIR/end ; DIR/end && echo a',
+    'echo "$0" $# "$@" $1 $? $! $OPTIND "$IFS" $PS1 $_; shift',
+    'while read -r a b; do echo "$b $a"; done | sort -r',
+    'case $SERF_EVENT in user) echo "$(cat)" `echo b`;; *) exit 4;; esac',
+    'n=$((n + 1)); export N=$n; readonly n; umask; umask 77; pwd; cd DIR; echo * ~; ./show',
+    'SERF_EVENT=other; A=1 DIR/show; export -p',
+    'f() { echo "$1"; }; f a; no-such-command; cd /none',
+    `echo $\{NONE?is missing}; echo b`,
+    'echo $((1 / 0))',
+    'cat < /none || exit 3',
+    'break; continue; ! true',
+    'cat & wait; echo a;',
+    'echo a # b )',
+    'echo a; kill 0; echo b',
+    'yes | head -n 1',
+    '',
   ])('%s tells the same when a copy of the shell runs it', async (script) => {
-    expect(isPlain(script.replaceAll('DIR', '/tmp/x-1'))).toBe(true);
-    expect(isPlain(NOTHING + script)).toBe(false);
+    expect(mayRunInCopy(FIRST_SUCCEEDS + script)).toBe(true);
+    expect(mayRunInCopy(NOTHING + script)).toBe(false);
     const [copied, own] = await Promise.all([told(script), told(NOTHING + script)]);
     expect(copied.length).toBeGreaterThan(1);
     expect(copied).toEqual(own);
@@ -79,48 +91,50 @@ describe('a plain command', () => {
   test.each([
     'echo $$',
     'echo "$$"',
-    'echo `id`',
-    'echo "`id`"',
-    'echo "a\\n"',
-    "echo 'open",
-    'echo a; id',
-    'echo a;',
-    'echo a; exit 3',
+    `echo $\{$}`,
+    'echo $-',
     'echo a\nid',
-    'echo $HOME',
-    'echo $SERF_EVENT$$',
-    `echo $\{SERF_EVENT:-$(id)}`,
-    'echo "$SERF_EVENT',
-    `echo "$\{SERF_EVENT"}`,
-    "echo 'a\nb'",
-    'echo a && id',
-    'echo a & id',
-    'echo a | id',
-    'echo a) id',
-    'echo a # b',
-    'echo *',
-    'echo ~',
-    'echo {a,b}',
-    'cat < a',
+    'echo a \\',
+    'cat <<END',
     '. ./file',
-    'A=1 ./file',
-    'exit 3',
-    'cd /tmp',
+    'true&&. ./file',
+    'ev"al" "$(cat)"',
+    '\\return 3',
     'trap',
-    '! ./file',
-    '',
-  ])('is not %j', (script) => {
-    expect(isPlain(script)).toBe(false);
+    'read a < /proc/self/cmdline',
+  ])('needs a shell of its own: %j', (script) => {
+    expect(mayRunInCopy(script)).toBe(false);
+  });
+
+  test.each(["echo 'open", 'echo a); (echo b', 'echo a &&', 'if true'])(
+    'with a mistake fails each time: %j',
+    async (script) => {
+      const lines = await told(script);
+      expect(lines).toEqual(await told(NOTHING + script));
+      expect(lines.filter((line) => line.includes('exit status 2'))).toHaveLength(3);
+    },
+  );
+
+  test('gets no shell of its own once it has succeeded', async () => {
+    const { runner, context, folder } = realRunner(['user=n=1; DIR/above']);
+    const above = "#!/bin/sh\ncut -d '' -f2 /proc/$(cut -d' ' -f4 /proc/$$/stat)/cmdline\n";
+    writeFileSync(join(folder, 'above'), above, { mode: 0o755 });
+    for (const n of [1, 2]) runner.dispatch(user('u', n));
+    await runner.stop();
+    expect(context.lines.map((line) => /output: (-\w)/.exec(line)?.[1])).toEqual([
+      '-c',
+      IS_DASH ? '-s' : '-c',
+    ]);
   });
 
   test('has its outputs kept apart, and a timeout', async () => {
     const { runner } = supervisedRunner([
-      supervised('cat', { run: 'cat - /none' }),
-      supervised('sleep', { run: '/bin/sleep 30', timeoutMs: 200 }),
+      supervised('cat', { run: `${FIRST_SUCCEEDS}cat - /none` }),
+      supervised('sleep', { run: `${FIRST_SUCCEEDS}sleep 30`, timeoutMs: 200 }),
     ]);
-    for (const n of [1, 2]) runner.dispatch(user('u', n, { payload: Buffer.from('input') }));
+    for (const n of [1, 2, 3]) runner.dispatch(user('u', n, { payload: Buffer.from('input') }));
     await runner.stop();
-    const runs = [...runner.history.of('cat'), ...runner.history.of('sleep')];
+    const runs = ['cat', 'sleep'].flatMap((name) => runner.history.of(name).slice(0, 2));
     expect(runs.map(({ exit, stdout, stderr }) => [exit, stdout, stderr])).toEqual([
       ...Array(2).fill(['exit status 1', 'input\n', 'cat: /none: No such file or directory\n']),
       ...Array(2).fill(['ended after its timeout of 0.2s', '', '']),
@@ -132,8 +146,8 @@ describe('a plain command', () => {
       'user=echo $SERF_USER_EVENT',
       'query=env | grep SERF_USER; echo "$-"',
     ]);
-    runner.dispatch(user('u', 1));
-    await until(() => runner.units[0]?.status.runs === 1, 'the first run');
+    for (const n of [1, 2]) runner.dispatch(user('u', n));
+    await until(() => runner.units[0]?.status.runs === 2, 'a run by a copy');
     runner.dispatch(query('q'));
     await runner.stop();
     expect(context.lines[0]).toContain('output: u\n');
@@ -148,6 +162,6 @@ describe('a plain command', () => {
       launcher?.dismiss();
       pool.close();
     });
-    expect(launcher?.copies).toBe(realpathSync('/bin/sh').endsWith('/dash'));
+    expect(launcher?.copies).toBe(IS_DASH);
   });
 });
