@@ -38,8 +38,8 @@ export interface RpcBackend {
   /** The `leave` answer has been written: now the agent may go. */
   afterLeave(): void;
   forceLeave(node: string, prune: boolean): Promise<void>;
-  /** Throws a CodedError with Serf's size texts. */
-  userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): void;
+  /** Waits a little while the cluster is behind. Rejects after that, and with Serf's texts for one that is too big. */
+  userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): Promise<void>;
   /** Starts a query; the iterable ends when the query does. Throws synchronously when it cannot start. */
   query(request: QueryParams): QueryRun;
   /** Answers a query event by its id. Throws a CodedError with Serf's texts. */

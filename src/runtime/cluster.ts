@@ -13,6 +13,7 @@ import type { PreviousNode } from '../serf/config.ts';
 import type { SerfState } from '../serf/context.ts';
 import type { PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
+import { pause } from '../system/timers.ts';
 import * as argument from './arguments.ts';
 import type { ClusterOptions, EventsOptions } from './cluster-options.ts';
 import { JoinFailures, type ReachReport } from './network/join-failures.ts';
@@ -23,6 +24,10 @@ import { systemRandom } from './system.ts';
 
 /** Events held for a reader of `events()` before the oldest go. */
 const EVENT_CAPACITY = 1_024;
+
+/** How long an event waits for the cluster to catch up, and how often it looks. */
+const ROOM_WAIT_MS = 2_000;
+const ROOM_LOOK_MS = 10;
 
 /** Addresses contacted at once by `reach`; the others have their turn another time. */
 const REACH_AT_ONCE = 64;
@@ -170,7 +175,17 @@ export class Cluster {
     }
   }
 
-  /** Broadcasts a user event, which this node sees first. With `coalesce`, receivers may merge it with later ones. */
+  /** As `userEvent`, for many in a row: while the cluster is behind it waits, and rejects only after two seconds of that. */
+  async pacedUserEvent(...event: Parameters<Cluster['userEvent']>): Promise<void> {
+    const hasRoom = (): boolean => this.#node.run((now, serf) => serf.hasRoomForEvent(now));
+    for (let ms = 0; ms < ROOM_WAIT_MS && !hasRoom(); ms += ROOM_LOOK_MS) await pause(ROOM_LOOK_MS);
+    this.userEvent(...event);
+  }
+
+  /**
+   * Broadcasts a user event, which this node sees first. With `coalesce`, receivers may merge it with later ones. Throws
+   * ERR_EVENT_SIZE, and ERR_EVENT_BACKLOG while the cluster has not read the last few hundred.
+   */
   userEvent(
     name: string,
     payload: Uint8Array | null = null,

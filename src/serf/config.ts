@@ -56,6 +56,8 @@ export interface SerfConfig {
   readonly tombstoneTimeoutMs: number;
   /** A failed member back within this time counts as a flap. */
   readonly flapTimeoutMs: number;
+  /** So long a flapping member has to stay before events tell that it is back. 0 is as in Serf; only simulations set it. */
+  readonly steadyMs: number;
   readonly queueCheckIntervalMs: number;
   readonly queueDepthWarning: number;
   readonly maxQueueDepth: number;
@@ -110,6 +112,7 @@ export const SERF_DEFAULTS = {
   reconnectTimeoutMs: 86_400_000,
   tombstoneTimeoutMs: 86_400_000,
   flapTimeoutMs: 60_000,
+  steadyMs: 45_000,
   queueCheckIntervalMs: 30_000,
   queueDepthWarning: 128,
   maxQueueDepth: 4096,

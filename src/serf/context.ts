@@ -102,6 +102,8 @@ export interface SwimPort extends Machine {
   update(now: Millis, operation: OperationId, timeoutMs: number): void;
   /** Pings whoever has that name there, a member or not; `answered` is called at most once. */
   contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void;
+  /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that. */
+  knock(now: Millis, at: Address, answered: (now: Millis) => void): void;
   /** Keeps peers from bringing back a pruned member, for `keepMs`. */
   bury(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void;
   /** Takes members as known and alive, and tells nobody. */

@@ -8,6 +8,7 @@ import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } 
 import type { FarTimes } from './clocks/far-times.ts';
 import type { SerfContext } from './context.ts';
 import type { Coordinates } from './coordinates/coordinates.ts';
+import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
 import type { UserEvents } from './events/user-events.ts';
 import { admissionFault } from './members/admission.ts';
@@ -40,6 +41,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: FarTimes;
+  readonly flapping: FlappingMembers;
 }
 
 /** Everything Serf is, as seen by SWIM: takes messages apart and hands them to the part they concern (serf.md 2). */
@@ -174,7 +176,7 @@ export class SerfDelegate implements SwimDelegate {
   }
 
   #dispatch(now: Millis, payload: Uint8Array, from: Address): void {
-    const { statuses, userEvents, incoming, outgoing, queues, farTimes } = this.#parts;
+    const { statuses, userEvents, incoming, outgoing, queues, farTimes, flapping } = this.#parts;
     const { clocks } = this.#context;
     switch (payload[0]) {
       case undefined:
@@ -195,7 +197,9 @@ export class SerfDelegate implements SwimDelegate {
           farTimes.refuse(now, 'member', intent.ltime, { what: `join of ${intent.node}`, from });
           return;
         }
-        if (statuses.joinIntent(now, intent)) queues.pass('intents', payload);
+        if (!statuses.joinIntent(now, intent)) return;
+        queues.pass('intents', payload);
+        flapping.release(now, intent.node);
         return;
       }
       case SerfType.userEvent: {

@@ -63,6 +63,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     queues,
     joins,
     farTimes,
+    flapping: pipeline.flapping,
   });
   return {
     table,

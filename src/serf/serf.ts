@@ -191,12 +191,15 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Broadcasts a user event, delivering it here first. Throws a CodedError with Serf's text when it is too big. */
+  /** Broadcasts a user event, delivering it here first. Throws a CodedError when it is too big, or one too many. */
   userEvent(now: Millis, name: string, payload: Uint8Array | null, coalesce: boolean): void {
     this.#refuseAfterShutdown();
     this.#parts.userEvents.send(now, name, payload, coalesce);
     this.#context.swim.attend(now);
   }
+
+  /** False while `userEvent` would refuse: the cluster has not read the last ones yet. */
+  readonly hasRoomForEvent = (now: Millis): boolean => this.#parts.userEvents.pace.hasRoom(now);
 
   /** Asks the cluster; what comes back goes to `effects.answer`, `undefined` last. Throws a CodedError with Serf's text. */
   query(now: Millis, operation: OperationId, params: QueryParams): void {
@@ -249,7 +252,7 @@ export class Serf implements Machine {
 
   /** How full every queue and table is, and its limit; and what can be told of the others before they fail. */
   readonly loads = (): ReturnType<typeof serfLoads> => serfLoads(this.#context, this.#parts);
-  readonly peerHealth = (): PeerHealth => peerHealthOf(this.#context.swim);
+  readonly peerHealth = (): PeerHealth => peerHealthOf(this.#context, this.#parts);
 
   /** Where a member is in round-trip space; undefined while unknown. Throws ERR_COORDINATES_DISABLED. */
   coordinate(name: string): Coordinate | undefined {

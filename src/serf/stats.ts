@@ -1,7 +1,7 @@
 import type { Load } from '../base/load.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Detour } from '../swim/probe/prober.ts';
-import type { SerfContext, SwimPort } from './context.ts';
+import type { SerfContext } from './context.ts';
 import type { SerfParts } from './parts.ts';
 
 /** Serf's statistics, all as decimal text (serf.md 18). */
@@ -41,15 +41,14 @@ export interface PeerHealth {
   readonly suspects: ReadonlySet<string>;
   /** Members that do not answer our pings, and live: others reach them, or only TCP does. */
   readonly detours: ReadonlyMap<string, Detour>;
+  /** Members whose link comes and goes. Whatever their status is now, their last event says that they failed. */
+  readonly flapping: ReadonlySet<string>;
 }
 
-export function peerHealthOf({
-  members,
-  self,
-  detours,
-}: Pick<SwimPort, 'members' | 'self' | 'detours'>): PeerHealth {
+export function peerHealthOf({ swim }: SerfContext, { pipeline }: Pick<SerfParts, 'pipeline'>): PeerHealth {
+  const { members, self, detours } = swim;
   const suspects = new Set<string>();
   for (const { facts, status } of members.values()) if (status === 'suspect') suspects.add(facts.name);
   suspects.delete(self.facts.name);
-  return { heardAt: members.heardAt, suspects, detours };
+  return { heardAt: members.heardAt, suspects, detours, flapping: pipeline.flapping.held };
 }

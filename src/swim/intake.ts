@@ -87,9 +87,8 @@ export class Intake {
 
   #answer(to: Address): void {
     if (this.#answers.size === 0) return;
-    const messages = [...this.#answers.values()];
+    this.#parts.sender.sendWhatFits(to, this.#answers.values());
     this.#answers.clear();
-    this.#parts.sender.sendTogether(to, messages);
   }
 
   /** Messages that somebody waits for are handled at once, the others after the whole datagram was read. */

@@ -54,6 +54,13 @@ export class Sender {
     this.send(to, encodeCompound(messages), peerMax);
   }
 
+  /** Sends as many of the messages as one datagram takes: nobody gets many for one of its own. */
+  sendWhatFits(to: Address, messages: Iterable<Uint8Array>): void {
+    const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
+    for (const message of messages) if (message.length <= packer.freeForMessage) packer.addMessage(message);
+    if (packer.parts.length > 0) this.sendTogether(to, packer.parts);
+  }
+
   /** True when messages wait to be gossiped. */
   get hasBroadcasts(): boolean {
     const { queue, delegate } = this.#context;
@@ -72,8 +79,7 @@ export class Sender {
    */
   sendNews(targets: readonly MemberRecord[], knower: Address | undefined): void {
     const { config, members, queue, delegate, envelope, random } = this.#context;
-    const budget = config.udpBufferSize - COMPOUND_HEADER_BYTES - packetOverhead(envelope, 'any-key');
-    const packer = new Packer(budget, MAX_COMPOUND_PARTS);
+    const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     const limit = transmitLimit(config, members.size);
     queue.fillNews(packer, targets.length, limit, 'message');
     if (packer.freeForUser > 0) delegate.contributeNews(packer, targets.length);
@@ -93,14 +99,18 @@ export class Sender {
 
   /** One gossip datagram for one target; false when nothing waits. */
   gossip(to: Address, peerMax: number): boolean {
-    const { config, envelope } = this.#context;
-    const budget = config.udpBufferSize - COMPOUND_HEADER_BYTES - packetOverhead(envelope, 'any-key');
-    const parts = this.#pack(budget, MAX_COMPOUND_PARTS);
+    const parts = this.#pack(this.#budget, MAX_COMPOUND_PARTS);
     const [first] = parts;
     if (first === undefined) return false;
     // The queue keeps the message to send it again, so the effect gets a copy.
     this.send(to, parts.length === 1 ? copyBytes(first) : encodeCompound(parts), peerMax);
     return true;
+  }
+
+  /** Bytes for the messages of one datagram. */
+  get #budget(): number {
+    const { config, envelope } = this.#context;
+    return config.udpBufferSize - COMPOUND_HEADER_BYTES - packetOverhead(envelope, 'any-key');
   }
 
   #emit(to: Address, bytes: Uint8Array): void {

@@ -17,7 +17,7 @@ import { createContext, type SwimContext } from './context.ts';
 import type { JoinTarget, MemberFacts, SwimMember, SwimOptions } from './delegate.ts';
 import { type ExchangeFailure, Joins } from './exchange/joins.ts';
 import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
-import { exchangeRole, inboundRole, messageRole, pingRole } from './exchange/stream-roles.ts';
+import { exchangeRole, inboundRole, knockRole, messageRole, pingRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
 import { Intake } from './intake.ts';
@@ -241,6 +241,14 @@ export class Swim implements Machine {
   /** Pings whoever has that name there, outside of the probes; `answered` is called at most once. */
   contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void {
     if (this.#running) this.#contacts.ping(now, to, name, answered);
+  }
+
+  /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that within a probe timeout. */
+  knock(now: Millis, at: Address, answered: (now: Millis) => void): void {
+    const role = knockRole((then, answer) => {
+      if (answer !== 'none') answered(then);
+    });
+    if (this.#running) this.#streams.open(at, role, now + this.#context.config.probeTimeoutMs);
   }
 
   /** Keeps peers from bringing back a member that is gone; see `Tombstones`. */

@@ -88,6 +88,8 @@ function machine(coalesce: boolean) {
   const told: ClusterEvent[] = [];
   const raw: ClusterEvent[] = [];
   const on = bench({
+    // There is no SWIM here that could tell a bad link; campaigns fold the events of those.
+    steadyMs: 0,
     coalescePeriodMs: coalesce ? PERIOD_MS : 0,
     quiescentPeriodMs: coalesce ? QUIET_MS : 0,
     userCoalescePeriodMs: coalesce ? PERIOD_MS : 0,

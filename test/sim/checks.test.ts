@@ -248,7 +248,7 @@ describe('a whole run catches', () => {
           history.push = (entry) => (entry.event.type === 'user' ? 0 : push(entry));
         }),
       ),
-    ).toEqual(['event-reaches-all']);
+    ).toEqual(['event-reaches-all', 'quick-news']);
   });
 
   it('a snapshot that forgets somebody', () => {

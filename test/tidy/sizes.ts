@@ -14,6 +14,8 @@ const LONGER: Readonly<Record<string, number>> = {
   'src/policy/governor.ts': 330,
   /** One method for each command of the protocol. */
   'src/rpc/client/client.ts': 330,
+  /** One method for each thing that a program can ask of its node. */
+  'src/runtime/cluster.ts': 330,
   /** One connection from its handshake to its end. */
   'src/rpc/server/session.ts': 330,
   /** Everything that is done to a file, so that nobody does it otherwise. */

@@ -122,11 +122,9 @@ function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
         'DEBUG',
         `Requesting user event send: ${oneLine(name)}. Coalesced: ${coalesce}. Payload: ${size} bytes`,
       );
-      try {
-        cluster.userEvent(name, payload, { coalesce });
-      } catch (error) {
-        failed('failed to send user event', error);
-      }
+      return cluster
+        .pacedUserEvent(name, payload, { coalesce })
+        .catch((error) => failed('failed to send user event', error));
     },
     query(request) {
       const size = request.payload?.length ?? 0;

@@ -209,7 +209,16 @@ export function silenceLimitMs({ profile }: AgentSettings): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
-/** What handlers and renderers of the whole view go by. */
+/** What handlers and renderers of the whole view go by: a member that comes and goes has failed, as its events say. */
+export function steadyFacts(context: Parameters<typeof clusterFacts>[0]): ClusterFacts {
+  const facts = clusterFacts(context);
+  const { flapping } = context.cluster.peerHealth();
+  const steady = (member: MemberInfo): MemberInfo =>
+    flapping.has(member.name) ? { ...member, status: 'failed' } : member;
+  return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
+}
+
+/** The cluster as it is at this moment. */
 export function clusterFacts({
   cluster,
   settings,

@@ -6,7 +6,7 @@ import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 import { sandboxHints } from '../system/sandbox.ts';
-import { clusterFacts } from './cluster.ts';
+import { steadyFacts } from './cluster.ts';
 import { GuardMemory } from './guard-memory.ts';
 
 /** The record of runs in a state directory. */
@@ -29,7 +29,7 @@ export function startHandlers(context: AgentContext): HandlerRunner {
     }),
     context: {
       self: () => cluster.localMember(),
-      facts: () => clusterFacts(context),
+      facts: () => steadyFacts(context),
       respond: (queryId, payload) => cluster.respond(queryId, payload),
       // Output of handlers is shown as it is; whatever else may hold words of peers stays on its line.
       log: (level, text) => log.write(level, 'agent', level === 'DEBUG' ? text : oneLine(text)),

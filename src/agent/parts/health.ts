@@ -37,6 +37,7 @@ export function healthOf(sources: HealthSources): HealthRecord {
     ...lifeProblems(sources),
     ...networkProblems(sources),
     ...blockedDatagrams(sources),
+    ...flappingLinks(sources),
     ...serviceProblems(sources),
     ...slowness(score, sources),
     ...fileProblems(sources),
@@ -109,6 +110,15 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
   const next =
     'let UDP through on the port of gossip, both ways: see the firewall of this host, and of theirs';
   return [{ what: 'udp', severity: 'warning', text, next }];
+}
+
+/** Such members may be listed as alive, and are in no file. */
+function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
+  const { flapping } = cluster.peerHealth();
+  if (flapping.size === 0) return [];
+  const text = `the link to ${listed([...flapping])} comes and goes: handlers and renderers count that as failed until it is steady`;
+  const next = "look at the network there; once it is mended, 'reeve join' on that host ends the wait";
+  return [{ what: 'flapping', severity: 'warning', text, next }];
 }
 
 /** Members that are down cost as much of the score as a slow host does. */

@@ -12,7 +12,7 @@ import type { Environment } from '../../system/programs.ts';
 import { repeat } from '../../system/timers.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
-import { clusterFacts } from './cluster.ts';
+import { steadyFacts } from './cluster.ts';
 import { GuardMemory } from './guard-memory.ts';
 
 /**
@@ -189,7 +189,7 @@ function renderContext(context: AgentContext, history: RunHistory): RenderContex
   const { world, log, metrics, cluster, settings, history: recorder } = context;
   return {
     self: () => cluster.localMember(),
-    facts: () => clusterFacts(context),
+    facts: () => steadyFacts(context),
     isStaying: () => cluster.state === 'alive',
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
     date: world.now,

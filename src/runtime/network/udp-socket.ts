@@ -3,6 +3,8 @@ import { isIPv4 } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import type { Address, DatagramFailure } from '../../base/machine.ts';
 import { codeOf } from '../../system/errors.ts';
+import { startTimer, type Timer } from '../../system/timers.ts';
+import { droppedDatagrams } from './overflow.ts';
 import { datagramFailure } from './transport.ts';
 
 /** Kernel buffer asked for, each way; a full push of gossip after a stall fits (memberlist.md 1.11). */
@@ -11,6 +13,9 @@ const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 const MIN_SOCKET_BUFFER_BYTES = 64 * 1024;
 /** Datagrams the kernel would not take yet; more are dropped, since old gossip is worth less than memory. */
 const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
+/** So many datagrams within so many milliseconds may have been a full buffer: the kernel is asked as much later. */
+const RUSH_DATAGRAMS = 32;
+const RUSH_MS = 2_000;
 
 /** How a socket is bound: `dual` is IPv6 that also carries IPv4 as mapped addresses. */
 export type SocketFamily = 'v4' | 'v6' | 'dual';
@@ -34,12 +39,18 @@ export class UdpSocket {
   readonly #family: SocketFamily;
   readonly #counters: Counters;
   #sink: DatagramSink | undefined;
+  #received = 0;
+  #rushFrom = performance.now();
+  #overflowLook: Timer | undefined;
+  #overflow = 0;
 
   private constructor(socket: Socket, family: SocketFamily, counters: Counters) {
     this.#socket = socket;
     this.#family = family;
     this.#counters = counters;
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
+      this.#received += 1;
+      if (this.#received % RUSH_DATAGRAMS === 0) this.#lookAfterRush();
       this.#sink?.datagram({ ip: unmapped(from.address), port: from.port }, bytes);
     });
     // A receive error concerns one datagram (an ICMP answer, a lack of memory); the socket stays usable.
@@ -104,7 +115,25 @@ export class UdpSocket {
   /** Stops delivering at once; resolves when the socket is closed. */
   close(): Promise<void> {
     this.#sink = undefined;
+    clearTimeout(this.#overflowLook);
     return new Promise((resolve) => this.#socket.close(() => resolve()));
+  }
+
+  #lookAfterRush(): void {
+    const now = performance.now();
+    if (now - this.#rushFrom < RUSH_MS)
+      this.#overflowLook ??= startTimer(() => void this.#countOverflow(), RUSH_MS).unref();
+    this.#rushFrom = now;
+  }
+
+  /** Nothing else tells of what came faster than it was read. */
+  async #countOverflow(): Promise<void> {
+    this.#overflowLook = undefined;
+    const { address: ip, port } = this.#socket.address();
+    const more = (await droppedDatagrams({ ip, port })) - this.#overflow;
+    if (more <= 0) return;
+    this.#overflow += more;
+    this.#counters.add('drop:receive-buffer', more);
   }
 
   #failed(to: Address, why: DatagramFailure): void {

@@ -3,14 +3,16 @@ import { Coalescer } from '../../events/coalesce.ts';
 import type { ClusterEvent, QueryEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
+import { FlappingMembers } from './flapping.ts';
 
 /** A part that follows what happens. */
 export interface EventWatcher {
   see(now: Millis, event: ClusterEvent): void;
 }
 
-/** The way of an event out of the machine: our own parts, internal queries, coalescing, world (serf.md 15.1). */
+/** The way of an event out of the machine: our own parts, internal queries, flapping, coalescing, world (serf.md 15.1). */
 export class EventPipeline {
+  readonly flapping: FlappingMembers;
   readonly #watchers: readonly EventWatcher[];
   readonly #internal: (now: Millis, query: QueryEvent) => void;
   readonly #coalescer: Coalescer;
@@ -20,10 +22,12 @@ export class EventPipeline {
    * @param internal answers the queries that applications never see
    */
   constructor(
-    { config, effects }: Pick<SerfContext, 'config' | 'effects'>,
+    context: SerfContext,
     watchers: readonly EventWatcher[],
     internal: (now: Millis, query: QueryEvent) => void,
   ) {
+    const { config, effects } = context;
+    this.flapping = new FlappingMembers(context, (now, event) => this.#coalescer.accept(now, event));
     this.#watchers = watchers;
     this.#internal = internal;
     this.#coalescer = new Coalescer({
@@ -38,6 +42,7 @@ export class EventPipeline {
   accept(now: Millis, event: ClusterEvent): void {
     for (const watcher of this.#watchers) watcher.see(now, event);
     if (event.type === 'query' && event.name.startsWith(INTERNAL_PREFIX)) this.#internal(now, event);
+    else if ('members' in event) this.flapping.accept(now, event);
     else this.#coalescer.accept(now, event);
   }
 

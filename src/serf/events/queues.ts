@@ -111,7 +111,9 @@ export class SerfQueues {
    */
   add(queue: QueueKey, payload: Uint8Array, finished?: () => void): void {
     const broadcast = this[queue].enqueue(payload, finished === undefined ? {} : { finished });
-    if (queue === 'events') this.#spread.keep(broadcast);
+    const old = queue === 'events' ? this.#spread.keep(broadcast) : undefined;
+    // Repeated after a burst, it would only make members complain of an old event.
+    if (old !== undefined) this.events.withdraw(old);
     if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
   }
 

@@ -1,7 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import type { Broadcast } from '../../swim/broadcasts/queue.ts';
 
-/** Events remembered as they came: those of the last second of a burst. */
+/** Events remembered as they came: as many as an agent of Serf takes before it calls one old. */
 const EVENTS = 512;
 
 /**
@@ -17,9 +17,14 @@ export class SpreadEvents {
     return this.#events.get(keyOf(payload));
   }
 
-  keep(event: Broadcast): void {
+  /** Remembers an event; returns the oldest one where that has to make room. */
+  keep(event: Broadcast): Broadcast | undefined {
     this.#events.set(keyOf(event.bytes), event);
-    if (this.#events.size > EVENTS) this.#events.delete(this.#events.keys().next().value as string);
+    if (this.#events.size <= EVENTS) return undefined;
+    const key = this.#events.keys().next().value as string;
+    const oldest = this.#events.get(key);
+    this.#events.delete(key);
+    return oldest;
   }
 }
 

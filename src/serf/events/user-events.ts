@@ -6,6 +6,7 @@ import { RecentTimes } from '../clocks/recent-times.ts';
 import { USER_EVENT_SIZE_MAX } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import { type EventBody, type EventSlot, type UserEventMessage, userEventCodec } from '../messages.ts';
+import { EventPace } from './pace.ts';
 import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 
@@ -41,6 +42,7 @@ interface Slot {
 
 /** User events: the recent ones for dedup and replay, and the limits on our own (serf.md 3, 9). */
 export class UserEvents {
+  readonly pace: EventPace;
   readonly #context: SerfContext;
   readonly #queues: Pick<SerfQueues, 'add'>;
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
@@ -55,6 +57,7 @@ export class UserEvents {
     queues: Pick<SerfQueues, 'add'>,
     pipeline: Pick<EventPipeline, 'accept'>,
   ) {
+    this.pace = new EventPace(context);
     this.#context = context;
     this.#queues = queues;
     this.#pipeline = pipeline;
@@ -98,7 +101,7 @@ export class UserEvents {
     return true;
   }
 
-  /** Broadcasts an event of ours, delivering it here first. Throws a CodedError with Serf's text when it is too big. */
+  /** Broadcasts an event of ours, delivering it here first. Throws a CodedError when it is too big, or one too many. */
   send(now: Millis, name: string, payload: Uint8Array | null, coalesce: boolean): void {
     const clock = this.#context.clocks.event;
     const limit = this.#context.config.userEventSizeLimit;
@@ -115,6 +118,7 @@ export class UserEvents {
     if (encoded.length > USER_EVENT_SIZE_MAX) {
       tooBig(`encoded user event exceeds reasonable limit of ${USER_EVENT_SIZE_MAX} bytes after encoding`);
     }
+    this.pace.admit(now, encoded.length);
     clock.increment();
     this.receive(now, message);
     this.#queues.add('events', encoded);

@@ -150,8 +150,14 @@ export class SimNode {
     return this.#leaving;
   }
 
-  userEvent(name: string, payload: Uint8Array | null): void {
-    this.#cluster.world.command(this.#address, (now) => this.serf.userEvent(now, name, payload, false));
+  /** Broadcasts an event; false when the cluster has no room for it. */
+  userEvent(name: string, payload: Uint8Array | null): boolean {
+    let hasRoom = false;
+    this.#cluster.world.command(this.#address, (now) => {
+      hasRoom = this.serf.hasRoomForEvent(now);
+      if (hasRoom) this.serf.userEvent(now, name, payload, false);
+    });
+    return hasRoom;
   }
 
   setTags(tags: Readonly<Record<string, string>>): OperationId {

@@ -208,6 +208,7 @@ export class StepRunner implements Watcher {
     const others = this.#cluster.running.filter((node) => node !== sender);
     const audience = new Map(others.map((node) => [this.#observer.indexOf(node), node.lives]));
     const name = this.#observer.events.begin(this.#now, audience);
+    // One that is refused reaches nobody, and the report says so.
     sender.userEvent(name, this.#random.bytes(bytes));
   }
 

@@ -162,6 +162,11 @@ export class BroadcastQueue {
     this.#keep(again, limit);
   }
 
+  /** Repeats a message no more that has left at once. Any other one stays. */
+  withdraw(entry: Broadcast): void {
+    if (this.#holdsNews && !entry.gone && entry.transmits > 0) this.#retire(entry);
+  }
+
   /** Drops the least deserving entries (most sent, shortest, oldest) until `keep` remain; returns how many went. */
   prune(keep: number): number {
     const before = this.#size;

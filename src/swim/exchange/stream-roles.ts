@@ -175,6 +175,18 @@ export function messageRole(
   };
 }
 
+/** Only finds out what a port does with a connection. */
+export function knockRole(done: (now: Millis, answer: 'accepted' | 'refused' | 'none') => void): StreamRole {
+  return {
+    opened(now, stream) {
+      stream.close();
+      done(now, 'accepted');
+    },
+    message: (_now, stream) => stream.close(),
+    broken: (now, _stream, { type }) => done(now, type === 'refused' ? type : 'none'),
+  };
+}
+
 /** The first message of a stream that we opened: the cluster label goes before it. */
 function request({ envelope, random }: SwimContext, stream: StreamHandle, message: Uint8Array): void {
   if (envelope.label.length > 0) stream.write(labelHeader(envelope));

@@ -7,8 +7,8 @@ import { isLater } from './incarnation.ts';
 const CONFIRMED_LIMIT = 4_096;
 
 /**
- * What somebody has to know who suspects a member later than others: gossip has not brought it there. We have refuted it if
- * the member is us. If it is dead here, our own suspicion shortens the accuser's, where nobody else would confirm it.
+ * What somebody has to know who suspects a member later than others: gossip has not brought it there. If the member has refuted
+ * it, that is the answer. If it is dead here, our own suspicion shortens the accuser's, where nobody else would confirm it.
  */
 export class Answers {
   readonly #context: SwimContext;
@@ -22,7 +22,7 @@ export class Answers {
     const { config, members } = this.#context;
     const known = members.get(name);
     if (!config.deaths.asksBack || known === undefined) return undefined;
-    if (name === config.name) {
+    if (name === config.name || known.status === 'alive') {
       if (!isLater(known.incarnation, incarnation)) return undefined;
       return encodeAlive({ ...known.facts, node: name, incarnation: known.incarnation });
     }

@@ -1,5 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
+import type { Death } from '../findings.ts';
 import type { Accusation } from './claims.ts';
 
 /** For so long after its return a member may still spread what it believed while it was cut off. */
@@ -8,7 +9,7 @@ const DOUBTED_MS = 120_000;
 const ALONE_SCORE = 3;
 /** Fewer missing members than this say nothing about us: in a small cluster one or two hosts are soon half of it. */
 export const MANY_MISSING = 8;
-/** Members that came back and are remembered; the one that failed first gives way. */
+/** Members that came back and are remembered; the one that was missed first gives way. */
 const RETURNED_LIMIT = 1_024;
 
 /**
@@ -17,8 +18,8 @@ const RETURNED_LIMIT = 1_024;
  */
 export class Credibility {
   readonly #context: SwimContext;
-  /** When members failed, the earliest first. */
-  readonly #failedAt = new Map<string, Millis>();
+  /** When members were missed last, the earliest first. */
+  readonly #missedAt = new Map<string, Millis>();
 
   constructor(context: SwimContext) {
     this.#context = context;
@@ -37,12 +38,22 @@ export class Credibility {
     return missing >= MANY_MISSING && (awareness.score >= ALONE_SCORE || missing >= alive);
   }
 
-  /** A member is held for dead. */
-  failed(now: Millis, name: string): void {
-    this.#failedAt.delete(name);
-    this.#failedAt.set(name, now);
-    const first = this.#failedAt.keys().next();
-    if (this.#failedAt.size > RETURNED_LIMIT && first.done !== true) this.#failedAt.delete(first.value);
+  /**
+   * True when others are only told that we suspect a member, not that it is dead: while we are cut off, and where we are
+   * unwell and nobody has confirmed our verdict. Behind a link that loses most, even the suspicion may have reached nobody.
+   */
+  withholds({ from }: Accusation, { confirmations = 0 }: Death): boolean {
+    const { config, awareness } = this.#context;
+    const isAlone = from === config.name && confirmations === 0 && awareness.score >= ALONE_SCORE;
+    return this.isCutOff || (config.deaths.asksBack && isAlone);
+  }
+
+  /** A member is suspected, or held for dead. */
+  missed(now: Millis, name: string): void {
+    this.#missedAt.delete(name);
+    this.#missedAt.set(name, now);
+    const first = this.#missedAt.keys().next();
+    if (this.#missedAt.size > RETURNED_LIMIT && first.done !== true) this.#missedAt.delete(first.value);
   }
 
   /**
@@ -55,6 +66,6 @@ export class Credibility {
     if (this.isCutOff) return true;
     const accuser = members.get(from)?.status;
     if (accuser === 'suspect' || accuser === 'dead') return true;
-    return now - (this.#failedAt.get(from) ?? Number.NEGATIVE_INFINITY) < DOUBTED_MS;
+    return now - (this.#missedAt.get(from) ?? Number.NEGATIVE_INFINITY) < DOUBTED_MS;
   }
 }

@@ -188,10 +188,10 @@ export class Membership {
     known.incarnation = claim.incarnation;
     members.setStatus(known, verdict.status, now);
     if (verdict.status === 'dead') {
-      this.#credibility.failed(now, claim.name);
+      this.#credibility.missed(now, claim.name);
       this.voices.died(claim.name, known.facts.address);
     }
-    if (verdict.status === 'dead' && this.#credibility.isCutOff) {
+    if (verdict.status === 'dead' && this.#credibility.withholds(claim, death)) {
       counters.add('deaths:withheld');
       // We accuse it no more by probing it, and the others on our side need accusers.
       this.#broadcastSuspect({ ...claim, from: this.#context.config.name });
@@ -255,6 +255,7 @@ export class Membership {
     record.incarnation = claim.incarnation;
     members.setStatus(record, 'suspect', now);
     this.#context.counters.metrics?.count('memberlist.msg.suspect', 1);
+    this.#credibility.missed(now, node);
     this.#suspicions.begin(now, claim);
   }
 

@@ -24,6 +24,8 @@ export interface MemberView {
   values(): Iterable<SwimMember>;
   /** As `values`, without an object per record. */
   each(visit: (facts: MemberFacts, incarnation: number, status: SwimStatus) => void): void;
+  /** Up to `count` of those that are wanted, at random. */
+  pick(count: number, isWanted: (member: SwimMember) => boolean): readonly SwimMember[];
 }
 
 /** Random draws per wanted member before a table is searched whole; a smaller one is searched at once (memberlist.md 4.1). */

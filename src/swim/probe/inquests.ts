@@ -1,6 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
+import { knockRole } from '../exchange/stream-roles.ts';
 import type { Streams } from '../exchange/streams.ts';
 import { MANY_MISSING } from '../members/credibility.ts';
 import type { Membership } from '../members/membership.ts';
@@ -158,22 +159,12 @@ export class Inquests {
 
   /** Connects to the member's port. Whoever accepts lives. For one that is gone only a refusal leads on. */
   #knock(inquest: Inquest, until: Millis, refused: (now: Millis) => void): void {
-    this.#parts.streams.open(
-      inquest.target.address,
-      {
-        opened: (_now, stream) => {
-          stream.close();
-          this.#close(inquest);
-        },
-        message: (_now, stream) => stream.close(),
-        broken: (at, _stream, trouble) => {
-          if (this.#open.get(inquest.target.name) !== inquest) return;
-          if (trouble.type === 'refused') refused(at);
-          else if (inquest.isGone) this.#close(inquest);
-        },
-      },
-      until,
-    );
+    const role = knockRole((now, answer) => {
+      if (this.#open.get(inquest.target.name) !== inquest) return;
+      if (answer === 'refused') refused(now);
+      else if (answer === 'accepted' || inquest.isGone) this.#close(inquest);
+    });
+    this.#parts.streams.open(inquest.target.address, role, until);
   }
 
   #askUntil(now: Millis, inquest: Inquest, endsAt: Millis): void {

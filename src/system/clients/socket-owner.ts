@@ -92,11 +92,15 @@ async function knowsEveryUser(): Promise<boolean> {
 
 function endText(ip: string, port = 0): SocketEnd {
   const bytes = ipBytes(ip) ?? new Uint8Array(4);
-  const at = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
-  if (bytes.length === 16 && !isMappedV4(bytes)) return { v4: undefined, v6: kernelHex(bytes) + at };
+  if (bytes.length === 16 && !isMappedV4(bytes)) return { v4: undefined, v6: tableAddress(bytes, port) };
   const v4 = bytes.subarray(-4);
   const mapped = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, ...v4);
-  return { v4: kernelHex(v4) + at, v6: kernelHex(mapped) + at };
+  return { v4: tableAddress(v4, port), v6: tableAddress(mapped, port) };
+}
+
+/** An address and its port, as the kernel's tables of sockets show them. */
+export function tableAddress(bytes: Uint8Array, port: number): string {
+  return `${kernelHex(bytes)}:${port.toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
 /** An address as the kernel prints it: each 32-bit word in the machine's own byte order. */

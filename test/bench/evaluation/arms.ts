@@ -29,6 +29,7 @@ export const ARMS: readonly Arm[] = [
   arm('lha-suspicion', 'LHA-Suspicion', { dynamicSuspicion: true }),
   arm('buddy', 'Buddy System', { buddySystem: true }),
   arm('lifeguard', 'Lifeguard, all three', ALL),
+  { ...arm('serf', 'Lifeguard, α = 4, as Serf runs', ALL), alpha: 4 },
   { id: 'shipped', label: 'Lifeguard, α = 4, as agents run', parts: ALL, alpha: 4, beyond: {} },
 ];
 
@@ -44,6 +45,8 @@ export function settingsOf({ parts, alpha, beyond }: Arm): NodeSettings {
   return {
     profile: 'lan',
     snapshot: false,
+    // Every failure is to be counted, also of members that come and go.
+    serf: { steadyMs: 0 },
     swim: { ...beyond, lifeguard: parts, suspicionMult: alpha, enableCompression: false },
   };
 }

@@ -7,7 +7,6 @@ import type { Complain } from '../checks/check.ts';
 import type { QueryCheck } from '../checks/messages.ts';
 import { historyOf } from './history.ts';
 import { keyOf } from './keys.ts';
-import { movesAfterLeaving } from './move.ts';
 import { changeKeys, forceLeave } from './operators.ts';
 import type { Scenario } from './scenario.ts';
 import type { Stage } from './stage.ts';
@@ -20,7 +19,10 @@ import {
   quietNetwork,
   quietQueues,
   sameView,
-} from './trials.ts';
+} from './trials/calm.ts';
+import { flippingLink, healedPartition } from './trials/links.ts';
+import { movesAfterLeaving } from './trials/move.ts';
+import { flood, quickNews } from './trials/news.ts';
 
 /** Snapshot lines reach the disk within half a second. */
 const FLUSHED_MS = 600;
@@ -34,6 +36,8 @@ const OUTCOME_MS = 60_000;
 const LOOK_EVERY_MS = 250;
 /** A false word has reached most before it is asked who believes it. */
 const SLANDER_SPREAD_MS = 5_000;
+/** A trial that takes as long as all others together is made with one seed in so many. */
+const COSTLY_EVERY = 8;
 
 export interface FinaleParts {
   readonly scenario: Scenario;
@@ -75,11 +79,15 @@ export class FinaleRun {
     if (parts.has('move') && stage.wanted.length > 3) this.#move();
     if (parts.has('leave') && stage.wanted.length > 2) this.#leave();
     sameView(this.#parts);
+    quickNews(this.#parts);
     farTimes(this.#parts);
     falseAccusation(this.#parts);
     provenDeath(this.#parts);
     loneAccuser(this.#parts);
+    healedPartition(this.#parts);
+    if (scenario.seed % COSTLY_EVERY === 0) flippingLink(this.#parts);
     confirmedDeath(this.#parts);
+    if (scenario.seed % COSTLY_EVERY === 1) flood(this.#parts);
     quietQueues(this.#parts);
     quietNetwork(this.#parts);
   }

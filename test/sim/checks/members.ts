@@ -63,14 +63,17 @@ export function eventOrderCheck(complain: Complain): Check {
     started: (node) => folds.forget(node),
     published(node, event) {
       folds.take(node, event, (name, from, type) => {
-        if (!LEGAL[from].includes(type))
+        // Only the failure of a member whose return was held may be told again (serf.md 15.4).
+        const isAgain =
+          from === 'failed' && type === 'member-failed' && node.serf.counters.has('flapping:held');
+        if (!LEGAL[from].includes(type) && !isAgain)
           complain(`${node.name} published ${type} of ${name}, which was ${from}`);
       });
     },
   };
 }
 
-/** The events of a process add up to its member list, tags included, at any time. */
+/** The events of a process add up to its member list, tags included, at any time. Who comes and goes stays failed in them. */
 export function foldCheck(complain: Complain): Check {
   const folds = new Folds();
   return {
@@ -80,9 +83,10 @@ export function foldCheck(complain: Complain): Check {
       for (const node of cluster.running) {
         const fold = folds.of(node);
         const members = membersOf(node);
+        const { flapping } = node.serf.peerHealth();
         for (const { name, status, tags } of members) {
           const folded = fold.get(name);
-          if (folded?.standing !== standingOf(status)) {
+          if (folded?.standing !== (flapping.has(name) ? 'failed' : standingOf(status))) {
             complain(
               `${node.name} lists ${name} as ${status}, its events say ${folded?.standing ?? 'unknown'}`,
             );

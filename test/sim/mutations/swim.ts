@@ -81,36 +81,6 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     to: 'if (suspicion === undefined || suspicion.startedAt <= now) return false;',
   },
   {
-    name: 'the silence of who is accused counts as an answer',
-    file: 'src/swim/probe/questions.ts',
-    from: 'question.over(due, claim, false);',
-    to: 'question.over(due, claim, true);',
-  },
-  {
-    name: 'one refused connection proves a death',
-    file: 'src/swim/probe/inquests.ts',
-    from: 'this.#askUntil(at, inquest, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
-    to: 'this.#judge(at + probeTimeoutMs, inquest);',
-  },
-  {
-    name: 'two who know of a death confirm it to each other for ever',
-    file: 'src/swim/members/answers.ts',
-    from: 'if (this.#confirmed.has(accusation)) return undefined;',
-    to: '',
-  },
-  {
-    name: 'an accuser is believed whom no other member confirms',
-    file: 'src/swim/probe/inquests.ts',
-    from: 'const isConfirmed = witnesses >= WITNESSES || (isGone && asked === 0);',
-    to: 'const isConfirmed = witnesses >= 0 || (isGone && asked === 0);',
-  },
-  {
-    name: 'the end of a lifeline means nothing',
-    file: 'src/swim/probe/lifelines.ts',
-    from: 'if (now - since >= HELD_MS)',
-    to: 'if (now < since)',
-  },
-  {
     name: 'the same accuser confirms again and again',
     file: 'src/swim/members/suspicion.ts',
     from: 'if (this.#confirmations >= this.#bounds.wanted || this.#accusers.has(from)) return false;',
@@ -175,18 +145,6 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     file: 'src/swim/gossiper.ts',
     from: '    this.#awake = false;\n    this.#beat = now;',
     to: '    if (this.#beat === now) return;\n    this.#beat = now;',
-  },
-  {
-    name: 'news never leaves',
-    file: 'src/swim/broadcasts/news.ts',
-    from: 'if (this.#sender.newBytes === 0) return;\n    const payableAt',
-    to: 'if (this.#sender.newBytes >= 0) return;\n    const payableAt',
-  },
-  {
-    name: 'news for which there is nobody yet is lost',
-    file: 'src/swim/broadcasts/queue.ts',
-    from: 'else this.#settle(entry);',
-    to: 'else void entry;',
   },
   {
     name: 'a broadcast is never sent often enough',

@@ -12,7 +12,7 @@ function leave(seed: number, ours: number): { told: Set<string>; lastMs: number 
   const { world } = cluster;
   const settings = (i: number): NodeSettings => ({
     snapshot: false,
-    ...(i >= ours ? { swim: { ...MEMBERLIST_ONLY, newsAtOnce: false } } : {}),
+    ...(i >= ours ? { swim: MEMBERLIST_ONLY } : {}),
   });
   const nodes = formConverged(cluster, MEMBERS, settings);
   // Rounds of gossip are at another place each time.

@@ -46,16 +46,16 @@ describe('stories', () => {
           1.250 n3 ends: crashed
           4.679 n1 member-failed n3
           4.680 n2 member-failed n3
-         32.300 n1 ends: crashed
-         33.300 n1 starts at 10.0.0.1
-         33.300 n1 member-join n1
-         33.304 n1 member-join n2
-         43.800 n1 ends: crashed
-         45.055 n2 member-failed n1
-         49.300 n1 starts at 10.0.0.1
-         49.300 n1 member-join n1
-         49.304 n1 member-join n2
-         49.305 n2 member-join n1"
+         35.360 n2 ends: crashed
+         36.360 n2 starts at 10.0.0.2
+         36.360 n2 member-join n2
+         36.364 n2 member-join n1
+         46.860 n2 ends: crashed
+         48.115 n1 member-failed n2
+         52.360 n2 starts at 10.0.0.2
+         52.360 n2 member-join n2
+         52.364 n2 member-join n1
+         52.365 n1 member-join n2"
     `);
   });
 
@@ -86,24 +86,24 @@ describe('stories', () => {
           6.254 n2 member-join n3
           6.255 n3 member-join n2
           6.255 n1 member-join n2
-         30.750 n2 ends: crashed
-         31.750 n2 starts at 10.0.0.2
-         31.750 n2 member-join n2
-         31.754 n2 member-join n3
-         31.754 n2 member-join n1
-         42.250 n2 ends: crashed
-         43.505 n1 member-failed n2
-         43.505 n3 member-failed n2
-         47.750 n2 starts at 10.0.0.2
-         47.750 n2 member-join n2
-         47.754 n2 member-join n1
-         47.754 n2 member-join n3
-         47.755 n3 member-join n2
-         47.755 n1 member-join n2
-         52.070 n2 member-failed n3
-         52.071 n1 member-failed n3
-         60.004 n1 member-join n3
-         60.004 n2 member-join n3"
+         32.760 n3 ends: crashed
+         33.760 n3 starts at 10.0.0.3
+         33.760 n3 member-join n3
+         33.764 n3 member-join n2
+         33.764 n3 member-join n1
+         44.260 n3 ends: crashed
+         45.515 n2 member-failed n3
+         45.515 n1 member-failed n3
+         49.760 n3 starts at 10.0.0.3
+         49.760 n3 member-join n3
+         49.764 n3 member-join n1
+         49.764 n3 member-join n2
+         49.765 n1 member-join n3
+         49.765 n2 member-join n3
+         54.679 n1 member-failed n2
+         54.680 n3 member-failed n2
+         58.492 n3 member-join n2
+         58.492 n1 member-join n2"
     `);
   });
 });

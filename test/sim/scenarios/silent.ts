@@ -3,7 +3,6 @@ import { ascending, quantile } from '../../../src/base/math.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import type { SwimConfig } from '../../../src/swim/config.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
 import { formConverged } from '../converged.ts';
 
@@ -20,9 +19,6 @@ const RUNS = Number(values.runs);
 const MOST = Number(values.most);
 const SETTLE_MS = 12_000;
 const GIVE_UP_MS = 120_000;
-
-/** What a node does: as Serf's agents, or all that ours do. */
-const SERF: Partial<SwimConfig> = { ...MEMBERLIST_ONLY, newsAtOnce: false };
 
 interface Setting {
   readonly members: number;
@@ -43,7 +39,10 @@ function run({ members, dying, isHostUp = false, serfs }: Setting, seed: number)
   const { world } = cluster;
   Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
   const isSerf = (i: number): boolean => Math.floor((i + 1) * serfs) > Math.floor(i * serfs);
-  const nodes = formConverged(cluster, members, (i) => ({ snapshot: false, swim: isSerf(i) ? SERF : {} }));
+  const nodes = formConverged(cluster, members, (i) => ({
+    snapshot: false,
+    swim: isSerf(i) ? MEMBERLIST_ONLY : {},
+  }));
   world.run(SETTLE_MS + 1_000 * seededRandom(seed, 'schedule').float());
   const victims = new Set(nodes.slice(-dying).map(({ name }) => name));
   const diedAt = world.now;

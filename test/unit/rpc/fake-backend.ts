@@ -138,7 +138,7 @@ export class FakeBackend implements RpcBackend {
     this.#note('forceLeave', node, prune);
   }
 
-  userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): void {
+  async userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): Promise<void> {
     this.#note('userEvent', name, payload === null ? null : Buffer.from(payload).toString(), coalesce);
   }
 

@@ -48,6 +48,7 @@ function node(settings: SerfSettings = {}) {
     lagged() {},
     attend() {},
     hurry() {},
+    knock() {},
     preload() {},
     loads: () => [],
     nextDeadline: () => Number.POSITIVE_INFINITY,
@@ -62,6 +63,7 @@ function node(settings: SerfSettings = {}) {
     detours: new Map(),
     members: {
       heardAt: undefined,
+      pick: () => [],
       get size() {
         return 1 + up.size;
       },

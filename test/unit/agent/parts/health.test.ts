@@ -18,6 +18,7 @@ function node() {
     behind: 0,
     suspects: new Set<string>(),
     detours: new Map<string, 'others' | 'tcp'>(),
+    flapping: new Set<string>(),
     needsRestart: [] as string[],
     network: new Map<string, string>(),
     renderers: [] as (typeof RENDERERS)[number][],
@@ -34,7 +35,12 @@ function node() {
       members: () => world.members,
       stats: () => new Map([['health_score', world.score]]),
       counters: () => new Map([['snapshot-behind', world.behind]]),
-      peerHealth: () => ({ heardAt: undefined, suspects: world.suspects, detours: world.detours }),
+      peerHealth: () => ({
+        heardAt: undefined,
+        suspects: world.suspects,
+        detours: world.detours,
+        flapping: world.flapping,
+      }),
       remembered: () => [],
       joinFailures: () =>
         world.unjoined.map((text, i) => ({
@@ -62,6 +68,15 @@ function node() {
 
 const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
   problems.map(({ what, severity }) => `${severity} ${what}`);
+
+describe('a member that comes and goes', () => {
+  it('is named, since it is listed as alive and missing in files', () => {
+    const { world, health } = node();
+    world.flapping.add('other');
+    expect(whats(health())).toEqual(['warning flapping']);
+    expect(health().problems[0]?.text).toContain('the link to other comes and goes');
+  });
+});
 
 describe('a node out of service', () => {
   it('says who took it out, and which checks fail, without a word that they printed', () => {

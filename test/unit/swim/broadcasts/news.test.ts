@@ -59,7 +59,7 @@ describe('an agent of Serf among few of ours, in virtual time', () => {
         swim: {
           pushPullIntervalMs: 0,
           retransmitMult,
-          ...(i === 0 ? { ...MEMBERLIST_ONLY, newsAtOnce: false } : {}),
+          ...(i === 0 ? MEMBERLIST_ONLY : {}),
         },
       }));
       world.run(4000);

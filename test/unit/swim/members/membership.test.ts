@@ -237,7 +237,6 @@ describe('an alive message', () => {
 describe('an accusation', () => {
   it.each([
     ['a suspect message about an unknown name', suspect('nobody', 1)],
-    ['a suspect message about an older incarnation', suspect('b', 1)],
     ['a dead message about an unknown name', dead('nobody', 1)],
     ['a dead message about an older incarnation', dead('b', 1)],
   ])('is ignored: %s', (_case, message) => {
@@ -317,6 +316,18 @@ describe('a suspect message', () => {
     expect(answer?.to).toEqual(THERE);
     expect(decodeAlive(answer!.message.subarray(1))).toMatchObject({ node: 'a', incarnation });
     expect(node.swim.healthScore).toBe(1);
+  });
+
+  it('that other members have refuted is answered too, by one datagram however many they are', () => {
+    const node = settled();
+    const names = ['p', 'q', 'r', 's'];
+    const refutation = { incarnation: 2, meta: new Uint8Array(500) };
+    for (const [i, name] of names.entries()) node.hear(aliveOf(name, 20 + i, refutation));
+    node.said();
+    node.hear(encodeCompound(names.map((name) => suspect(name, 1))));
+    const answers = node.said().map(({ to, message }) => [to, decodeAlive(message.subarray(1)).incarnation]);
+    expect(answers).toEqual(Array(2).fill([THERE, 2]));
+    expect(node.swim.members.counts.suspect).toBe(0);
   });
 
   it('about members that are dead here is confirmed once to each accuser, in one datagram', () => {

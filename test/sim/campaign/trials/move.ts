@@ -1,6 +1,6 @@
-import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { separate } from '../../../src/sim/world/network/weather.ts';
-import type { TrialParts } from './trials.ts';
+import type { SimNode } from '../../../../src/sim/cluster/node.ts';
+import { separate } from '../../../../src/sim/world/network/weather.ts';
+import type { TrialParts } from './calm.ts';
 
 /** Within this a node that leaves is gone, and whoever hears of it knows. */
 const LEFT_MS = 15_000;

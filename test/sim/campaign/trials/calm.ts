@@ -1,17 +1,17 @@
-import { hostPort } from '../../../src/base/address.ts';
-import type { Millis } from '../../../src/base/machine.ts';
-import type { Random } from '../../../src/base/random.ts';
-import { leaveCodec, userEventCodec } from '../../../src/serf/messages.ts';
-import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { separate } from '../../../src/sim/world/network/weather.ts';
-import { PROFILES } from '../../../src/swim/config.ts';
-import type { SwimStatus } from '../../../src/swim/delegate.ts';
-import { suspicionBounds } from '../../../src/swim/members/suspicion.ts';
-import { encodeSuspect } from '../../../src/swim/messages/messages.ts';
-import type { Complain } from '../checks/check.ts';
-import { historyOf } from './history.ts';
-import type { Scenario } from './scenario.ts';
-import type { Stage } from './stage.ts';
+import { hostPort } from '../../../../src/base/address.ts';
+import type { Millis } from '../../../../src/base/machine.ts';
+import type { Random } from '../../../../src/base/random.ts';
+import { leaveCodec, userEventCodec } from '../../../../src/serf/messages.ts';
+import type { SimNode } from '../../../../src/sim/cluster/node.ts';
+import { separate } from '../../../../src/sim/world/network/weather.ts';
+import { PROFILES } from '../../../../src/swim/config.ts';
+import type { SwimStatus } from '../../../../src/swim/delegate.ts';
+import { suspicionBounds } from '../../../../src/swim/members/suspicion.ts';
+import { encodeSuspect } from '../../../../src/swim/messages/messages.ts';
+import type { Complain } from '../../checks/check.ts';
+import { historyOf } from '../history.ts';
+import type { Scenario } from '../scenario.ts';
+import type { Stage } from '../stage.ts';
 
 /**
  * What a calm cluster owes within a time of its own, much shorter than the one for convergence: the same view of everybody's
@@ -269,7 +269,7 @@ function accuseTheDead({ cluster }: Stage): void {
 const GOSSIPED: ReadonlySet<string> = new Set(['intent queue', 'query queue', 'event queue', 'broadcasts']);
 
 /** Lets the cluster come to rest; false when somebody is not well by then. */
-function isSettled({ stage }: TrialParts): boolean {
+export function isSettled({ stage }: TrialParts): boolean {
   const well = (): boolean =>
     stage.wanted.every(
       (node) =>
@@ -295,7 +295,7 @@ function storiesOf(node: SimNode): ReadonlyMap<string, string> {
   );
 }
 
-function publishedOf(node: SimNode, type: string, name: string): number {
+export function publishedOf(node: SimNode, type: string, name: string): number {
   return historyOf(node).filter(
     ({ event }) =>
       event.type === type && 'members' in event && event.members.some((member) => member.name === name),

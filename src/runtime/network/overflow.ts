@@ -1,0 +1,15 @@
+import { promises } from 'node:fs';
+import { ipBytes } from '../../base/address.ts';
+import type { Address } from '../../base/machine.ts';
+import { tableAddress } from '../../system/clients/socket-owner.ts';
+
+/**
+ * Datagrams for the UDP socket at this address that the kernel has dropped since it was bound, mostly because its buffer was
+ * full (proc(5)). 0 where the system does not tell.
+ */
+export async function droppedDatagrams({ ip, port }: Address): Promise<number> {
+  const bytes = ipBytes(ip) ?? new Uint8Array(4);
+  const table = bytes.length === 4 ? '/proc/net/udp' : '/proc/net/udp6';
+  const rows = await promises.readFile(table, 'latin1').catch(() => '');
+  return Number(new RegExp(`: ${tableAddress(bytes, port)} .* (\\d+) *$`, 'm').exec(rows)?.[1] ?? 0);
+}

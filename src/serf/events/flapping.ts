@@ -1,0 +1,114 @@
+import { formatDuration } from '../../base/duration.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { MemberEvent, MemberInfo } from '../../events/event.ts';
+import type { SerfContext } from '../context.ts';
+
+/** Where more than this share of all members flap, the fault is the network's or our own, and nothing is held. */
+const FEW_SHARE = 0.2;
+/** Members watched at one time; more fail together only in a partition. */
+const MAX_WATCHED = 1_024;
+/** Who has heard nobody for so many probe intervals is cut off itself. */
+const SILENT_PROBES = 2;
+
+/** A member that failed or came back a short time ago. */
+interface Watched {
+  /** As in its last event. */
+  member: MemberInfo;
+  isUp: boolean;
+  /** Events of members that had gone out when it came back. */
+  toldBefore: number;
+  /** Handlers ran while it was up and held: one that asked for the list of members has seen it alive. */
+  wasSeen: boolean;
+}
+
+/**
+ * Keeps a member with a bad link from coming and going at handlers (serf.md 15.4). One that fails, returns and fails again
+ * stays failed in events until it has been there for `steadyMs`. The table of members always says what is true now.
+ */
+export class FlappingMembers {
+  readonly #context: SerfContext;
+  readonly #sink: (now: Millis, event: MemberEvent) => void;
+  readonly #watched = new Map<string, Watched>();
+  readonly #held = new Set<string>();
+  #told = 0;
+
+  /** @param sink gets the events that are not held, in order */
+  constructor(context: SerfContext, sink: (now: Millis, event: MemberEvent) => void) {
+    this.#context = context;
+    this.#sink = sink;
+  }
+
+  /** Members that stay failed in events for now, whatever they do. */
+  get held(): ReadonlySet<string> {
+    return this.#held;
+  }
+
+  /** Takes an event of one member, as they are before they are merged. */
+  accept(now: Millis, event: MemberEvent): void {
+    const { type, members } = event;
+    const [member] = members;
+    if (member === undefined) return;
+    const isOver = type === 'member-leave' || type === 'member-reap';
+    if (isOver) this.#forget(member.name);
+    if (this.#held.has(member.name)) this.#context.counters.add('flapping:held');
+    else this.#tell(now, event);
+    if (!isOver) this.#follow(now, member, type !== 'member-failed');
+  }
+
+  /** The member is steady, or its link is not to blame: what was held of it is told, and its past no longer counts. */
+  release(now: Millis, name: string): void {
+    const watched = this.#held.has(name) ? this.#watched.get(name) : undefined;
+    this.#forget(name);
+    if (watched === undefined) return;
+    const { member, isUp, wasSeen } = watched;
+    if (isUp || wasSeen) this.#tell(now, { type: isUp ? 'member-join' : 'member-failed', members: [member] });
+  }
+
+  #follow(now: Millis, member: MemberInfo, isUp: boolean): void {
+    const { config, deadlines } = this.#context;
+    const { name } = member;
+    const before = this.#watched.get(name);
+    if (before === undefined && (isUp || config.steadyMs === 0 || this.#watched.size >= MAX_WATCHED)) return;
+    if (before?.isUp === isUp) {
+      before.member = member;
+      return;
+    }
+    const isHeld = before !== undefined && this.#held.has(name);
+    const wasSeen = isHeld && (before.wasSeen || (before.isUp && before.toldBefore < this.#told));
+    this.#watched.set(name, { member, isUp, toldBefore: this.#told, wasSeen });
+    const forMs = isUp ? config.steadyMs : config.flapTimeoutMs;
+    deadlines.set(`flapping:${name}`, now + forMs, (due) => this.release(due, name));
+    if (isUp && isHeld) this.#heldBack(now, name);
+    if (!isUp && before !== undefined) this.#failedAgain(now, name);
+  }
+
+  /** A host that takes or refuses a connection has its link: somebody ended or stopped the process, and waits for it. */
+  #failedAgain(now: Millis, name: string): void {
+    const { swim, config } = this.#context;
+    const address = swim.members.get(name)?.facts.address;
+    const silentMs = now - (swim.members.heardAt ?? Number.NEGATIVE_INFINITY);
+    if (address === undefined || silentMs > SILENT_PROBES * config.swim.probeIntervalMs) return;
+    this.#held.add(name);
+    swim.knock(now, address, (at) => this.release(at, name));
+  }
+
+  #heldBack(now: Millis, name: string): void {
+    const { swim, config } = this.#context;
+    if (this.#held.size > Math.max(1, FEW_SHARE * swim.members.size)) {
+      for (const each of [...this.#held]) this.release(now, each);
+      return;
+    }
+    const text = `${name} comes and goes: handlers hear that it is back once it has stayed for ${formatDuration(config.steadyMs)}`;
+    this.#context.log('WARN', 'Member comes and goes', text, { member: name });
+  }
+
+  #tell(now: Millis, event: MemberEvent): void {
+    this.#told += 1;
+    this.#sink(now, event);
+  }
+
+  #forget(name: string): void {
+    this.#held.delete(name);
+    if (this.#watched.delete(name)) this.#context.deadlines.cancel(`flapping:${name}`);
+  }
+}

@@ -1,0 +1,78 @@
+import { CodedError } from '../../base/errors.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { SerfContext } from '../context.ts';
+
+/** A receipt is asked for after so many events, or so many of their bytes. */
+const BATCH_EVENTS = 64;
+const BATCH_BYTES = 8 * 1024;
+/** Batches that may be under way: about what a socket holds, and half of the events that a member takes late. */
+const OPEN_BATCHES = 16;
+/** A receipt that has not come by then was lost. */
+const RECEIPT_MS = 5_000;
+
+/** Who was asked whether it has read a batch, and when. */
+interface Receipt {
+  readonly member: string;
+  readonly askedAt: Millis;
+}
+
+/**
+ * Keeps our own user events from outrunning the cluster (serf.md 9.3). After each batch one member is pinged. It reads its
+ * datagrams in order, so its ack is a receipt: it is no further behind than that. One slow member among many holds nobody up.
+ */
+export class EventPace {
+  readonly #context: SerfContext;
+  /** The oldest first. */
+  #open: Receipt[] = [];
+  #events = 0;
+  #bytes = 0;
+
+  constructor(context: SerfContext) {
+    this.#context = context;
+  }
+
+  /** False while so many receipts are missing that another event would be lost on its way. */
+  hasRoom(now: Millis): boolean {
+    if (this.#open.length < OPEN_BATCHES) return true;
+    const { members } = this.#context.swim;
+    this.#open = this.#open.filter(
+      ({ member, askedAt }) => now - askedAt < RECEIPT_MS && members.get(member)?.status === 'alive',
+    );
+    return this.#open.length < OPEN_BATCHES;
+  }
+
+  /**
+   * Counts an event of ours that is about to leave.
+   *
+   * @throws CodedError `ERR_EVENT_BACKLOG` where there is no room for it
+   */
+  admit(now: Millis, sizeBytes: number): void {
+    if (!this.hasRoom(now)) {
+      this.#context.counters.add('drop:event-backlog');
+      throw new CodedError(
+        'ERR_EVENT_BACKLOG',
+        `more events than the cluster can carry: members such as ${this.#open[0]?.member} have not read the last ones yet. ` +
+          'This one was not sent; send it again in a few seconds',
+      );
+    }
+    this.#events += 1;
+    this.#bytes += sizeBytes;
+    if (this.#events >= BATCH_EVENTS || this.#bytes >= BATCH_BYTES) this.#askForReceipt(now);
+  }
+
+  #askForReceipt(now: Millis): void {
+    const { swim, self } = this.#context;
+    this.#events = 0;
+    this.#bytes = 0;
+    const [reader] = swim.members.pick(1, ({ status, facts }) => status === 'alive' && facts.name !== self);
+    if (reader === undefined) return;
+    const { name, address } = reader.facts;
+    const receipt = { member: name, askedAt: now };
+    this.#open.push(receipt);
+    swim.contact(now, address, name, () => {
+      // It stands for the member's earlier ones too, which may have been lost.
+      const last = this.#open.indexOf(receipt);
+      this.#open = this.#open.filter(({ member }, at) => member !== name || at > last);
+    });
+  }
+}

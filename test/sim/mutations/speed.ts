@@ -1,0 +1,113 @@
+import type { Mutation } from './mutation.ts';
+
+/** Bugs of the rules that Serf does not have: rings, inquests, doubts, flapping members, the pace of events. */
+export const SPEED_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'the silence of who is accused counts as an answer',
+    file: 'src/swim/probe/questions.ts',
+    from: 'question.over(due, claim, false);',
+    to: 'question.over(due, claim, true);',
+  },
+  {
+    name: 'one refused connection proves a death',
+    file: 'src/swim/probe/inquests.ts',
+    from: 'this.#askUntil(at, inquest, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
+    to: 'this.#judge(at + probeTimeoutMs, inquest);',
+  },
+  {
+    name: 'two who know of a death confirm it to each other for ever',
+    file: 'src/swim/members/answers.ts',
+    from: 'if (this.#confirmed.has(accusation)) return undefined;',
+    to: '',
+  },
+  {
+    name: 'an accuser is believed whom no other member confirms',
+    file: 'src/swim/probe/inquests.ts',
+    from: 'const isConfirmed = witnesses >= WITNESSES || (isGone && asked === 0);',
+    to: 'const isConfirmed = witnesses >= 0 || (isGone && asked === 0);',
+  },
+  {
+    name: 'the end of a lifeline means nothing',
+    file: 'src/swim/probe/lifelines.ts',
+    from: 'if (now - since >= HELD_MS)',
+    to: 'if (now < since)',
+  },
+  {
+    name: 'news never leaves',
+    file: 'src/swim/broadcasts/news.ts',
+    from: 'if (this.#sender.newBytes === 0) return;\n    const payableAt',
+    to: 'if (this.#sender.newBytes >= 0) return;\n    const payableAt',
+  },
+  {
+    name: 'news for which there is nobody yet is lost',
+    file: 'src/swim/broadcasts/queue.ts',
+    from: 'else this.#settle(entry);',
+    to: 'else void entry;',
+  },
+  {
+    name: 'rings never follow who comes and goes',
+    file: 'src/swim/members/rings.ts',
+    from: 'if (this.#isStale || name === this.#self) return;',
+    to: 'return;',
+  },
+  {
+    name: 'everybody has the same successors',
+    file: 'src/swim/members/rings.ts',
+    from: '(place - own) >>> 0',
+    to: 'place',
+  },
+  {
+    name: 'credit for news is never earned again',
+    file: 'src/swim/broadcasts/news.ts',
+    from: 'const payableAt = this.#wholeAt - (BURST - 1) * this.#earnMs;',
+    to: 'const payableAt = this.#waits ? now : now + this.#earnMs;',
+  },
+  {
+    name: 'an event that comes back is passed on again',
+    file: 'src/serf/delegate.ts',
+    from: 'if (queues.isEcho(payload)) {',
+    to: "if (queues.isEcho(payload)) {\nif (queues.events.size < 3) queues.pass('events', payload);",
+  },
+  {
+    name: 'a restart has no grace',
+    file: 'src/swim/probe/inquests.ts',
+    from: 'const GRACE_MS = 1_250;',
+    to: 'const GRACE_MS = 700;',
+  },
+  {
+    name: 'whoever was cut off is believed, by itself and by others',
+    file: 'src/swim/config.ts',
+    from: 'deaths: { asksBack: true, inquests: true },',
+    to: 'deaths: { asksBack: false, inquests: true },',
+  },
+  {
+    name: 'a flapping member is never held',
+    file: 'src/serf/events/flapping.ts',
+    from: 'this.#held.add(name);',
+    to: '',
+  },
+  {
+    name: 'a flapping member is held for ever',
+    file: 'src/serf/events/flapping.ts',
+    from: '(due) => this.release(due, name)',
+    to: '() => undefined',
+  },
+  {
+    name: 'the return of a flapping member is never told',
+    file: 'src/serf/events/flapping.ts',
+    from: 'if (isUp || wasSeen)',
+    to: 'if (!isUp && wasSeen)',
+  },
+  {
+    name: 'events need no receipts',
+    file: 'src/serf/events/pace.ts',
+    from: 'this.#open.push(receipt);',
+    to: '',
+  },
+  {
+    name: 'receipts make no room',
+    file: 'src/serf/events/pace.ts',
+    from: 'member !== name || at > last',
+    to: 'true',
+  },
+];

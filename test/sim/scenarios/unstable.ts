@@ -1,0 +1,94 @@
+import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
+import type { SimNode } from '../../../src/sim/cluster/node.ts';
+import { deafen, mute, separate, type Weather } from '../../../src/sim/world/network/weather.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { formConverged } from '../converged.ts';
+
+/**
+ * Faults that make members come and go, after Rapid (Suresh et al., USENIX ATC 2018): a few members of many are reached
+ * badly or in one direction only. Counts what handlers are told, for nodes that treat claims as memberlist does and for ours.
+ */
+
+const SECOND = 1_000;
+const FAULT_MS = 240 * SECOND;
+const REST_MS = 90 * SECOND;
+const FLIP_MS = 20 * SECOND;
+
+type Fault = (cluster: SimCluster, bad: readonly SimNode[], all: readonly SimNode[]) => void;
+
+/** What happens to the bad ones for four minutes. */
+export const FAULTS: readonly (readonly [what: string, fault: Fault])[] = [
+  ['hear nobody', cutWith(deafen)],
+  ['are heard by nobody', cutWith(mute)],
+  ['lose 80 % of their datagrams', lossy({ loss: 0.8 })],
+  ['lose 80 % of all packets, so that TCP takes seconds', lossy({ loss: 0.8, streamLatencyMs: 5 * SECOND })],
+  [
+    'are cut off every other 20 s',
+    ({ world }, bad) => {
+      for (let passed = 0; passed < FAULT_MS; passed += 2 * FLIP_MS) {
+        world.partition(separate(bad.map(({ address }) => address)));
+        world.run(FLIP_MS);
+        world.heal();
+        world.run(FLIP_MS);
+      }
+    },
+  ],
+];
+
+function cutWith(cut: typeof deafen): Fault {
+  return ({ world }, bad) => {
+    world.partition(cut(bad.map(({ address }) => address)));
+    world.run(FAULT_MS);
+    world.heal();
+  };
+}
+
+function lossy(losses: Partial<Weather>): Fault {
+  return ({ world }, bad, all) => {
+    const setLinks = (weather: Weather | undefined): void => {
+      for (const { address } of bad) {
+        for (const { address: other } of all) {
+          world.link(address, other, weather);
+          world.link(other, address, weather);
+        }
+      }
+    };
+    setLinks({ ...world.weather, ...losses });
+    world.run(FAULT_MS);
+    setLinks(undefined);
+  };
+}
+
+/** What the handlers of healthy members were told. */
+export interface Told {
+  /** Reports of healthy members as failed, at all of them together. */
+  readonly healthy: number;
+  /** How often one of them heard that one faulty member failed, and that it is back; on average. */
+  readonly fails: number;
+  readonly returns: number;
+}
+
+/** Gives one in a hundred members a fault; at least one. */
+export function told(fault: Fault, members: number, seed: number, rules: 'ours' | 'serf'): Told {
+  const cluster = new SimCluster({ seed });
+  const settings = rules === 'ours' ? {} : { swim: MEMBERLIST_ONLY, serf: { steadyMs: 0 } };
+  const all = formConverged(cluster, members, { snapshot: false, ...settings });
+  const bad = all.slice(0, Math.ceil(members / 100));
+  const names = new Set(bad.map(({ name }) => name));
+  let [healthy, fails, returns] = [0, 0, 0];
+  cluster.watch({
+    published(node, event) {
+      if (names.has(node.name) || !('members' in event)) return;
+      for (const { name } of event.members) {
+        if (event.type === 'member-failed' && !names.has(name)) healthy += 1;
+        else if (event.type === 'member-failed') fails += 1;
+        else if (event.type === 'member-join' && names.has(name)) returns += 1;
+      }
+    },
+  });
+  cluster.world.run(10 * SECOND);
+  fault(cluster, bad, all);
+  cluster.world.run(REST_MS);
+  const pairs = bad.length * (members - bad.length);
+  return { healthy, fails: fails / pairs, returns: returns / pairs };
+}

@@ -1,0 +1,73 @@
+import { describe, expect, it } from 'vitest';
+import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
+import type { SimNode } from '../../../../src/sim/cluster/node.ts';
+import { formConverged } from '../../../sim/converged.ts';
+
+/** A cluster whose first member sends. */
+function scene(members: number) {
+  const cluster = new SimCluster({ seed: 1 });
+  const { world } = cluster;
+  const nodes = formConverged(cluster, members, { snapshot: false, swim: { pushPullIntervalMs: 0 } });
+  const [sender, ...others] = nodes as [SimNode, ...SimNode[]];
+  world.run(4_000);
+  /** How many of the events were taken. */
+  const send = (count: number, everyMs: number, payload: Uint8Array | null = null): number => {
+    let taken = 0;
+    for (let i = 0; i < count; i += 1) {
+      if (sender.userEvent('e', payload)) taken += 1;
+      if (everyMs > 0) world.run(everyMs);
+    }
+    return taken;
+  };
+  const counts = (name: string): number[] => others.map(({ serf }) => serf.counters.get(name) ?? 0);
+  return { world, sender, others, send, counts };
+}
+
+describe('more events than the cluster has read', () => {
+  it('are refused and counted; those that were taken arrive, and then there is room again', () => {
+    const { world, sender, send, counts } = scene(3);
+    expect(send(2_000, 0)).toBe(1_024);
+    world.command(sender.address, (now) => {
+      expect(() => sender.serf.userEvent(now, 'e', null, false)).toThrow(/can carry: members such as n[23] /);
+    });
+    expect(sender.serf.counters.get('drop:event-backlog')).toBe(1);
+    world.run(10);
+    expect(send(1, 1_000)).toBe(1);
+    expect(counts('serf.events')).toEqual([1_025, 1_025]);
+  });
+
+  it('are fewer where they are large', () => {
+    expect(scene(3).send(2_000, 0, new Uint8Array(400))).toBeLessThan(320);
+  });
+
+  it('are taken again when those who do not read are missing', () => {
+    const { world, others, send } = scene(2);
+    others[0]?.pause();
+    send(2_000, 0);
+    expect(send(1, 0)).toBe(0);
+    world.run(3_000);
+    expect(send(2_000, 0)).toBe(2_000);
+  });
+});
+
+describe('a stream of 500 events a second is not held up', () => {
+  it('by one member that has stopped', () => {
+    const { others, send } = scene(4);
+    others[0]?.pause();
+    expect(send(4_000, 2)).toBe(4_000);
+  });
+
+  it('by a network that loses a fifth', () => {
+    const { world, send } = scene(6);
+    world.weather.loss = 0.2;
+    expect(send(4_000, 2)).toBe(4_000);
+  });
+});
+
+it('after a burst nothing is repeated that is too old for the others', () => {
+  const { world, send, counts } = scene(8);
+  expect(send(4_000, 0.2)).toBe(4_000);
+  world.run(20_000);
+  expect(counts('serf.events')).toEqual(Array(7).fill(4_000));
+  expect(counts('drop:event-too-old')).toEqual(Array(7).fill(0));
+});
