@@ -21,6 +21,8 @@ const OWN_COMMANDS =
   /(?:^|[\s;&|()`])(?:\.|alias|command|eval|exec|hash|jobs|local|return|set|times|trap|type|unset)(?![\w./=-])/;
 /** What goes on in another line. */
 const MORE_LINES = /\n|<<|\\$/;
+/** A path, `echo` or `printf`, with words and redirections that change nothing in the shell that reads them. */
+const ONE_COMMAND = /^(?:[\w.-]*\/[\w./-]*|echo|printf)(?:[ \t](?:[^;&|(){}`]|(?<=>)&\d\b)*)?$/;
 
 /** What a shell changes by itself. */
 const VOLATILE_NAMES = ['SHLVL', '_'];
@@ -85,36 +87,43 @@ function assignment(name: string, value: string): string {
   return `${name}=${quoted(value)} `;
 }
 
-/** True for a line of which no word could tell a copy of a shell from a new one. */
-export function mayRunInCopy(script: string): boolean {
+/** Who runs a script: a new shell, a copy of the launcher for half of that, or the launcher itself for next to nothing. */
+export type Shell = 'new' | 'copy' | 'launcher';
+
+/** The cheapest shell that no word of a line could tell from a new one. Its syntax has to be right. */
+export function cheapestShell(script: string): Shell {
   const unquoted = script.replace(/['"\\]/g, '');
-  return !MORE_LINES.test(script) && !OF_THE_SHELL.test(script) && !OWN_COMMANDS.test(unquoted);
+  if (MORE_LINES.test(script) || OF_THE_SHELL.test(script) || OWN_COMMANDS.test(unquoted)) return 'new';
+  // The launcher's `$?` is that of its own last command: 0, as in a new shell.
+  return ONE_COMMAND.test(script) ? 'launcher' : 'copy';
 }
 
 /** Where a job goes to. */
 export interface JobTarget {
   /** Names of the pipes for stdout, and where they are kept apart, stderr. */
   readonly outputs: readonly string[];
-  /** A copy of the launcher runs the script. Only for one that `mayRunInCopy`, and whose syntax is known to be right. */
-  readonly copies: boolean;
+  readonly shell: Shell;
 }
 
 /**
- * The lines that run a script once; undefined for what does not fit into them. The shell's own stderr stays free for what
- * it has to say itself, so the script's is opened by its own first words. A copy of the shell costs half of what another one
- * does. In `eval` it counts lines anew, for its messages, and for the `exit` it waits for a program, whose signal it tells.
+ * The command that runs a script. The launcher's stderr stays free for what it has to say of another shell, so that one opens
+ * the script's by its own first words. In `eval` lines are counted anew, for messages; for the `exit` a copy waits for a
+ * program, whose signal it tells.
  */
-export function jobOf(
+function commandOf(
   { script, variables, apart }: ShellLine,
-  input: Uint8Array,
-  { outputs: [output = '', errors = ''], copies }: JobTarget,
-): Buffer | undefined {
-  const errorsTo = apart ? ` 3>${errors}` : '';
-  const opening = apart ? 'exec 2>&3 3>&-' : 'exec 2>&1';
-  const start = copies
-    ? `eval ${quoted(`reeve_run() (${opening}; ${script}\nexit)`)}; ${variables}reeve_run`
-    : `${variables}/bin/sh -c ${quoted(`${opening}; ${script}`)}`;
-  const head = `${start} >${output}${errorsTo} <<'${INPUT_END}'\n`;
+  { outputs: [output, errors], shell }: JobTarget,
+): string {
+  const defined = (body: string): string => `eval ${quoted(`reeve_run() ${body}`)}; ${variables}reeve_run`;
+  if (shell === 'launcher') return `${defined(`{ ${script}\n}`)} >${output} 2>${apart ? errors : '&1'}`;
+  const line = `exec ${apart ? '2>&3 3>&-' : '2>&1'}; ${script}`;
+  const start = shell === 'copy' ? defined(`(${line}\nexit)`) : `${variables}/bin/sh -c ${quoted(line)}`;
+  return `${start} >${output}${apart ? ` 3>${errors}` : ''}`;
+}
+
+/** The lines that run a script once; undefined for what does not fit into them. */
+export function jobOf(line: ShellLine, input: Uint8Array, target: JobTarget): Buffer | undefined {
+  const head = `${commandOf(line, target)} <<'${INPUT_END}'\n`;
   const job = Buffer.concat([Buffer.from(head), input, TAIL]);
   const isText = input.length === 0 || (input.at(-1) === NEWLINE && !asBuffer(input).includes(INPUT_END));
   const fits = input.length <= MAX_INPUT_BYTES && job.length <= MAX_JOB_BYTES;

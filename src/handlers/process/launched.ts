@@ -1,6 +1,6 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import type { ProgramExit } from '../../system/programs.ts';
-import { jobOf, mayRunInCopy, type ShellLine, shellLine } from './job.ts';
+import { cheapestShell, jobOf, type Shell, type ShellLine, shellLine } from './job.ts';
 import { type Channels, type Launch, launchFailure, spawnOn } from './launch.ts';
 import { Launcher, sharedName } from './launcher.ts';
 import { PipedOutput } from './output.ts';
@@ -20,8 +20,8 @@ export class LauncherPool {
   readonly #pipes: PipePool;
   #idle: Launcher[] = [];
   #outputs: PipedOutput[] = [];
-  /** Scripts that have succeeded, and whether a copy of a launcher may run them. */
-  readonly #tried = new Map<string, boolean>();
+  /** Scripts that have succeeded, and who may run them from now on. */
+  readonly #tried = new Map<string, Shell>();
   #notBefore = 0;
   #isClosed = false;
 
@@ -40,8 +40,8 @@ export class LauncherPool {
     const launcher = this.#idleOne(line) ?? (await this.#newOne(line));
     if (launcher !== undefined) {
       const names = outputs.map(({ pipe }) => sharedName(pipe));
-      const copies = launcher.copies && this.#tried.get(line.script) === true;
-      const job = jobOf(line, input, { outputs: names, copies });
+      const shell = (launcher.copies && this.#tried.get(line.script)) || 'new';
+      const job = jobOf(line, input, { outputs: names, shell });
       if (job !== undefined)
         return launchedChannels({ line, launcher, job, input, outputs, launchers: this, pipes: this.#pipes });
       this.putBack(launcher);
@@ -54,7 +54,7 @@ export class LauncherPool {
   succeeded({ script }: ShellLine): void {
     if (this.#tried.has(script)) return;
     if (this.#tried.size >= MAX_TRIED) this.#tried.clear();
-    this.#tried.set(script, mayRunInCopy(script));
+    this.#tried.set(script, cheapestShell(script));
   }
 
   /** Keeps a launcher for the next script, or ends it. */

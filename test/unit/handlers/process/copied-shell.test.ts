@@ -1,7 +1,7 @@
 import { realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { mayRunInCopy } from '../../../../src/handlers/process/job.ts';
+import { cheapestShell } from '../../../../src/handlers/process/job.ts';
 import { Launcher } from '../../../../src/handlers/process/launcher.ts';
 import { PipePool } from '../../../../src/handlers/process/pipes.ts';
 import { until } from '../../../support/until.ts';
@@ -28,8 +28,8 @@ const NOTHING = ': $$; ';
 const FIRST_SUCCEEDS = '[ $SERF_USER_LTIME != 1 ] || exit 0; ';
 
 /** What the log tells of a run of `script`, which may name files of a folder made for it. */
-async function told(script: string): Promise<readonly string[]> {
-  const { runner, context, folder } = realRunner([`user=${FIRST_SUCCEEDS}${script}`]);
+async function told(script: string, before = FIRST_SUCCEEDS): Promise<readonly string[]> {
+  const { runner, context, folder } = realRunner([`user=${before}${script}`]);
   const executable = { mode: 0o755 };
   writeFileSync(join(folder, 'show'), SHOW, executable);
   writeFileSync(join(folder, 'end'), '#!/bin/sh\necho on; kill $$\n', executable);
@@ -37,6 +37,9 @@ async function told(script: string): Promise<readonly string[]> {
   writeFileSync(join(folder, 'plain'), 'echo "$0" "$@"\n', executable);
   writeFileSync(join(folder, 'locked'), SHOW, { mode: 0o644 });
   writeFileSync(join(folder, 'lost'), '#!/no/such/shell\n', executable);
+  writeFileSync(join(folder, 'later'), `#!/bin/sh\n${FIRST_SUCCEEDS}exec "$@"\n`, executable);
+  writeFileSync(join(folder, 'once'), '#!/bin/sh\nrm "$0"\n', executable);
+  writeFileSync(join(folder, 'own'), SHOW.replace(/^(?:above|tr).*\n/gm, ''), executable);
   for (const n of [1, 2, 3])
     runner.dispatch(user("it's\n$new *", n, { payload: Buffer.from('first\nsecond') }));
   await runner.stop();
@@ -81,8 +84,8 @@ describe('a script of one line', () => {
     'yes | head -n 1',
     '',
   ])('%s tells the same when a copy of the shell runs it', async (script) => {
-    expect(mayRunInCopy(FIRST_SUCCEEDS + script)).toBe(true);
-    expect(mayRunInCopy(NOTHING + script)).toBe(false);
+    expect(cheapestShell(FIRST_SUCCEEDS + script)).toBe('copy');
+    expect(cheapestShell(NOTHING + script)).toBe('new');
     const [copied, own] = await Promise.all([told(script), told(NOTHING + script)]);
     expect(copied.length).toBeGreaterThan(1);
     expect(copied).toEqual(own);
@@ -103,7 +106,7 @@ describe('a script of one line', () => {
     'trap',
     'read a < /proc/self/cmdline',
   ])('needs a shell of its own: %j', (script) => {
-    expect(mayRunInCopy(script)).toBe(false);
+    expect(cheapestShell(script)).toBe('new');
   });
 
   test.each(["echo 'open", 'echo a); (echo b', 'echo a &&', 'if true'])(
@@ -163,5 +166,45 @@ describe('a script of one line', () => {
       pool.close();
     });
     expect(launcher?.copies).toBe(IS_DASH);
+  });
+});
+
+describe('a single command', () => {
+  test.each([
+    'DIR/later DIR/own "$SERF_USER_EVENT" $# $0 $? *.none # b',
+    'DIR/later DIR/own 2>/dev/null 1>&2',
+    'DIR/later DIR/end',
+    'DIR/later cat /none - < /dev/stdin',
+    'DIR/once',
+    'DIR/plain x',
+    'echo "$SERF_USER_EVENT" a\\\\nb > /dev/stderr',
+    'printf %s,%s, a $SERF_USER_LTIME',
+  ])('%s tells the same when the launcher itself runs it', async (script) => {
+    expect(cheapestShell(script)).toBe('launcher');
+    const [itself, own] = await Promise.all([told(script, ''), told(script, NOTHING)]);
+    expect(itself.length).toBeGreaterThan(2);
+    expect(itself).toEqual(own);
+  });
+
+  test.each([
+    './a; ./b',
+    './a &',
+    './a | ./b',
+    `echo $\{A=1}`,
+    'echo $((a = 1))',
+    'echo >&$A',
+    'A=./b',
+    'cd /',
+    'echoes',
+  ])('is not %j', (script) => expect(cheapestShell(script)).toBe('copy'));
+
+  test('has its outputs kept apart, and is ended by its timeout', async () => {
+    const script = `test $SERF_USER_LTIME != 2 || exec sleep 30\necho out\necho errors >&2\n`;
+    const { runner } = supervisedRunner([supervised('sh', { run: '/bin/sh -s', timeoutMs: 500 })]);
+    for (const n of [1, 2, 3]) runner.dispatch(user('u', n, { payload: Buffer.from(script) }));
+    await runner.stop();
+    const [third, second] = runner.history.of('sh');
+    expect(second?.exit).toBe('ended after its timeout of 0.5s');
+    expect(third).toMatchObject({ exit: 'exit status 0', stdout: 'out\n', stderr: 'errors\n' });
   });
 });
