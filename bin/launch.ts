@@ -39,6 +39,13 @@ const runtime = executable && `${process.version}-${process.arch}-${executable.s
 /** `pathToFileURL` says the same, and loading it takes longer than all of this file. */
 const programUrl = `file://${encodeURI(join(__dirname, 'program.js')).replace(/[?#]/g, encodeURIComponent)}`;
 
+/** A peer's query may need these at any time: also after an upgrade has removed the file, or when no descriptor is free. */
+const opened = new Map(
+  PROGRAM.filter((file) => use === 'agent' && file.startsWith('expressions-'))
+    .map((file) => join(__dirname, file))
+    .map((path) => [path, openSync(path, 'r')]),
+);
+
 if (require.main === module) linker(compile, require, programUrl)();
 
 /** Parts that an agent, or else its clients, hardly ever load. */
@@ -83,7 +90,8 @@ function compile(file: string): Script {
 }
 
 function read(path: string): Buffer {
-  const file = openSync(path, 'r');
+  const file = opened.get(path) ?? openSync(path, 'r');
+  opened.delete(path);
   try {
     const { size } = fstatSync(file);
     // After megabytes of a program given back, everything later would take that much.

@@ -83,17 +83,27 @@ export function linker(
   require: NodeJS.Require,
   programUrl: string,
 ): () => void {
-  const parts: Chunks[] = [];
+  const parts: Record<string, Chunks> = {};
+  /** A name is `PART/CHUNK`, and the name of a file begins with its part. */
   const chunk = (name: string): Chunk => {
-    for (const [number, file] of PROGRAM.entries()) {
-      parts[number] ??= compile(file).runInThisContext() as Chunks;
-      const found = parts[number][name];
-      if (found !== undefined) return found;
-    }
-    throw new Error(`The installation is damaged: it has no ${name}`);
+    const [part = ''] = name.split('/');
+    const file = PROGRAM.find((each) => each.startsWith(`${part}-`));
+    if (file !== undefined) parts[part] ??= compile(file).runInThisContext() as Chunks;
+    const found = parts[part]?.[name];
+    if (found === undefined) throw new Error(`The installation is damaged: it has no ${name}`);
+    return found;
   };
-  const lent = (name: string): unknown => builtin(require, name);
-  /** Node's own modules are loaded when they are first used: they are about a third of a start. */
+  const loaded = new Map<string, unknown>();
+  const load = (name: string): unknown => {
+    if (!loaded.has(name)) {
+      loaded.set(name, undefined);
+      chunk(name)(load, (exported) => loaded.set(name, exported), late, lent, programUrl);
+    }
+    return loaded.get(name);
+  };
+  const lent = (name: string): unknown =>
+    name === 're2js' ? load('expressions/re2js') : builtin(require, name);
+  /** Node's own modules and re2js are loaded when they are first used: they are about a third of a start. */
   const late = (name: string): (() => unknown) => {
     let module: unknown;
     return () => {
@@ -101,15 +111,5 @@ export function linker(
       return module;
     };
   };
-  return () => {
-    const loaded = new Map<string, unknown>();
-    const load = (name: string): unknown => {
-      if (!loaded.has(name)) {
-        loaded.set(name, undefined);
-        chunk(name)(load, (exported) => loaded.set(name, exported), late, lent, programUrl);
-      }
-      return loaded.get(name);
-    };
-    load('agent');
-  };
+  return () => void load('everyday/agent');
 }

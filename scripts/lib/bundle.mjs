@@ -5,11 +5,14 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { build, transform } from 'esbuild';
 import { bundlePage } from './bundle-page.mjs';
 import { ROOT } from './project.mjs';
 
 const UNUSED = join(ROOT, 'scripts/lib/unused.mjs');
+/** A sixth of an agent's code, which most never run. It is loaded as Node's own modules are: when it is first used. */
+const EXPRESSIONS = relative(ROOT, fileURLToPath(import.meta.resolve('re2js')));
 
 const OPTIONS = {
   absWorkingDir: ROOT,
@@ -54,8 +57,8 @@ function loadLate(text) {
 }
 
 /**
- * What everyday commands, then an agent, then one that answers by HTTP, and one with a configuration in YAML load. All pay
- * for the size of what they read, so each has a file of its own, and all else another one.
+ * What everyday commands, then an agent, then one that answers by HTTP, or has YAML, templates or expressions load.
+ * All pay for the size of what they read, so each has a file of its own, and all else another one.
  */
 const PARTS = {
   everyday: [
@@ -69,6 +72,8 @@ const PARTS = {
   run: ['src/cli/commands/run.ts', 'src/agent/agent.ts'],
   http: ['src/http/server.ts'],
   yaml: ['src/agent/config/read/yaml.ts'],
+  templates: ['src/render/template/template.ts'],
+  expressions: [EXPRESSIONS],
   other: [],
 };
 
@@ -101,12 +106,17 @@ function partsOf(outputs) {
  * to use as its own, so an exported variable may not change later (`test/tidy` sees to it). What the launcher lends has names
  * that no source uses.
  */
-async function linked(text) {
+async function linked(text, nameOf) {
   const bound = text
     .replace(/import(?:(\{[^{}]*\})from)?"\.\.?\/([\w-]+)\.js";/g, (_, names, chunk) =>
-      names === undefined ? `$load("${chunk}");` : `const${names.replaceAll(' as ', ':')}=$load("${chunk}");`,
+      names === undefined
+        ? `$load("${nameOf(chunk)}");`
+        : `const${names.replaceAll(' as ', ':')}=$load("${nameOf(chunk)}");`,
     )
-    .replace(/\bimport\("\.\.?\/([\w-]+)\.js"\)/g, 'Promise.resolve("$1").then($load)')
+    .replace(
+      /\bimport\("\.\.?\/([\w-]+)\.js"\)/g,
+      (_, chunk) => `Promise.resolve("${nameOf(chunk)}").then($load)`,
+    )
     .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names) => {
       const given = names.split(',').map((name) => name.replace(/^(\S+) as (\S+)$/, '$2:$1'));
       return `$give({${given}});`;
@@ -149,7 +159,8 @@ function writePart(folder, part, chunks) {
 async function bundleCommand(outdir) {
   const program = await build({
     ...OPTIONS,
-    entryPoints: ['bin/agent.ts'],
+    entryPoints: ['bin/agent.ts', { in: EXPRESSIONS, out: 're2js' }],
+    external: ['re2js'],
     outdir,
     write: false,
     format: 'esm',
@@ -160,11 +171,14 @@ async function bundleCommand(outdir) {
     chunkNames: '[name]-[hash]',
   });
   const parts = partsOf(program.metafile.outputs);
+  // The name of a chunk tells its part, so that no other part is read to find it.
+  const named = new Map([...parts].map(([path, part]) => [chunkOf(path), `${part}/${chunkOf(path)}`]));
+  const nameOf = (chunk) => named.get(chunk);
   const chunks = await Promise.all(
     program.outputFiles.map(async ({ path, text }) => ({
-      name: chunkOf(path),
+      name: nameOf(chunkOf(path)),
       part: parts.get(relative(ROOT, path)),
-      ...(await linked(text)),
+      ...(await linked(text, nameOf)),
     })),
   );
   const folder = join(outdir, 'bin');

@@ -1,3 +1,4 @@
+import { RE2JS } from 're2js';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
@@ -93,11 +94,11 @@ export function reportsFailure(payload: Uint8Array): boolean {
  *
  * @throws CodedError `ERR_COMMAND` for an invalid expression
  */
-export async function whoIsAsked(
+export function whoIsAsked(
   members: readonly MemberInfo[],
   request: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
-): Promise<ReadonlySet<string>> {
-  const passes = await tagTest(request.filterTags);
+): ReadonlySet<string> {
+  const passes = tagTest(request.filterTags);
   const known = new Map(members.map((member) => [member.name, member]));
   if (request.filterNodes.length === 0) {
     const live = members.filter((member) => member.status === 'alive' && passes(member));
@@ -111,9 +112,7 @@ export async function whoIsAsked(
   );
 }
 
-async function tagTest(tags: ReadonlyMap<string, string>): Promise<(member: MemberInfo) => boolean> {
-  if (tags.size === 0) return () => true;
-  const { RE2JS } = await import('re2js');
+function tagTest(tags: ReadonlyMap<string, string>): (member: MemberInfo) => boolean {
   const tests = [...tags].map(([tag, expr]) => {
     try {
       return { tag, pattern: RE2JS.compile(expr) };

@@ -109,7 +109,7 @@ export const command = defineCommand({
       until,
     };
     return withAgent(context, flags, async (client) => {
-      const asked = await whoIsAsked(await explained('Error sending query', client.members()), request);
+      const asked = whoIsAsked(await explained('Error sending query', client.members()), request);
       const interrupted = context.interrupted();
       const records = await startQuery(client, request, interrupted);
       report.started();

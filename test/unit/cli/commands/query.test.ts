@@ -178,8 +178,8 @@ describe('an answer reports failure', () => {
 });
 
 describe('whom a query asks', () => {
-  const asked = async (nodes: string[], tags: Record<string, string>) => [
-    ...(await whoIsAsked(MEMBERS, { filterNodes: nodes, filterTags: new Map(Object.entries(tags)) })),
+  const asked = (nodes: string[], tags: Record<string, string>) => [
+    ...whoIsAsked(MEMBERS, { filterNodes: nodes, filterTags: new Map(Object.entries(tags)) }),
   ];
 
   it.each([
@@ -188,7 +188,7 @@ describe('whom a query asks', () => {
     [[], { role: '^$' }, ['b']],
     [['a', 'ghost'], {}, ['a', 'ghost']],
     [['a', 'b', 'ghost'], { role: 'web' }, ['a', 'ghost']],
-  ])('%j %j: %j', async (nodes, tags, names) => {
-    expect(await asked(nodes, tags as Record<string, string>)).toEqual(names);
+  ])('%j %j: %j', (nodes, tags, names) => {
+    expect(asked(nodes, tags as Record<string, string>)).toEqual(names);
   });
 });
