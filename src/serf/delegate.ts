@@ -1,9 +1,8 @@
-import { ipText } from '../base/address.ts';
 import { unreachable } from '../base/assert.ts';
-import { copyBytes } from '../base/bytes.ts';
 import { messageOf, WireError } from '../base/errors.ts';
 import type { Address, Millis, OperationId } from '../base/machine.ts';
 import type { Packer } from '../swim/broadcasts/packer.ts';
+import type { Echoed } from '../swim/broadcasts/repeats.ts';
 import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } from '../swim/delegate.ts';
 import type { FarTimes } from './clocks/far-times.ts';
 import type { SerfContext } from './context.ts';
@@ -16,7 +15,6 @@ import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pu
 import type { MemberStatuses } from './members/statuses.ts';
 import { encodeTags } from './members/tags.ts';
 import {
-  decodeRelay,
   joinCodec,
   leaveCodec,
   type MessageCodec,
@@ -25,10 +23,10 @@ import {
   SerfType,
   userEventCodec,
 } from './messages.ts';
-import { type IncomingQueries, isLethal } from './queries/answer.ts';
+import type { IncomingQueries } from './queries/answer.ts';
 import type { OutgoingQueries } from './queries/ask.ts';
 import type { NameConflict } from './queries/conflict.ts';
-import { addressOfBytes } from './queries/replies.ts';
+import { forwardRelayed } from './queries/relay.ts';
 import type { Joins } from './search/joins.ts';
 
 export interface DelegateParts {
@@ -65,9 +63,10 @@ export class SerfDelegate implements SwimDelegate {
     return encodeTags(tags, config.protocolVersion);
   }
 
-  receive(now: Millis, payload: Uint8Array, from: Address): void {
+  receive(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined {
     this.#context.counters.metrics?.sample('serf.msgs.received', payload.length);
     try {
+      if (payload[0] === SerfType.userEvent) return this.#userEvent(now, payload, from);
       this.#dispatch(now, payload, from);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -75,6 +74,7 @@ export class SerfDelegate implements SwimDelegate {
       const what = MESSAGE_NAMES[payload[0] ?? -1] ?? 'message';
       this.#context.log('ERR', 'Error decoding message', `Error decoding ${what}: ${messageOf(error)}`);
     }
+    return undefined;
   }
 
   hasBroadcasts(): boolean {
@@ -175,8 +175,23 @@ export class SerfDelegate implements SwimDelegate {
     return name !== self && (status === 'alive' || status === 'suspect');
   }
 
+  #userEvent(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined {
+    const { userEvents, queues, farTimes } = this.#parts;
+    const known = queues.echo(payload);
+    if (known !== undefined) {
+      this.#context.counters.add('drop:event-duplicate');
+      return known;
+    }
+    const event = this.#read(userEventCodec, payload, 'messageUserEventType', (message) => message.name);
+    if (!this.#context.clocks.event.reaches(event.ltime)) {
+      farTimes.refuse(now, 'event', event.ltime, { what: `user event ${event.name}`, from });
+      return undefined;
+    }
+    return userEvents.receive(now, event) ? queues.pass('events', payload) : undefined;
+  }
+
   #dispatch(now: Millis, payload: Uint8Array, from: Address): void {
-    const { statuses, userEvents, incoming, outgoing, queues, farTimes, flapping } = this.#parts;
+    const { statuses, incoming, outgoing, queues, farTimes, flapping } = this.#parts;
     const { clocks } = this.#context;
     switch (payload[0]) {
       case undefined:
@@ -202,19 +217,6 @@ export class SerfDelegate implements SwimDelegate {
         flapping.release(now, intent.node);
         return;
       }
-      case SerfType.userEvent: {
-        if (queues.isEcho(payload)) {
-          this.#context.counters.add('drop:event-duplicate');
-          return;
-        }
-        const event = this.#read(userEventCodec, payload, 'messageUserEventType', (message) => message.name);
-        if (!clocks.event.reaches(event.ltime)) {
-          farTimes.refuse(now, 'event', event.ltime, { what: `user event ${event.name}`, from });
-          return;
-        }
-        if (userEvents.receive(now, event)) queues.pass('events', payload);
-        return;
-      }
       case SerfType.query: {
         const query = this.#read(queryCodec, payload, 'messageQueryType', (message) => message.name);
         if (!clocks.query.reaches(query.ltime)) {
@@ -231,7 +233,7 @@ export class SerfDelegate implements SwimDelegate {
         );
         return;
       case SerfType.relay:
-        this.#forward(payload);
+        forwardRelayed(this.#context, payload);
         return;
       default:
         this.#context.counters.add('drop:serf-type');
@@ -257,34 +259,6 @@ export class SerfDelegate implements SwimDelegate {
       text: `${type}: ${about(message)}`,
     });
     return message;
-  }
-
-  /** Sends what a relay message carries to whom it names, without looking inside for more than poison. */
-  #forward(payload: Uint8Array): void {
-    const { header, inner } = decodeRelay(payload);
-    const to = addressOfBytes(header.dest.ip, header.dest.port);
-    const fault = faultOfRelayed(inner);
-    if (to === undefined || fault !== undefined) {
-      this.#context.counters.add('drop:relay');
-      const where = `${ipText(header.dest.ip) ?? '?'}:${header.dest.port}`;
-      const why = fault ?? 'address is not usable';
-      this.#context.log('ERR', 'Error forwarding message', `Error forwarding message to ${where}: ${why}`);
-      return;
-    }
-    this.#context.log('DEBUG', 'Relaying response', `Relaying response to addr: ${to.ip}:${to.port}`);
-    this.#context.swim.sendUser(to, copyBytes(inner), header.destName);
-  }
-}
-
-/** Why a message is not forwarded: also a query that would end an agent of Serf's. One that nobody can read does no harm. */
-function faultOfRelayed(inner: Uint8Array): string | undefined {
-  if (inner.length === 0) return 'message is empty';
-  if (inner[0] !== SerfType.query) return undefined;
-  try {
-    return isLethal(queryCodec.decode(inner)) ? 'message is dangerous' : undefined;
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    return undefined;
   }
 }
 

@@ -77,7 +77,6 @@ export class Serf implements Machine {
   start(now: Millis): void {
     this.#parts.statuses.start(now);
     this.#parts.queues.start(now);
-    this.#parts.recorder.start(now);
     this.#context.swim.start(now);
     this.#parts.reconnector.start(now);
     this.#fireDue(now);
@@ -287,6 +286,7 @@ export class Serf implements Machine {
       if (due === undefined) break;
       due(now);
     }
+    this.#parts.recorder.attend(now);
     this.#context.swim.attend(now);
   }
 }

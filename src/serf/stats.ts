@@ -37,6 +37,8 @@ export function serfLoads({ swim }: SerfContext, parts: SerfParts): Load[] {
 export interface PeerHealth {
   /** When anything was last heard from another node; undefined before that. */
   readonly heardAt: Millis | undefined;
+  /** Members that have neither failed nor left, this node included. */
+  readonly live: number;
   /** Live members that are suspected of having failed. */
   readonly suspects: ReadonlySet<string>;
   /** Members that do not answer our pings, and live: others reach them, or only TCP does. */
@@ -48,7 +50,14 @@ export interface PeerHealth {
 export function peerHealthOf({ swim }: SerfContext, { pipeline }: Pick<SerfParts, 'pipeline'>): PeerHealth {
   const { members, self, detours } = swim;
   const suspects = new Set<string>();
-  for (const { facts, status } of members.values()) if (status === 'suspect') suspects.add(facts.name);
+  const all = members.counts.suspect === 0 ? [] : members.values();
+  for (const { facts, status } of all) if (status === 'suspect') suspects.add(facts.name);
   suspects.delete(self.facts.name);
-  return { heardAt: members.heardAt, suspects, detours, flapping: pipeline.flapping.held };
+  return {
+    heardAt: members.heardAt,
+    live: members.liveCount,
+    suspects,
+    detours,
+    flapping: pipeline.flapping.held,
+  };
 }

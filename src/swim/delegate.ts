@@ -3,6 +3,7 @@ import type { Metrics } from '../base/metrics.ts';
 import type { Random } from '../base/random.ts';
 import type { Trace } from '../base/trace.ts';
 import type { Packer } from './broadcasts/packer.ts';
+import type { Echoed } from './broadcasts/repeats.ts';
 import type { SwimConfig } from './config.ts';
 import type { Death, Findings, SwimFinding } from './findings.ts';
 
@@ -77,8 +78,11 @@ export interface StateSource {
 export interface SwimDelegate {
   /** Our metadata, at most `limit` bytes. */
   meta(limit: number): Uint8Array;
-  /** A user message that came from an address; `payload` is borrowed. */
-  receive(now: Millis, payload: Uint8Array, from: Address): void;
+  /**
+   * A user message that came from an address; `payload` is borrowed. Where the same bytes would only be an echo from now on, it
+   * returns the broadcast that counts them.
+   */
+  receive(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined;
   /** False when `contribute` would add nothing to a datagram of any size. */
   hasBroadcasts(): boolean;
   /** Adds user messages (already framed by the packer) to a datagram with room left. */

@@ -5,6 +5,7 @@ import type { Address, Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import { openPacket } from '../wire/envelope.ts';
 import { isContainer, unpackMessage } from '../wire/unpack.ts';
+import { type Echoed, RepeatedDatagrams } from './broadcasts/repeats.ts';
 import type { SwimContext } from './context.ts';
 import { isAllowed } from './members/admission.ts';
 import { readAlive } from './members/claims.ts';
@@ -49,6 +50,9 @@ export class Intake {
   readonly #others: Uint8Array[] = [];
   /** What the sender of the current datagram has to know of those it accuses, by their names: no more than it said itself. */
   readonly #answers = new Map<string, Uint8Array>();
+  readonly #repeats = new RepeatedDatagrams();
+  /** The user events of the datagram that is being read. */
+  readonly #echoed: Echoed[] = [];
 
   constructor(context: SwimContext, parts: IntakeParts) {
     const { counters } = context;
@@ -71,18 +75,29 @@ export class Intake {
       this.#drop(from, error);
       return;
     }
-    if (!isContainer(message)) {
-      this.#part(now, from, message);
-      this.#answer(from);
+    if (isContainer(message)) this.#container(now, from, message);
+    else this.#part(now, from, message);
+    this.#echoed.length = 0;
+    this.#answer(from);
+  }
+
+  #container(now: Millis, from: Address, message: Uint8Array): void {
+    // Serf's metrics want to see every message.
+    if (this.#metrics === undefined && this.#repeats.echo(message)) {
+      this.#context.counters.add('datagrams-repeated');
       return;
     }
+    let parts = 0;
     unpackMessage(message, {
-      message: (part) => this.#sort(now, from, part),
+      message: (part) => {
+        parts += 1;
+        this.#sort(now, from, part);
+      },
       dropped: (error) => this.#drop(from, error),
     });
     this.#takeBackwards(now, from, this.#alives);
     this.#takeBackwards(now, from, this.#others);
-    this.#answer(from);
+    if (this.#echoed.length === parts) this.#repeats.keep(message, [...this.#echoed]);
   }
 
   #answer(to: Address): void {
@@ -171,9 +186,11 @@ export class Intake {
         membership.dead(now, { name, incarnation, from: accuser });
         return;
       }
-      case MessageType.user:
-        this.#context.delegate.receive(now, body, from);
+      case MessageType.user: {
+        const echoed = this.#context.delegate.receive(now, body, from);
+        if (echoed !== undefined) this.#echoed.push(echoed);
         return;
+      }
       default:
         throw new WireError('packet-type', `msg type (${type}) not supported`);
     }

@@ -2,7 +2,13 @@ import fc, { type Arbitrary, assert, asyncProperty, constantFrom, property } fro
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
 import { COMMANDS, type WireValue } from '../../src/rpc/protocol.ts';
-import { encodeFrame, wireInteger, wireText } from '../../src/rpc/wire/codec.ts';
+import {
+  encodeFrame,
+  encodeUserRecord,
+  wireInteger,
+  wirePayload,
+  wireText,
+} from '../../src/rpc/wire/codec.ts';
 import { FrameReader } from '../../src/rpc/wire/framing.ts';
 import { member } from '../unit/rpc/fake-backend.ts';
 import { ok, rig, until } from '../unit/rpc/harness.ts';
@@ -167,4 +173,23 @@ describe('server', () => {
     const client = await rigged.client();
     expect(await client.ask('stop', 1, { Stop: 0 })).toEqual([ok(1)]);
   });
+});
+
+it('the record of a user event has the bytes that msgpackr gives it', () => {
+  const events = fc.record({
+    coalesce: fc.boolean(),
+    ltime: fc.tuple(fc.nat(40), fc.nat(1)).map(([bits, less]) => 2 ** bits - less),
+    name: fc.oneof(fc.string({ maxLength: 34, size: 'max' }), fc.string({ unit: 'binary' })),
+    payload: fc.option(fc.uint8Array({ maxLength: 258, size: 'max' })),
+  });
+  const isSame = property(events, (event) => {
+    const [LTime, Name, Payload] = [
+      wireInteger(event.ltime),
+      wireText(event.name),
+      wirePayload(event.payload),
+    ];
+    const packed = encodeFrame({ Coalesce: event.coalesce, Event: 'user', LTime, Name, Payload });
+    expect(encodeUserRecord({ type: 'user', ...event })).toEqual(packed);
+  });
+  assert(isSame, { numRuns: 1_000 });
 });

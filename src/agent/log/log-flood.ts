@@ -27,42 +27,55 @@ interface Kind {
  * there are many of them, and so are clients that come and go. What members do (INFO) has far more room.
  */
 export class LogFlood {
-  readonly #kinds = new Map<string, Kind>();
-  #suppressing = 0;
+  readonly #kinds: Readonly<Record<TraceLevel | 'news', Map<string, Kind>>> = {
+    news: new Map(),
+    TRACE: new Map(),
+    DEBUG: new Map(),
+    INFO: new Map(),
+    WARN: new Map(),
+    ERR: new Map(),
+  };
+  /** When the first window is over in which lines were held back. */
+  #dueAt: Millis = Number.POSITIVE_INFINITY;
 
   /** True when the record should be written. */
   admits(now: Millis, record: TraceRecord): boolean {
     const { level, source, message, text } = record;
     const isNews = level === 'INFO' && !message.startsWith(VISIT);
     // A record without `text` has its details in `message`, so only its source tells its kind.
-    const key = `${isNews} ${text === undefined ? `${level} ${source}` : message}`;
-    let kind = this.#kinds.get(key);
+    const key = text === undefined ? source : message;
+    const kinds = this.#kinds[isNews ? 'news' : level];
+    let kind = kinds.get(key);
     if (kind === undefined) {
       const perWindow = isNews ? NEWS_PER_WINDOW : LINES_PER_WINDOW[level];
       const limit = isNews ? NEWS_AT_ONCE : perWindow;
       kind = { record, limit, perWindow, since: now, lines: 0, suppressed: 0 };
-      this.#kinds.set(key, kind);
+      kinds.set(key, kind);
     }
     if (kind.suppressed === 0 && now - kind.since >= WINDOW_MS) forgive(now, kind);
     if (kind.lines < kind.limit) {
       kind.lines += 1;
       return true;
     }
-    if (kind.suppressed === 0) this.#suppressing += 1;
+    if (kind.suppressed === 0) this.#dueAt = Math.min(this.#dueAt, kind.since + WINDOW_MS);
     kind.suppressed += 1;
     return false;
   }
 
   /** Takes how many lines of each kind were held back, once its window is over. */
   takeSuppressed(now: Millis): readonly { readonly record: TraceRecord; readonly count: number }[] {
-    if (this.#suppressing === 0) return [];
+    if (now < this.#dueAt) return [];
+    this.#dueAt = Number.POSITIVE_INFINITY;
     const over: { readonly record: TraceRecord; readonly count: number }[] = [];
-    for (const kind of this.#kinds.values()) {
-      if (kind.suppressed === 0 || now - kind.since < WINDOW_MS) continue;
+    for (const kind of Object.values(this.#kinds).flatMap((kinds) => [...kinds.values()])) {
+      if (kind.suppressed === 0) continue;
+      if (now < kind.since + WINDOW_MS) {
+        this.#dueAt = Math.min(this.#dueAt, kind.since + WINDOW_MS);
+        continue;
+      }
       over.push({ record: kind.record, count: kind.suppressed });
       forgive(now, kind);
       kind.suppressed = 0;
-      this.#suppressing -= 1;
     }
     return over;
   }

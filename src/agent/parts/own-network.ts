@@ -115,14 +115,18 @@ export class OwnNetwork {
     return bound ?? cluster.localMember().addr;
   }
 
+  #hasPeers(): boolean {
+    const { cluster } = this.#context;
+    const self = cluster.localMember().name;
+    return cluster.members().some(({ name, status }) => name !== self && status !== 'left');
+  }
+
   #silence(): string | undefined {
     const { cluster, settings, world } = this.#context;
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
     const silentMs = this.#clock() - (heardAt ?? Number.POSITIVE_INFINITY);
-    const self = cluster.localMember().name;
-    const hasPeers = cluster.members().some(({ name, status }) => name !== self && status !== 'left');
-    if (!hasPeers || silentMs <= silenceLimitMs(settings())) {
+    if (silentMs <= silenceLimitMs(settings()) || !this.#hasPeers()) {
       this.#lostBefore = lost;
       return undefined;
     }

@@ -69,7 +69,7 @@ export function lookForMembers(agent: RunningAgent, context: SearchContext): voi
 async function joinAndStayJoined(agent: RunningAgent, context: SearchContext): Promise<void> {
   const { cluster, settings } = agent;
   const { values } = settings.config;
-  const live = (): number => cluster.members().filter(({ status }) => status === 'alive').length;
+  const live = (): number => cluster.peerHealth().live;
   const isAlone = (): boolean => live() <= 1;
   const isStaying = (): boolean => cluster.state === 'alive';
   const {

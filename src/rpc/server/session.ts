@@ -11,7 +11,6 @@ import {
   isCommand,
   type OthersMay,
   RPC_ERRORS,
-  type WireStruct,
   type WireValue,
 } from '../protocol.ts';
 import { encodeFrame, encodeFramePieces, wireInteger } from '../wire/codec.ts';
@@ -269,8 +268,8 @@ export class Session {
   #streamHost(): StreamHost {
     return {
       backend: this.#options.backend,
-      record: (seq: bigint, body: WireStruct) =>
-        this.#output.sendSoon(this.#recordHeader(seq), encodeFrame(body)),
+      record: (seq, body) =>
+        this.#output.sendSoon(this.#recordHeader(seq), body instanceof Uint8Array ? body : encodeFrame(body)),
       ready: () =>
         this.#output.slow ? this.#output.ready().then(() => this.#readsAgain()) : this.#readsAgain(),
       dropped: (what) => this.#dropped(what),

@@ -3,6 +3,7 @@ import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Unpackr } from 'msgpackr/unpack';
 import { bytesOfText, ownPages } from '../../base/bytes.ts';
 import { messageOf, WireError } from '../../base/errors.ts';
+import type { UserEvent } from '../../events/event.ts';
 import type { TextSpan } from '../../wire/scan.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
 
@@ -52,6 +53,36 @@ export function encodeFramePieces(header: WireStruct, body?: WireValue): readonl
   if (body === undefined) return [head];
   if (body instanceof Encoded) return [head, body.bytes];
   return [Buffer.concat([head, packr.pack(body, RESET_BUFFER_MODE)])];
+}
+
+/** Of one byte for each character, and one for its length. */
+const SHORT_NAME = /^[ -~]{0,31}$/;
+
+/** The record of a user event. In a stream that is a tenth of an agent's work, so the usual one is written without msgpackr. */
+export function encodeUserRecord({ coalesce, ltime, name, payload }: UserEvent): Uint8Array {
+  const size = payload?.length ?? 0;
+  if (typeof ltime !== 'number' || ltime > MAX_UINT32 || size > 0xff || !SHORT_NAME.test(name)) {
+    const [LTime, Name, Payload] = [wireInteger(ltime), wireText(name), wirePayload(payload)];
+    return encodeFrame({ Coalesce: coalesce, Event: 'user', LTime, Name, Payload });
+  }
+  const head =
+    `\x85\xa8Coalesce${coalesce ? '\xc3' : '\xc2'}\xa5Event\xa4user\xa5LTime${uint32Bytes(ltime)}` +
+    `\xa4Name${String.fromCharCode(0xa0 + name.length)}${name}` +
+    `\xa7Payload${size === 0 ? '\xc0' : String.fromCharCode(0xc4, size)}`;
+  const record = Buffer.allocUnsafe(head.length + size);
+  record.write(head, 'latin1');
+  if (payload !== null) record.set(payload, head.length);
+  return record;
+}
+
+/** The shortest msgpack of a number, a character for each byte. */
+function uint32Bytes(value: number): string {
+  if (value <= 0x7f) return String.fromCharCode(value);
+  if (value <= 0xff) return String.fromCharCode(0xcc, value);
+  const low = String.fromCharCode((value >>> 8) & 0xff, value & 0xff);
+  return value <= 0xffff
+    ? `\xcd${low}`
+    : String.fromCharCode(0xce, value >>> 24, (value >>> 16) & 0xff) + low;
 }
 
 /** Where lists are written first, piece by piece. */

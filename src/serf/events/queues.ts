@@ -2,7 +2,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import type { Load } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Packer } from '../../swim/broadcasts/packer.ts';
-import { BroadcastQueue } from '../../swim/broadcasts/queue.ts';
+import { type Broadcast, BroadcastQueue } from '../../swim/broadcasts/queue.ts';
 import { sendsNewsAtOnce } from '../../swim/config.ts';
 import { transmitLimit } from '../../swim/scaling.ts';
 import type { SerfConfig } from '../config.ts';
@@ -96,13 +96,13 @@ export class SerfQueues {
    * Queues a peer's message exactly as it came, so that fields we do not know survive. One that fills a datagram alone
    * could never be sent and is dropped.
    */
-  pass(queue: QueueKey, payload: Uint8Array): void {
+  pass(queue: QueueKey, payload: Uint8Array): Broadcast | undefined {
     const { config, counters } = this.#context;
     if (payload.length >= config.swim.udpBufferSize) {
       counters.add('drop:broadcast-too-large');
-      return;
+      return undefined;
     }
-    this.add(queue, copyBytes(payload));
+    return this.#enqueue(queue, copyBytes(payload));
   }
 
   /**
@@ -110,19 +110,14 @@ export class SerfQueues {
    * cut at once.
    */
   add(queue: QueueKey, payload: Uint8Array, finished?: () => void): void {
-    const broadcast = this[queue].enqueue(payload, finished === undefined ? {} : { finished });
-    const old = queue === 'events' ? this.#spread.keep(broadcast) : undefined;
-    // Repeated after a burst, it would only make members complain of an old event.
-    if (old !== undefined) this.events.withdraw(old);
-    if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
+    this.#enqueue(queue, payload, finished);
   }
 
-  /** True for a user event that we broadcast lately. Hearing it again is counted: it need not be repeated so often. */
-  isEcho(payload: Uint8Array): boolean {
+  /** The broadcast of a user event that we queued lately. Hearing it again is counted: it need not be repeated so often. */
+  echo(payload: Uint8Array): Broadcast | undefined {
     const broadcast = this.#spread.find(payload);
-    if (broadcast === undefined) return false;
-    broadcast.echoes += 1;
-    return true;
+    if (broadcast !== undefined) broadcast.echoes += 1;
+    return broadcast;
   }
 
   /** Warns of long queues and cuts those above the limit. */
@@ -146,6 +141,15 @@ export class SerfQueues {
         this.#prune(queue);
       }
     }
+  }
+
+  #enqueue(queue: QueueKey, bytes: Uint8Array, finished?: () => void): Broadcast {
+    const broadcast = this[queue].enqueue(bytes, finished === undefined ? {} : { finished });
+    const old = queue === 'events' ? this.#spread.keep(broadcast) : undefined;
+    // Repeated after a burst, it would only make members complain of an old event.
+    if (old !== undefined) this.events.withdraw(old);
+    if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
+    return broadcast;
   }
 
   get #limit(): number {

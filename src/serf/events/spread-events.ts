@@ -1,4 +1,3 @@
-import { asBuffer } from '../../base/bytes.ts';
 import type { Broadcast } from '../../swim/broadcasts/queue.ts';
 
 /** Events remembered as they came: as many as an agent of Serf takes before it calls one old. */
@@ -28,7 +27,12 @@ export class SpreadEvents {
   }
 }
 
-/** One character for each byte. */
+/** As large as any datagram. To copy bytes here costs less than to make a Buffer of them. */
+const scratch = Buffer.allocUnsafeSlow(65_536);
+
+/** One character for each byte; empty for more than a datagram holds, which nobody broadcasts. */
 function keyOf(payload: Uint8Array): string {
-  return asBuffer(payload).toString('latin1');
+  if (payload.length > scratch.length) return '';
+  scratch.set(payload);
+  return scratch.toString('latin1', 0, payload.length);
 }

@@ -6,7 +6,7 @@ import type { ClockName } from '../clocks/lamport.ts';
 import type { SerfContext } from '../context.ts';
 import { snapshotLine } from './snapshot.ts';
 
-/** The member clock moves without an event too, so it is looked at this often. */
+/** The member clock moves without an event too, and is written this often at most. */
 const CLOCK_CHECK_MS = 500;
 
 /** Turns what happens into snapshot lines (serf.md 16.2). */
@@ -15,14 +15,23 @@ export class Recorder {
   /** The last times written. */
   readonly #written: Record<ClockName, LamportTime>;
   #hasLeft = false;
+  #isCheckDue = false;
 
   constructor(context: SerfContext) {
     this.#context = context;
     this.#written = { ...context.config.lastTimes };
   }
 
-  start(now: Millis): void {
-    if (this.#isRecording) this.#context.every(now, 'clock-check', CLOCK_CHECK_MS, () => this.#checkClock());
+  /** To be called after every input. A node whose clock stands is not woken for it. */
+  attend(now: Millis): void {
+    const { clocks, deadlines } = this.#context;
+    if (!this.#isRecording || this.#isCheckDue || movedBy(clocks.member.time, -1) <= this.#written.member)
+      return;
+    this.#isCheckDue = true;
+    deadlines.set('clock-check', now + CLOCK_CHECK_MS, () => {
+      this.#isCheckDue = false;
+      this.#checkClock();
+    });
   }
 
   /** Sees every event, internal queries included, before anybody else does. */

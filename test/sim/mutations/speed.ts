@@ -65,8 +65,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an event that comes back is passed on again',
     file: 'src/serf/delegate.ts',
-    from: 'if (queues.isEcho(payload)) {',
-    to: "if (queues.isEcho(payload)) {\nif (queues.events.size < 3) queues.pass('events', payload);",
+    from: 'return known;',
+    to: "if (queues.events.size < 3) queues.pass('events', payload);\nreturn undefined;",
   },
   {
     name: 'a restart has no grace',

@@ -92,8 +92,8 @@ describe('stories', () => {
          33.764 n3 member-join n2
          33.764 n3 member-join n1
          44.260 n3 ends: crashed
-         45.515 n2 member-failed n3
          45.515 n1 member-failed n3
+         45.515 n2 member-failed n3
          49.760 n3 starts at 10.0.0.3
          49.760 n3 member-join n3
          49.764 n3 member-join n1

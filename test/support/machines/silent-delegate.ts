@@ -3,7 +3,7 @@ import type { SwimDelegate } from '../../../src/swim/delegate.ts';
 /** The layer above gossip where there is none: it has nothing to say and admits everybody. */
 export const SILENT_DELEGATE: SwimDelegate = {
   meta: () => new Uint8Array(0),
-  receive() {},
+  receive: () => undefined,
   hasBroadcasts: () => false,
   contribute() {},
   newBytes: () => 0,

@@ -2,7 +2,7 @@ import type { ClusterEvent } from '../../../events/event.ts';
 import { type EventFilter, matchesAny } from '../../../events/filter.ts';
 import type { RpcBackend } from '../../backend.ts';
 import { GAP_EVENT, type WireStruct } from '../../protocol.ts';
-import { wireInteger, wirePayload, wireText } from '../../wire/codec.ts';
+import { encodeUserRecord, wireInteger, wirePayload, wireText } from '../../wire/codec.ts';
 import { memberBody } from '../../wire/records.ts';
 import type { PendingQueries } from './pending.ts';
 
@@ -39,16 +39,10 @@ export async function pumpEvents(
 /** Records held for one stream of a slow client (agent.md 5). */
 export const STREAM_CAPACITY = 512;
 
-function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct {
+function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct | Uint8Array {
   switch (event.type) {
     case 'user':
-      return {
-        Coalesce: event.coalesce,
-        Event: 'user',
-        LTime: wireInteger(event.ltime),
-        Name: wireText(event.name),
-        Payload: wirePayload(event.payload),
-      };
+      return encodeUserRecord(event);
     case 'query':
       return {
         Event: 'query',
@@ -65,8 +59,8 @@ function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct {
 /** What a stream needs of the connection it writes to. */
 export interface StreamHost {
   readonly backend: RpcBackend;
-  /** Sends one record of the stream `seq`. */
-  record(seq: bigint, body: WireStruct): void;
+  /** Sends one record of the stream `seq`; it may be encoded already. */
+  record(seq: bigint, body: WireStruct | Uint8Array): void;
   /** To be awaited before a record: a promise only while the client does not read. It resolves when it does, or is gone. */
   ready(): Promise<void> | void;
   /** One record was lost because the client is slow. This is counted and logged, but not in a way that makes more log records. */

@@ -48,9 +48,9 @@ describe('broadcast queues', () => {
   it('a user event is an echo once it was queued, and each echo is counted', () => {
     const queues = new SerfQueues(bench().context, { size: 24 });
     const event = userEventCodec.encode({ ltime: 7, name: 'deploy', payload: null, coalesce: false });
-    expect(queues.isEcho(event)).toBe(false);
+    expect(queues.echo(event)).toBeUndefined();
     queues.pass('events', event);
-    for (let heard = 1; heard <= 4; heard += 1) expect(queues.isEcho(event)).toBe(true);
+    for (let heard = 1; heard <= 4; heard += 1) expect(queues.echo(event)?.echoes).toBe(heard);
     queues.settleNews();
     const packer = new Packer(1000, 10);
     queues.contribute(packer);
