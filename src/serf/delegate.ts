@@ -2,7 +2,7 @@ import { unreachable } from '../base/assert.ts';
 import { messageOf, WireError } from '../base/errors.ts';
 import type { Address, Millis, OperationId } from '../base/machine.ts';
 import type { Packer } from '../swim/broadcasts/packer.ts';
-import type { Echoed } from '../swim/broadcasts/repeats.ts';
+import type { Broadcast } from '../swim/broadcasts/queue.ts';
 import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } from '../swim/delegate.ts';
 import type { FarTimes } from './clocks/far-times.ts';
 import type { SerfContext } from './context.ts';
@@ -63,7 +63,7 @@ export class SerfDelegate implements SwimDelegate {
     return encodeTags(tags, config.protocolVersion);
   }
 
-  receive(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined {
+  receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined {
     this.#context.counters.metrics?.sample('serf.msgs.received', payload.length);
     try {
       if (payload[0] === SerfType.userEvent) return this.#userEvent(now, payload, from);
@@ -75,6 +75,15 @@ export class SerfDelegate implements SwimDelegate {
       this.#context.log('ERR', 'Error decoding message', `Error decoding ${what}: ${messageOf(error)}`);
     }
     return undefined;
+  }
+
+  echoed(events: readonly Broadcast[]): void {
+    const { counters } = this.#context;
+    counters.add('drop:event-duplicate', events.length);
+    for (const event of events) {
+      event.echoes += 1;
+      counters.metrics?.sample('serf.msgs.received', event.length);
+    }
   }
 
   hasBroadcasts(): boolean {
@@ -175,7 +184,7 @@ export class SerfDelegate implements SwimDelegate {
     return name !== self && (status === 'alive' || status === 'suspect');
   }
 
-  #userEvent(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined {
+  #userEvent(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined {
     const { userEvents, queues, farTimes } = this.#parts;
     const known = queues.echo(payload);
     if (known !== undefined) {

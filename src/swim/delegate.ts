@@ -3,7 +3,7 @@ import type { Metrics } from '../base/metrics.ts';
 import type { Random } from '../base/random.ts';
 import type { Trace } from '../base/trace.ts';
 import type { Packer } from './broadcasts/packer.ts';
-import type { Echoed } from './broadcasts/repeats.ts';
+import type { Broadcast } from './broadcasts/queue.ts';
 import type { SwimConfig } from './config.ts';
 import type { Death, Findings, SwimFinding } from './findings.ts';
 
@@ -82,7 +82,9 @@ export interface SwimDelegate {
    * A user message that came from an address; `payload` is borrowed. Where the same bytes would only be an echo from now on, it
    * returns the broadcast that counts them.
    */
-  receive(now: Millis, payload: Uint8Array, from: Address): Echoed | undefined;
+  receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined;
+  /** The messages for which `receive` returned these have come again. */
+  echoed(broadcasts: readonly Broadcast[]): void;
   /** False when `contribute` would add nothing to a datagram of any size. */
   hasBroadcasts(): boolean;
   /** Adds user messages (already framed by the packer) to a datagram with room left. */

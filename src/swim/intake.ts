@@ -5,7 +5,8 @@ import type { Address, Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import { openPacket } from '../wire/envelope.ts';
 import { isContainer, unpackMessage } from '../wire/unpack.ts';
-import { type Echoed, RepeatedDatagrams } from './broadcasts/repeats.ts';
+import type { Broadcast } from './broadcasts/queue.ts';
+import { RepeatedDatagrams } from './broadcasts/repeats.ts';
 import type { SwimContext } from './context.ts';
 import { isAllowed } from './members/admission.ts';
 import { readAlive } from './members/claims.ts';
@@ -52,7 +53,7 @@ export class Intake {
   readonly #answers = new Map<string, Uint8Array>();
   readonly #repeats = new RepeatedDatagrams();
   /** The user events of the datagram that is being read. */
-  readonly #echoed: Echoed[] = [];
+  readonly #events: Broadcast[] = [];
 
   constructor(context: SwimContext, parts: IntakeParts) {
     const { counters } = context;
@@ -77,13 +78,14 @@ export class Intake {
     }
     if (isContainer(message)) this.#container(now, from, message);
     else this.#part(now, from, message);
-    this.#echoed.length = 0;
+    this.#events.length = 0;
     this.#answer(from);
   }
 
   #container(now: Millis, from: Address, message: Uint8Array): void {
-    // Serf's metrics want to see every message.
-    if (this.#metrics === undefined && this.#repeats.echo(message)) {
+    const repeated = this.#repeats.find(message);
+    if (repeated !== undefined) {
+      this.#context.delegate.echoed(repeated);
       this.#context.counters.add('datagrams-repeated');
       return;
     }
@@ -93,11 +95,14 @@ export class Intake {
         parts += 1;
         this.#sort(now, from, part);
       },
-      dropped: (error) => this.#drop(from, error),
+      dropped: (error) => {
+        parts += 1;
+        this.#drop(from, error);
+      },
     });
     this.#takeBackwards(now, from, this.#alives);
     this.#takeBackwards(now, from, this.#others);
-    if (this.#echoed.length === parts) this.#repeats.keep(message, [...this.#echoed]);
+    if (this.#events.length === parts) this.#repeats.keep(message, [...this.#events]);
   }
 
   #answer(to: Address): void {
@@ -187,8 +192,8 @@ export class Intake {
         return;
       }
       case MessageType.user: {
-        const echoed = this.#context.delegate.receive(now, body, from);
-        if (echoed !== undefined) this.#echoed.push(echoed);
+        const event = this.#context.delegate.receive(now, body, from);
+        if (event !== undefined) this.#events.push(event);
         return;
       }
       default:

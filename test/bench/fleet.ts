@@ -23,7 +23,8 @@ const started: Agent[] = [];
  * Starts an agent; its output is kept to the last 64 KiB.
  *
  * @param more `serf` is the program of a real agent. With `ownSession` the agent gets a processor like the only one of a host,
- *   also from Linux kernels that give each session the same share; a signal from the keyboard does not reach it then
+ *   also from Linux kernels that give each session the same share; a signal from the keyboard does not reach it then.
+ *   `enter` are the words that start a program in a namespace
  */
 export function startAgent(
   kind: Agent['kind'],
@@ -31,11 +32,15 @@ export function startAgent(
   ip: string,
   args: readonly string[] = [],
   nodeFlags: readonly string[] = [],
-  more: { readonly serf?: string | undefined; readonly ownSession?: boolean } = {},
+  more: {
+    readonly serf?: string | undefined;
+    readonly ownSession?: boolean;
+    readonly enter?: readonly string[];
+  } = {},
 ): Agent {
   const common = ['agent', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, ...args];
-  const [program, before] =
-    kind === 'reeve' ? [process.execPath, [...nodeFlags, AGENT]] : [more.serf ?? 'serf', []];
+  const command = kind === 'reeve' ? [process.execPath, ...nodeFlags, AGENT] : [more.serf ?? 'serf'];
+  const [program = '', ...before] = [...(more.enter ?? []), ...command];
   const child = spawn(program, [...before, ...common], {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: more.ownSession ?? false,
@@ -48,6 +53,29 @@ export function startAgent(
   child.stderr.on('data', keep);
   started.push(agent);
   return agent;
+}
+
+/** Starts agents `KIND-N` at `BLOCK.N`, one after the other, and waits until all see all. */
+export async function formCluster(
+  block: string,
+  size: number,
+  kindOf: (n: number) => Agent['kind'],
+): Promise<Agent[]> {
+  const agents: Agent[] = [];
+  for (let n = 1; n <= size; n += 1) {
+    const kind = kindOf(n);
+    const join = n === 1 ? [] : [`-retry-join=${block}.1`, '-retry-interval=1s'];
+    agents.push(startAgent(kind, `${kind}-${n}`, `${block}.${n}`, join));
+    await sleep(kind === 'reeve' ? 300 : 20);
+  }
+  const isWhole = async (agent: Agent): Promise<boolean> =>
+    [...(await statuses(agent)).values()].filter((status) => status === 'alive').length === size;
+  await until(
+    `${size} members`,
+    async () => (await Promise.all(agents.map(isWhole))).every(Boolean),
+    120_000,
+  );
+  return agents;
 }
 
 /** Ends every process started here, and nothing else. */

@@ -50,7 +50,7 @@ for (const size of SIZES) {
   for (const command of [AGENT, ...process.argv.slice(2)]) {
     host += 1;
     const figures = await measure(command, `127.19.70.${host}`, size);
-    const cells = figures.map((each) => each.toFixed(0));
+    const cells = figures.map((each) => each.toFixed(1));
     process.stdout.write(`| ${[command, size.toLocaleString('en'), ...cells].join(' | ')} |\n`);
   }
 }

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -12,7 +12,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createInterface } from 'node:readline';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import packageJson from '../../package.json' with { type: 'json' };
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -106,6 +107,23 @@ describe('the packed package', () => {
     node([command, 'recipe', 'add', 'nginx', `-config-dir=${conf}`, `-target=${join(folder, 'upstream')}`]);
     expect(readdirSync(conf).sort()).toEqual(['nginx.json', 'nginx.liquid', 'nginx.recipe', 'nginx.sh']);
     expect(statSync(join(conf, 'nginx.sh')).mode & 0o111).toBe(0o111);
+  });
+
+  it('lets a running agent match expressions after an upgrade has removed its files', async () => {
+    const old = join(folder, 'old');
+    cpSync(join(installed, 'dist/bin'), old, { recursive: true });
+    const rpc = '-rpc-addr=127.50.8.9:7373';
+    const agent = spawn(process.execPath, [
+      join(old, 'agent.js'),
+      'run',
+      '-node=old',
+      '-bind=127.50.8.9',
+      rpc,
+    ]);
+    onTestFinished(() => void agent.kill('SIGKILL'));
+    for await (const line of createInterface(agent.stdout)) if (line.includes('EventMemberJoin')) break;
+    rmSync(old, { recursive: true });
+    expect(node([join(installed, packageJson.bin.agent), 'members', rpc, '-name=o.+'])).toMatch(/^old /);
   });
 
   describe('has compiled code beside the program', () => {

@@ -21,8 +21,11 @@ const OWN_COMMANDS =
   /(?:^|[\s;&|()`])(?:\.|alias|command|eval|exec|hash|jobs|local|return|set|times|trap|type|unset)(?![\w./=-])/;
 /** What goes on in another line. */
 const MORE_LINES = /\n|<<|\\$/;
-/** A path, `echo` or `printf`, with words and redirections that change nothing in the shell that reads them. */
-const ONE_COMMAND = /^(?:[\w.-]*\/[\w./-]*|echo|printf)(?:[ \t](?:[^;&|(){}`]|(?<=>)&\d\b)*)?$/;
+/** A name or a path, with words and redirections that change nothing in the shell that reads them. */
+const ONE_COMMAND = /^[\w./-]+(?:[ \t](?:[^;&|(){}`]|(?<=>)&\d\b)*)?$/;
+/** Commands of dash that change or end the shell that runs them. */
+const CHANGES_THE_SHELL =
+  /^(?:bg|break|cd|chdir|continue|exit|export|fg|getopts|kill|read|readonly|shift|ulimit|umask|unalias|wait)\b/;
 
 /** What a shell changes by itself. */
 const VOLATILE_NAMES = ['SHLVL', '_'];
@@ -95,7 +98,7 @@ export function cheapestShell(script: string): Shell {
   const unquoted = script.replace(/['"\\]/g, '');
   if (MORE_LINES.test(script) || OF_THE_SHELL.test(script) || OWN_COMMANDS.test(unquoted)) return 'new';
   // The launcher's `$?` is that of its own last command: 0, as in a new shell.
-  return ONE_COMMAND.test(script) ? 'launcher' : 'copy';
+  return ONE_COMMAND.test(script) && !CHANGES_THE_SHELL.test(script) ? 'launcher' : 'copy';
 }
 
 /** Where a job goes to. */
@@ -115,7 +118,9 @@ function commandOf(
   { outputs: [output, errors], shell }: JobTarget,
 ): string {
   const defined = (body: string): string => `eval ${quoted(`reeve_run() ${body}`)}; ${variables}reeve_run`;
-  if (shell === 'launcher') return `${defined(`{ ${script}\n}`)} >${output} 2>${apart ? errors : '&1'}`;
+  // Without `hash -r` it would not see a program that was put earlier on the PATH since.
+  if (shell === 'launcher')
+    return `hash -r; ${defined(`{ ${script}\n}`)} >${output} 2>${apart ? errors : '&1'}`;
   const line = `exec ${apart ? '2>&3 3>&-' : '2>&1'}; ${script}`;
   const start = shell === 'copy' ? defined(`(${line}\nexit)`) : `${variables}/bin/sh -c ${quoted(line)}`;
   return `${start} >${output}${apart ? ` 3>${errors}` : ''}`;

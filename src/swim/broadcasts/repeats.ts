@@ -3,12 +3,8 @@ import type { Broadcast } from './queue.ts';
 
 /** Datagrams remembered: a second of a fast stream. */
 const DATAGRAMS = 16;
-/** One message is read as soon as it is found, and no peer packs more bytes. */
-const FEWEST_MESSAGES = 2;
+/** No peer packs more. */
 const MOST_BYTES = 1_500;
-
-/** A broadcast that counts how often it is heard again. */
-export type Echoed = Pick<Broadcast, 'echoes'>;
 
 /**
  * The last datagrams that held nothing but user events. In a stream each member passes a full one on as it came, so it comes
@@ -16,19 +12,16 @@ export type Echoed = Pick<Broadcast, 'echoes'>;
  */
 export class RepeatedDatagrams {
   /** The newest first. */
-  readonly #known: { readonly bytes: Uint8Array; readonly messages: readonly Echoed[] }[] = [];
+  readonly #known: { readonly bytes: Uint8Array; readonly events: readonly Broadcast[] }[] = [];
 
-  /** Counts an echo for each message of a datagram that is known; false for another one. */
-  echo(datagram: Uint8Array): boolean {
-    const known = this.#known.find(({ bytes }) => equalBytes(bytes, datagram));
-    if (known === undefined) return false;
-    for (const message of known.messages) message.echoes += 1;
-    return true;
+  /** Our broadcasts of what this very datagram holds; undefined for one that is new, or long ago. */
+  find(datagram: Uint8Array): readonly Broadcast[] | undefined {
+    return this.#known.find(({ bytes }) => equalBytes(bytes, datagram))?.events;
   }
 
-  /** Remembers a datagram, as it is after decryption, with all of its messages. */
-  keep(datagram: Uint8Array, messages: readonly Echoed[]): void {
-    if (messages.length < FEWEST_MESSAGES || datagram.length > MOST_BYTES) return;
-    if (this.#known.unshift({ bytes: copyBytes(datagram), messages }) > DATAGRAMS) this.#known.pop();
+  /** Remembers a datagram, as it is after decryption, with all that it holds. */
+  keep(datagram: Uint8Array, events: readonly Broadcast[]): void {
+    if (datagram.length > MOST_BYTES) return;
+    if (this.#known.unshift({ bytes: copyBytes(datagram), events }) > DATAGRAMS) this.#known.pop();
   }
 }

@@ -1,13 +1,25 @@
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ascending, quantile } from '../../../src/base/math.ts';
 import type { RpcClient } from '../../../src/rpc/client/client.ts';
-import { type Agent, connect, sleep, startAgent, statuses, stopAll, until, usage } from '../fleet.ts';
+import {
+  type Agent,
+  connect,
+  formCluster,
+  sleep,
+  startAgent,
+  statuses,
+  stopAll,
+  until,
+  usage,
+} from '../fleet.ts';
 import { measureNews, measureStream, type NewsFigures } from './virtual.ts';
 
 /**
  * How fast news travels, beside Serf: a cluster of ours and one of real Serf run at the same time, and take turns. Every
  * agent has its own address. Then the same in virtual time, beside ourselves without news at once.
- * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --virtual --changes]
+ * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --virtual --changes --all]
  */
 
 const { values } = parseArgs({
@@ -17,6 +29,8 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '10' },
     /** Only the part in virtual time. */
     virtual: { type: 'boolean', default: false },
+    /** Then the other benchmarks of the table in docs/evaluation.md too: about an hour. */
+    all: { type: 'boolean', default: false },
     /** Only queries and changes of members. */
     changes: { type: 'boolean', default: false },
   },
@@ -36,6 +50,16 @@ const CHANGES = 4;
 const CHANGE_LIMIT_MS = 15_000;
 /** Between two changes, so that nobody merges them. */
 const QUIET_MS = 1500;
+const OTHERS = [
+  ['killed.ts', '--nodes=8'],
+  ['killed.ts', '--nodes=24'],
+  ['killed.ts', '--nodes=64'],
+  ['mixed.ts'],
+  ['links.ts'],
+  ['../handlers.ts', 'runs'],
+  ['../startup.ts'],
+  ['../memory.ts'],
+] as const;
 const KINDS = ['serf', 'reeve'] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -61,22 +85,7 @@ interface Figures {
 }
 
 async function form(kind: Kind, block: number): Promise<Fleet> {
-  const seed = `127.21.${block}.1`;
-  const agents: Agent[] = [];
-  for (let i = 1; i <= SIZE; i += 1) {
-    const join = i === 1 ? [] : [`-retry-join=${seed}`, '-retry-interval=1s'];
-    agents.push(startAgent(kind, `${kind}-${i}`, `127.21.${block}.${i}`, join));
-    await sleep(kind === 'reeve' ? 300 : 20);
-  }
-  const isWhole = async (agent: Agent): Promise<boolean> => {
-    const all = [...(await statuses(agent)).values()];
-    return all.filter((status) => status === 'alive').length === SIZE;
-  };
-  await until(
-    `${kind}: ${SIZE} members`,
-    async () => (await Promise.all(agents.map(isWhole))).every(Boolean),
-    90_000,
-  );
+  const agents = await formCluster(`127.21.${block}`, SIZE, () => kind);
   const clients = await Promise.all(agents.map(connect));
   const fleet: Fleet = { kind, agents, clients, sent: new Map(), heard: new Map() };
   await Promise.all(clients.map((client) => listen(fleet, client)));
@@ -141,7 +150,10 @@ async function measure(fleet: Fleet, work: () => Promise<void>, settleMs?: numbe
 
 function row(label: string, { each, last, delivered, cpuPerDelivery }: Figures, serf?: Figures): void {
   const ms = (all: readonly number[], share: number): string => figure(all, share).toFixed(0).padStart(5);
-  const ratio = serf === undefined ? '' : `, ${(cpuPerDelivery / serf.cpuPerDelivery).toFixed(2)} x Serf's`;
+  const ratio =
+    serf === undefined
+      ? ''
+      : `, ${(cpuPerDelivery / serf.cpuPerDelivery).toFixed(2)} x Serf's; p50 ${(figure(each, 0.5) / figure(serf.each, 0.5)).toFixed(2)} x`;
   process.stdout.write(
     `${label.padEnd(26)} each p50 ${ms(each, 0.5)} p99 ${ms(each, 0.99)} ms; last p50 ${ms(last, 0.5)} ms; ` +
       `delivered ${(100 * delivered).toFixed(1)} %; CPU per delivery ${(1e6 * cpuPerDelivery).toFixed(0)} us${ratio}\n`,
@@ -213,6 +225,7 @@ async function allAnswer({ clients }: Fleet, by: number): Promise<number> {
 
 /** Tags, queries, joins and leaves, each as often and in turn; whoever joins and leaves is one agent more. */
 async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
+  const serfs = new Map<string, number>();
   for (const fleet of fleets) {
     const { kind, clients, agents } = fleet;
     const changes = await watchMembers(fleet);
@@ -239,9 +252,11 @@ async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
     }
     for (const [what, times] of Object.entries(took)) {
       const all = ascending(times.filter((ms) => !Number.isNaN(ms)));
+      if (kind === 'serf') serfs.set(what, figure(all, 0.5));
+      const ratio = figure(all, 0.5) / (serfs.get(what) ?? Number.NaN);
       process.stdout.write(
         `${what}, ${kind}: until the last agent p50 ${figure(all, 0.5).toFixed(0)}, longest ${figure(all, 1).toFixed(0)} ms; ` +
-          `missed somebody ${times.length - all.length} of ${times.length}\n`,
+          `missed somebody ${times.length - all.length} of ${times.length}; ${ratio.toFixed(2)} x Serf's\n`,
       );
     }
   }
@@ -255,7 +270,7 @@ async function live(): Promise<void> {
     await sleep(1000 * seconds);
     const [serf = 0, ours = 0] = fleets.map((fleet, at) => cpuOf(fleet) - (before[at] ?? 0));
     process.stdout.write(
-      `idle CPU of ${SIZE} agents in ${seconds} s, ${when}: Serf ${serf.toFixed(2)} s, ours ${ours.toFixed(2)} s\n`,
+      `idle CPU of ${SIZE} agents in ${seconds} s, ${when}: Serf ${serf.toFixed(2)} s, ours ${ours.toFixed(2)} s, ${(ours / serf).toFixed(2)} x\n`,
     );
   };
   if (values.changes) {
@@ -351,5 +366,11 @@ try {
   if (!values.changes) virtual();
 } finally {
   await stopAll();
+}
+for (const [file, ...args] of values.all ? OTHERS : []) {
+  process.stdout.write(`\n${[file, ...args].join(' ')}\n`);
+  spawnSync(process.execPath, [...process.execArgv, join(import.meta.dirname, file), ...args], {
+    stdio: 'inherit',
+  });
 }
 process.exit();

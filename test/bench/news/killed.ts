@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, until } from '../fleet.ts';
+import { type Agent, connect, formCluster, median, sleep, stopAll, until } from '../fleet.ts';
 
 /**
  * How long after a `kill -9` the last agent reports the member as failed, beside real Serf: one cluster after the other, since
@@ -15,27 +15,9 @@ const KILLS = Number(values.kills);
 const SETTLE_MS = 15_000;
 const GIVE_UP_MS = 60_000;
 
-async function form(kind: Agent['kind'], block: number): Promise<Agent[]> {
-  const seed = `127.22.${block}.1`;
-  const agents: Agent[] = [];
-  for (let i = 1; i <= SIZE; i += 1) {
-    const join = i === 1 ? [] : [`-retry-join=${seed}`, '-retry-interval=1s'];
-    agents.push(startAgent(kind, `${kind}-${i}`, `127.22.${block}.${i}`, join));
-    await sleep(kind === 'reeve' ? 300 : 20);
-  }
-  const isWhole = async (agent: Agent): Promise<boolean> =>
-    [...(await statuses(agent)).values()].filter((status) => status === 'alive').length === SIZE;
-  await until(
-    `${SIZE} members`,
-    async () => (await Promise.all(agents.map(isWhole))).every(Boolean),
-    120_000,
-  );
-  await sleep(SETTLE_MS);
-  return agents;
-}
-
 for (const [block, kind] of (['serf', 'reeve'] as const).entries()) {
-  const agents = await form(kind, block + 1);
+  const agents = await formCluster(`127.22.${block + 1}`, SIZE, () => kind);
+  await sleep(SETTLE_MS);
   const failed = new Map<string, number[]>();
   for (const agent of agents) {
     const client = await connect(agent);

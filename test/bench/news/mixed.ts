@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { ascending, quantile } from '../../../src/base/math.ts';
 import type { RpcClient } from '../../../src/rpc/client/client.ts';
-import { type Agent, connect, sleep, startAgent, statuses, stopAll, until } from '../fleet.ts';
+import { type Agent, connect, formCluster, sleep, stopAll } from '../fleet.ts';
 
 /**
  * News where half of the agents are real Serf's, beside a cluster of Serf alone: how fast it is among ours, how many datagrams
@@ -24,20 +24,6 @@ function datagrams(): number {
     .split('\n')
     .filter((line) => line.startsWith('Udp: '));
   return Number(figures.split(' ')[names.split(' ').indexOf('OutDatagrams')]);
-}
-
-async function form(block: number, kindOf: (i: number) => Agent['kind']): Promise<Agent[]> {
-  const seed = `127.23.${block}.1`;
-  const agents: Agent[] = [];
-  for (let i = 0; i < SIZE; i += 1) {
-    const join = i === 0 ? [] : [`-retry-join=${seed}`, '-retry-interval=1s'];
-    agents.push(startAgent(kindOf(i), `${kindOf(i)}-${i}`, `127.23.${block}.${i + 1}`, join));
-    await sleep(kindOf(i) === 'reeve' ? 300 : 20);
-  }
-  const isWhole = async (agent: Agent): Promise<boolean> =>
-    [...(await statuses(agent)).values()].filter((status) => status === 'alive').length === SIZE;
-  await until('all members', async () => (await Promise.all(agents.map(isWhole))).every(Boolean), 90_000);
-  return agents;
 }
 
 /** Warnings and errors, without dates, names and numbers, and how often each was said. */
@@ -85,9 +71,13 @@ async function measure(title: string, agents: readonly Agent[], judged: Agent['k
 }
 
 try {
-  await measure('Serf alone', await form(1, () => 'serf'), 'serf');
+  await measure('Serf alone', await formCluster('127.23.1', SIZE, () => 'serf'), 'serf');
   await stopAll();
-  await measure('half are ours', await form(2, (i) => (i % 2 === 0 ? 'serf' : 'reeve')), 'reeve');
+  await measure(
+    'half are ours',
+    await formCluster('127.23.2', SIZE, (n) => (n % 2 === 1 ? 'serf' : 'reeve')),
+    'reeve',
+  );
 } finally {
   await stopAll();
 }

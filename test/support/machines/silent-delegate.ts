@@ -4,6 +4,7 @@ import type { SwimDelegate } from '../../../src/swim/delegate.ts';
 export const SILENT_DELEGATE: SwimDelegate = {
   meta: () => new Uint8Array(0),
   receive: () => undefined,
+  echoed() {},
   hasBroadcasts: () => false,
   contribute() {},
   newBytes: () => 0,

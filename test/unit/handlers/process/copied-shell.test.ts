@@ -176,6 +176,7 @@ describe('a single command', () => {
     'DIR/later DIR/end',
     'DIR/later cat /none - < /dev/stdin',
     'DIR/once',
+    'sort -r >&2',
     'DIR/plain x',
     'echo "$SERF_USER_EVENT" a\\\\nb > /dev/stderr',
     'printf %s,%s, a $SERF_USER_LTIME',
@@ -195,7 +196,10 @@ describe('a single command', () => {
     'echo >&$A',
     'A=./b',
     'cd /',
-    'echoes',
+    'exit 0',
+    'read a',
+    'umask 77',
+    'c\\d /',
   ])('is not %j', (script) => expect(cheapestShell(script)).toBe('copy'));
 
   test('has its outputs kept apart, and is ended by its timeout', async () => {

@@ -23,11 +23,12 @@ describe('a datagram that comes again', () => {
     const { hear, count } = lone();
     for (const last of ['y', 'y', 'z', 'y']) hear(event('x'), event(last));
     expect([count('serf.events'), count('datagrams-repeated')]).toEqual([3, 2]);
+    expect(count('drop:event-duplicate')).toBe(5);
   });
 
   it('is read each time if it holds anything else', () => {
     const { node, hear, count } = lone();
-    const ping = encodePing(pingFor(node.config.swim, 'a', 1));
+    const ping = encodePing({ ...pingFor(node.config.swim, 'a', 1), sourceNode: 'b', sourcePort: 1 });
     for (let i = 0; i < 3; i += 1) hear(ping, event('x'), event('y'));
     expect([count('datagrams-sent'), count('datagrams-repeated')]).toEqual([3, 0]);
   });
