@@ -8,8 +8,8 @@ import type { Launch } from './launch.ts';
 const MAX_INPUT_BYTES = 4_096;
 /** What any pipe takes at once. */
 const MAX_JOB_BYTES = 32_768;
-/** Ends the input of a script; no input has this line. */
-const INPUT_END = 'reeve-end-of-input';
+/** Ends the input of a script, which never has it. One byte: dash loses one of a line that only begins like this end. */
+const INPUT_END = '\x04';
 /** After the input: its end, and the shell's report. */
 const TAIL = Buffer.from(`${INPUT_END}\nprintf '\\0%s\\0' $?\n`);
 const NEWLINE = 0x0a;

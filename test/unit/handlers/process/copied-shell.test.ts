@@ -1,4 +1,4 @@
-import { realpathSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { cheapestShell } from '../../../../src/handlers/process/job.ts';
@@ -211,4 +211,12 @@ describe('a single command', () => {
     expect(second?.exit).toBe('ended after its timeout of 0.5s');
     expect(third).toMatchObject({ exit: 'exit status 0', stdout: 'out\n', stderr: 'errors\n' });
   });
+});
+
+test('a script gets every byte of its input, whatever a line begins with', async () => {
+  const { runner, folder } = realRunner(['user=cat >> DIR/got']);
+  const lines = Array.from({ length: 256 }, (_, first) => Buffer.of(first, 0xc3, 0xa9, 0x0a, first, 0x0a));
+  for (const [n, payload] of lines.entries()) runner.dispatch(user('u', n, { payload }));
+  await until(() => runner.units[0]?.status.runs === lines.length, 'all runs');
+  expect(readFileSync(join(folder, 'got'))).toEqual(Buffer.concat(lines));
 });
