@@ -117,7 +117,12 @@ function readCompiled(path: string): Buffer | undefined {
 function keepCompiled(script: Script, path: string): void {
   // Code that was compiled under other flags fits only those.
   const hasFlags = process.execArgv.length > 0 || process.env['NODE_OPTIONS'] !== undefined;
-  if (hasFlags || runtime === undefined || statSync(__dirname).uid !== process.getuid?.()) return;
+  if (
+    hasFlags ||
+    runtime === undefined ||
+    statSync(__dirname, { throwIfNoEntry: false })?.uid !== process.getuid?.()
+  )
+    return;
   const partial = `${path}.${process.pid}`;
   try {
     const file = openSync(partial, 'wx', 0o644);

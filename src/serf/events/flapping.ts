@@ -15,9 +15,7 @@ interface Watched {
   /** As in its last event. */
   member: MemberInfo;
   isUp: boolean;
-  /** Events of members that had gone out when it came back. */
-  toldBefore: number;
-  /** Handlers ran while it was up and held: one that asked for the list of members has seen it alive. */
+  /** It was up while it was held: whoever asked for the list of members then has seen it alive. */
   wasSeen: boolean;
 }
 
@@ -30,7 +28,6 @@ export class FlappingMembers {
   readonly #sink: (now: Millis, event: MemberEvent) => void;
   readonly #watched = new Map<string, Watched>();
   readonly #held = new Set<string>();
-  #told = 0;
 
   /** @param sink gets the events that are not held, in order */
   constructor(context: SerfContext, sink: (now: Millis, event: MemberEvent) => void) {
@@ -51,7 +48,7 @@ export class FlappingMembers {
     const isOver = type === 'member-leave' || type === 'member-reap';
     if (isOver) this.#forget(member.name);
     if (this.#held.has(member.name)) this.#context.counters.add('flapping:held');
-    else this.#tell(now, event);
+    else this.#sink(now, event);
     if (!isOver) this.#follow(now, member, type !== 'member-failed');
   }
 
@@ -61,7 +58,7 @@ export class FlappingMembers {
     this.#forget(name);
     if (watched === undefined) return;
     const { member, isUp, wasSeen } = watched;
-    if (isUp || wasSeen) this.#tell(now, { type: isUp ? 'member-join' : 'member-failed', members: [member] });
+    if (isUp || wasSeen) this.#sink(now, { type: isUp ? 'member-join' : 'member-failed', members: [member] });
   }
 
   #follow(now: Millis, member: MemberInfo, isUp: boolean): void {
@@ -73,9 +70,8 @@ export class FlappingMembers {
       before.member = member;
       return;
     }
-    const isHeld = before !== undefined && this.#held.has(name);
-    const wasSeen = isHeld && (before.wasSeen || (before.isUp && before.toldBefore < this.#told));
-    this.#watched.set(name, { member, isUp, toldBefore: this.#told, wasSeen });
+    const isHeld = this.#held.has(name);
+    this.#watched.set(name, { member, isUp, wasSeen: isHeld });
     const forMs = isUp ? config.steadyMs : config.flapTimeoutMs;
     deadlines.set(`flapping:${name}`, now + forMs, (due) => this.release(due, name));
     if (isUp && isHeld) this.#heldBack(now, name);
@@ -100,11 +96,6 @@ export class FlappingMembers {
     }
     const text = `${name} comes and goes: handlers hear that it is back once it has stayed for ${formatDuration(config.steadyMs)}`;
     this.#context.log('WARN', 'Member comes and goes', text, { member: name });
-  }
-
-  #tell(now: Millis, event: MemberEvent): void {
-    this.#told += 1;
-    this.#sink(now, event);
   }
 
   #forget(name: string): void {

@@ -1,5 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { SwimMember } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 
 /** A receipt is asked for after so many events, or so many of their bytes. */
@@ -60,11 +61,20 @@ export class EventPace {
     if (this.#events >= BATCH_EVENTS || this.#bytes >= BATCH_BYTES) this.#askForReceipt(now);
   }
 
-  #askForReceipt(now: Millis): void {
+  /** Any member that our pings reach and that owes fewer receipts than so many: a silent one would soon owe them all. */
+  #reader(fewerThan: number): SwimMember | undefined {
     const { swim, self } = this.#context;
+    return swim.members.pick(1, ({ status, facts: { name } }) => {
+      if (status !== 'alive' || name === self || swim.detours.has(name)) return false;
+      return this.#open.filter(({ member }) => member === name).length < fewerThan;
+    })[0];
+  }
+
+  #askForReceipt(now: Millis): void {
+    const { swim } = this.#context;
     this.#events = 0;
     this.#bytes = 0;
-    const [reader] = swim.members.pick(1, ({ status, facts }) => status === 'alive' && facts.name !== self);
+    const reader = this.#reader(OPEN_BATCHES / 2) ?? this.#reader(OPEN_BATCHES);
     if (reader === undefined) return;
     const { name, address } = reader.facts;
     const receipt = { member: name, askedAt: now };

@@ -23,8 +23,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an accuser is believed whom no other member confirms',
     file: 'src/swim/probe/inquests.ts',
-    from: 'const isConfirmed = witnesses >= WITNESSES || (isGone && asked === 0);',
-    to: 'const isConfirmed = witnesses >= 0 || (isGone && asked === 0);',
+    from: 'if (!isConfirmed || (!isGone && isDoubtful)) {',
+    to: 'if (!isGone && this.#areManyMissing) {',
   },
   {
     name: 'the end of a lifeline means nothing',

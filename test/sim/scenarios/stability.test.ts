@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FAULTS, told } from './unstable.ts';
+import { FAULTS, LOSES_MOST, told } from './unstable.ts';
 
 describe('among 24 members no healthy one fails, and handlers hear of few failures, where some', () => {
   it.each(FAULTS)('%s', (_what, fault) => {
@@ -10,4 +10,11 @@ describe('among 24 members no healthy one fails, and handlers hear of few failur
       expect(returns).toBe(fails);
     }
   });
+});
+
+it("a member that loses most packets makes healthy ones fail only where both it and they follow Serf's rules", () => {
+  const wrong = (healthy: 'ours' | 'serf', faulty: 'ours' | 'serf'): number =>
+    [1, 2, 3, 4].reduce((sum, seed) => sum + told(LOSES_MOST, 12, seed, healthy, faulty).healthy, 0);
+  expect(wrong('serf', 'serf')).toBeGreaterThan(0);
+  expect([wrong('ours', 'serf'), wrong('serf', 'ours')]).toEqual([0, 0]);
 });

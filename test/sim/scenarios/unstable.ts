@@ -16,12 +16,15 @@ const FLIP_MS = 20 * SECOND;
 
 type Fault = (cluster: SimCluster, bad: readonly SimNode[], all: readonly SimNode[]) => void;
 
+/** Connections lose nothing, and pay for it with time. */
+export const LOSES_MOST = lossy({ loss: 0.8, streamLatencyMs: 5 * SECOND });
+
 /** What happens to the bad ones for four minutes. */
 export const FAULTS: readonly (readonly [what: string, fault: Fault])[] = [
   ['hear nobody', cutWith(deafen)],
   ['are heard by nobody', cutWith(mute)],
   ['lose 80 % of their datagrams', lossy({ loss: 0.8 })],
-  ['lose 80 % of all packets, so that TCP takes seconds', lossy({ loss: 0.8, streamLatencyMs: 5 * SECOND })],
+  ['lose 80 % of all packets, so that TCP takes seconds', LOSES_MOST],
   [
     'are cut off every other 20 s',
     ({ world }, bad) => {
@@ -68,12 +71,17 @@ export interface Told {
   readonly returns: number;
 }
 
-/** Gives one in a hundred members a fault; at least one. */
-export function told(fault: Fault, members: number, seed: number, rules: 'ours' | 'serf'): Told {
+type Rules = 'ours' | 'serf';
+
+/** Gives one in a hundred members a fault; at least one. These may follow other rules than the healthy ones. */
+export function told(fault: Fault, members: number, seed: number, rules: Rules, ofFaulty = rules): Told {
   const cluster = new SimCluster({ seed });
-  const settings = rules === 'ours' ? {} : { swim: MEMBERLIST_ONLY, serf: { steadyMs: 0 } };
-  const all = formConverged(cluster, members, { snapshot: false, ...settings });
-  const bad = all.slice(0, Math.ceil(members / 100));
+  const faulty = Math.ceil(members / 100);
+  const all = formConverged(cluster, members, (i) => ({
+    snapshot: false,
+    ...((i < faulty ? ofFaulty : rules) === 'serf' && { swim: MEMBERLIST_ONLY, serf: { steadyMs: 0 } }),
+  }));
+  const bad = all.slice(0, faulty);
   const names = new Set(bad.map(({ name }) => name));
   let [healthy, fails, returns] = [0, 0, 0];
   cluster.watch({

@@ -78,14 +78,16 @@ describe('a member whose link comes and goes', () => {
     expect(story).toEqual([...HELD, 'leave']);
   });
 
-  it.each([false, true])('and stays away fails once more only if handlers ran while it was up: %s', (ran) => {
-    const { world, watcher, story, flip, cut } = scene();
-    flip(2);
-    if (ran) watcher.setTags({ role: 'new' });
-    cut();
-    world.run(90 * SECOND);
-    expect(story).toEqual(ran ? [...HELD, 'failed'] : HELD);
-  });
+  it.each([1, 2])(
+    'and stays away after %i returns fails once more only if one of them was held',
+    (returns) => {
+      const { world, story, flip, cut } = scene();
+      flip(returns);
+      cut();
+      world.run(90 * SECOND);
+      expect(story).toEqual(returns === 2 ? [...HELD, 'failed'] : HELD);
+    },
+  );
 });
 
 describe('every return is told at once', () => {
