@@ -90,6 +90,10 @@ export class SerfDelegate implements SwimDelegate {
     return this.#parts.queues.waiting;
   }
 
+  hasUrgentBroadcasts(): boolean {
+    return this.#parts.queues.urgent;
+  }
+
   contribute(packer: Packer): void {
     const earlier = packer.parts.length;
     this.#parts.queues.contribute(packer);

@@ -87,6 +87,8 @@ export interface SwimDelegate {
   echoed(broadcasts: readonly Broadcast[]): void;
   /** False when `contribute` would add nothing to a datagram of any size. */
   hasBroadcasts(): boolean;
+  /** True while a broadcast waits that has a deadline, or for whose end somebody waits: no round is left out then. */
+  hasUrgentBroadcasts(): boolean;
   /** Adds user messages (already framed by the packer) to a datagram with room left. */
   contribute(packer: Packer): void;
   /** What new user messages would take of datagrams, in bytes; 0 when there are none. */

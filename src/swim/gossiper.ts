@@ -1,5 +1,6 @@
 import type { DeadlineSlot } from '../base/deadlines.ts';
 import type { Millis } from '../base/machine.ts';
+import type { News } from './broadcasts/news.ts';
 import { sendsNewsAtOnce } from './config.ts';
 import type { SwimContext } from './context.ts';
 import { hearsGossip } from './members/table.ts';
@@ -16,6 +17,7 @@ const HURRIED_SHARE = 0.25;
 export class Gossiper {
   readonly #context: SwimContext;
   readonly #sender: Sender;
+  readonly #news: News;
   readonly #wake: DeadlineSlot;
   /** When the last round was, or would have been; undefined while gossip is off. */
   #beat: Millis | undefined;
@@ -28,10 +30,11 @@ export class Gossiper {
    */
   readonly #firstBeat: number;
 
-  constructor(context: SwimContext, sender: Sender) {
+  constructor(context: SwimContext, sender: Sender, news: News) {
     this.#firstBeat = sendsNewsAtOnce(context.config) ? 2 : 1;
     this.#context = context;
     this.#sender = sender;
+    this.#news = news;
     this.#wake = context.deadlines.slot((now) => this.#round(now));
   }
 
@@ -65,7 +68,7 @@ export class Gossiper {
   }
 
   #gossip(now: Millis): void {
-    const { config, members } = this.#context;
+    const { config, members, queue, delegate } = this.#context;
     const sender = this.#sender;
     this.#awake = false;
     this.#beat = now;
@@ -74,6 +77,8 @@ export class Gossiper {
       return;
     }
     this.#wakeAt(now + this.#pace * config.gossipIntervalMs);
+    // Pings and acks repeat a trickle of events for nothing.
+    if (this.#news.trickles(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => hearsGossip(member, config, now));
     for (const target of targets) {
       if (!sender.gossip(target.facts.address, protocolMax(target.facts.vsn))) return;

@@ -110,7 +110,7 @@ export class Swim implements Machine {
     this.#joins = new Joins(delegate, (now, target) => this.#openExchange(now, target, true));
     this.#antiEntropy = new AntiEntropy(context, (now, target) => this.#openExchange(now, target, false));
     this.#news = new News(context, sender);
-    this.#gossiper = new Gossiper(context, sender);
+    this.#gossiper = new Gossiper(context, sender, this.#news);
     this.loads = () => [
       { what: 'broadcasts', size: queue.size, limit: MAX_BROADCASTS },
       members.buriedLoad,

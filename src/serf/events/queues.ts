@@ -51,7 +51,12 @@ export class SerfQueues {
 
   /** True when some message waits. */
   get waiting(): boolean {
-    return this.intents.size > 0 || this.queries.size > 0 || this.events.size > 0;
+    return this.urgent || this.events.size > 0;
+  }
+
+  /** True when something else than user events waits. */
+  get urgent(): boolean {
+    return this.intents.size > 0 || this.queries.size > 0;
   }
 
   /** How full the queues are. */

@@ -26,6 +26,8 @@ export class News {
   /** When the credit is, or was, whole again. */
   #wholeAt: Millis = Number.NEGATIVE_INFINITY;
 
+  /** When the last datagram left that had room to spare. */
+  #roomyAt: Millis = Number.NEGATIVE_INFINITY;
   /** Some news could not leave at once. */
   #waits = false;
 
@@ -65,6 +67,7 @@ export class News {
       return;
     }
     this.#wake.cancel();
+    if (!this.#isFull(bytes)) this.#roomyAt = now;
     // Full datagrams go without credit too, but leave no debt behind: whatever comes last leaves within one pause.
     this.#wholeAt = Math.min(Math.max(now, this.#wholeAt) + this.#earnMs, now + BURST * this.#earnMs);
     this.#sender.sendNews(targets, knower);
@@ -73,6 +76,11 @@ export class News {
     if (this.#sender.newBytes === 0) return;
     this.#waits = true;
     this.#wake.set(now + 1);
+  }
+
+  /** News has taken this gossip interval's datagrams, and was too little to fill them. */
+  trickles(now: Millis): boolean {
+    return now - this.#roomyAt <= this.#earnMs;
   }
 
   #isFull(bytes: number): boolean {

@@ -27,8 +27,8 @@ const SWEEP_SLACK = 64;
 const ENOUGH_ECHOES = 4;
 /** The same while more waits than rounds carry: what is repeated then keeps others from hearing what is new. */
 const ENOUGH_IN_A_CROWD = 2;
-/** So many messages are a crowd. */
-const CROWD = 3;
+/** So many messages are a crowd: more small events than a ping and an ack take along. */
+const CROWD = 64;
 
 /** Bytes a message takes in a datagram besides its own, at most. */
 const FRAME_BYTES = 3;

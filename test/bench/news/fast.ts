@@ -346,12 +346,27 @@ function virtual(): void {
       );
     }
   }
-  for (const perSecond of [20, 100, 500]) {
-    for (const newsAtOnce of [false, true]) {
-      const run = measureStream({ nodes: 24, perSecond, seconds: 8, loss: 0, seed: 3, newsAtOnce });
+}
+
+function virtualStreams(): void {
+  const clusters = [
+    ['rounds', { newsAtOnce: false }],
+    ['at once', { newsAtOnce: true }],
+    ['half of each', { newsAtOnce: true, serfs: 12 }],
+  ] as const;
+  for (const perSecond of [2, 5, 20, 50, 100, 500]) {
+    for (const [label, who] of clusters) {
+      const run = measureStream({
+        nodes: 24,
+        perSecond,
+        seconds: perSecond < 100 ? 60 : 8,
+        loss: 0,
+        seed: 3,
+        ...who,
+      });
       const each = ascending(run.each);
       process.stdout.write(
-        `${String(perSecond).padStart(3)} events/s from one of 24, ${newsAtOnce ? 'at once' : 'rounds '}: ` +
+        `${String(perSecond).padStart(3)} events/s from one of 24, ${label.padEnd(12)}: ` +
           `p50 ${figure(each, 0.5).toFixed(0)} p99 ${figure(each, 0.99).toFixed(0)} ms; ` +
           `delivered ${(100 * run.delivered).toFixed(1)} %; ${run.packets.toFixed(3)} packets\n`,
       );
@@ -363,7 +378,10 @@ try {
   if (!values.virtual) await live();
   await stopAll();
   if (!values.virtual && !values.changes) await bursts();
-  if (!values.changes) virtual();
+  if (!values.changes) {
+    virtual();
+    virtualStreams();
+  }
 } finally {
   await stopAll();
 }

@@ -2,6 +2,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import { formConverged } from '../../sim/converged.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
 
 /** What is measured, over one cluster's events one after the other. */
 export interface NewsRun {
@@ -12,6 +13,8 @@ export interface NewsRun {
   readonly seed: number;
   /** False: news waits for rounds everywhere, as in Serf. */
   readonly newsAtOnce: boolean;
+  /** So many of the nodes, the last ones, stand for agents of Serf. */
+  readonly serfs?: number;
 }
 
 export interface NewsFigures {
@@ -49,12 +52,15 @@ export interface StreamFigures {
 }
 
 /** A converged cluster in virtual time, and what it sends in ten seconds without news. */
-function quietCluster({ nodes: n, seed, newsAtOnce }: Pick<NewsRun, 'nodes' | 'seed' | 'newsAtOnce'>) {
+function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0 }: Omit<NewsRun, 'events'>) {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
   Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
   const swim = { enableCompression: false, pushPullIntervalMs: 0, newsAtOnce };
-  const nodes = formConverged(cluster, n, { snapshot: false, swim });
+  const nodes = formConverged(cluster, n, (i) => ({
+    snapshot: false,
+    swim: { ...swim, ...(i >= n - serfs && MEMBERLIST_ONLY) },
+  }));
   world.run(4000);
   const idleFrom = traffic(nodes);
   world.run(10_000);

@@ -5,6 +5,7 @@ export const SILENT_DELEGATE: SwimDelegate = {
   meta: () => new Uint8Array(0),
   receive: () => undefined,
   echoed() {},
+  hasUrgentBroadcasts: () => false,
   hasBroadcasts: () => false,
   contribute() {},
   newBytes: () => 0,

@@ -62,6 +62,7 @@ export function addSwim(
     meta: () => node.meta,
     receive: (_now, payload) => void received.push(Buffer.from(payload).toString()),
     echoed() {},
+    hasUrgentBroadcasts: () => false,
     hasBroadcasts: () => outbox.length > 0,
     contribute(packer: Packer) {
       while (outbox.length > 0 && (outbox[0] as Uint8Array).length <= packer.freeForUser) {

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/random.ts';
+import { plainQuery } from '../../../../src/events/requests.ts';
 import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
+import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import type { SwimConfig } from '../../../../src/swim/config.ts';
 import { retransmitLimit } from '../../../../src/swim/scaling.ts';
+import { measureStream } from '../../../bench/news/virtual.ts';
 import { formConverged } from '../../../sim/converged.ts';
 import { aliveOf, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
 import { MEMBERLIST_ONLY } from '../../../support/machines/plain.ts';
@@ -38,6 +41,26 @@ describe('news', () => {
     const datagrams = node.sent.length;
     for (let i = 20; i < 30; i += 1) node.hear(aliveOf(`m${i}`, i));
     expect(node.sent.length).toBe(datagrams);
+  });
+});
+
+describe('a steady trickle of events, in virtual time', () => {
+  it.each([3, 5, 10, 20])('takes as few datagrams as rounds alone would: %i a second', (perSecond) => {
+    const run = { nodes: 24, perSecond, seconds: 30, loss: 0, seed: 3 };
+    const ours = measureStream({ ...run, newsAtOnce: true });
+    expect(ours.delivered).toBe(1);
+    expect(ours.packets / measureStream({ ...run, newsAtOnce: false }).packets).toBeLessThan(1.03);
+  });
+
+  it('does not keep a query from its rounds', () => {
+    const cluster = new SimCluster({ seed: 1 });
+    const [node] = formConverged(cluster, 120, { snapshot: false }) as [SimNode];
+    for (let i = 0; i < 20; i += 1) {
+      if (i === 8) node.run((now, id) => node.serf.query(now, id, plainQuery('who', null)));
+      node.userEvent(String(i), null);
+      cluster.world.run(100);
+    }
+    expect(node.serf.loads().find(({ what }) => what === 'query queue')?.size).toBe(0);
   });
 });
 

@@ -128,7 +128,7 @@ describe('BroadcastQueue', () => {
 
   it.each([
     ['four', 4, 1],
-    ['in a crowd two', 2, 20],
+    ['in a crowd two', 2, 70],
   ])('what came back from %s others is not repeated', (_words, echoes, messages) => {
     const queue = new BroadcastQueue(true);
     const entries = Array.from({ length: messages }, (_, i) => queue.enqueue(bytes(4, i)));
