@@ -30,7 +30,7 @@ export const ARMS: readonly Arm[] = [
   arm('buddy', 'Buddy System', { buddySystem: true }),
   arm('lifeguard', 'Lifeguard, all three', ALL),
   { ...arm('serf', 'Lifeguard, α = 4, as Serf runs', ALL), alpha: 4 },
-  { id: 'shipped', label: 'Lifeguard, α = 4, as agents run', parts: ALL, alpha: 4, beyond: {} },
+  { id: 'shipped', label: 'Reeve, α = 4', parts: ALL, alpha: 4, beyond: {} },
 ];
 
 /** The arm of this id. */

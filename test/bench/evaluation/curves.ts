@@ -3,6 +3,7 @@ import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import { PROFILES } from '../../../src/swim/config.ts';
 import { formConverged } from '../../sim/converged.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
 
 /** One cluster size, quiet but for members that stop for a moment and user events. */
 export interface Curve {
@@ -45,7 +46,9 @@ const EVENT_LIMIT_MS = 10_000;
 
 /** Measures load, first detection and propagation in one cluster of Serf's lan profile. */
 export function runCurve(job: Curve): CurveResult {
-  const settings = { profile: 'lan', snapshot: false, swim: { enableCompression: false } } as const;
+  // The published figures are about rounds of gossip; news at once would make every curve a step.
+  const swim = { ...MEMBERLIST_ONLY, enableCompression: false };
+  const settings = { profile: 'lan', snapshot: false, swim } as const;
   const cluster = new SimCluster({ seed: job.seed, settings, log: true });
   const { world } = cluster;
   const nodes = formConverged(cluster, job.members);

@@ -148,12 +148,15 @@ Such a process starts no probe that must fail, and the agent reads what waits in
 function chartOf(plan: Plan, cells: readonly Cell[]): LineChart {
   const longest = Math.max(...plan.d);
   const at = (c: number): readonly Cell[] => cells.filter((cell) => cell.d === longest && cell.c === c);
+  // A logarithmic axis has no place for 0.
+  const clean = ARMS.filter(({ id }) => sumOf(plan.c.flatMap(at), id).fpMinus === 0);
+  const none = clean.map(({ label }) => `. ${label}: none`).join('');
   return {
     title: 'False failure events at healthy members (FP−)',
-    subtitle: `${plan.members} members; stops of ${count(longest)} ms, all intervals between them together`,
+    subtitle: `${plan.members} members; stops of ${count(longest)} ms, all intervals between them together${none}`,
     x: { label: 'members that stop in step (C)', scale: log2Scale },
     y: { label: 'FP−', scale: log10Scale },
-    series: ARMS.map((arm) => ({
+    series: ARMS.filter((arm) => !clean.includes(arm)).map((arm) => ({
       label: arm.label,
       style: 'dots',
       points: plan.c.map((c): readonly [number, number] => [c, sumOf(at(c), arm.id).fpMinus]),
@@ -205,7 +208,7 @@ function published(plan: Plan, store: Store, cells: readonly Cell[]): string[] {
         [
           'α = 4: 20 × fewer, failures detected 20 % faster',
           'reported by others',
-          `${ours('shipped')}; median first report ${faster('shipped')}`,
+          `${ours('serf')}; median first report ${faster('serf')}`,
         ],
         [
           'median detection 45 % faster, FP− still 3 × fewer',
