@@ -181,7 +181,7 @@ export class Intake {
       case MessageType.suspect: {
         const { node: name, incarnation, from: accuser } = decodeSuspect(body);
         const claim = { name, incarnation, from: accuser };
-        const answer = membership.answerTo(claim);
+        const answer = membership.answerTo(from, claim);
         if (answer === undefined) membership.suspect(now, claim);
         else this.#answers.set(name, answer);
         return;

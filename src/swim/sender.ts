@@ -54,11 +54,20 @@ export class Sender {
     this.send(to, encodeCompound(messages), peerMax);
   }
 
-  /** Sends as many of the messages as one datagram takes: nobody gets many for one of its own. */
-  sendWhatFits(to: Address, messages: Iterable<Uint8Array>): void {
+  /** Sends as many of the messages as one datagram takes, and returns those: nobody gets many for one of its own. */
+  sendWhatFits(to: Address, messages: Iterable<Uint8Array>): readonly Uint8Array[] {
     const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     for (const message of messages) if (message.length <= packer.freeForMessage) packer.addMessage(message);
     if (packer.parts.length > 0) this.sendTogether(to, packer.parts);
+    return packer.parts;
+  }
+
+  /** Sends the messages in as many datagrams as they need. One that fits none is left out. */
+  sendAll(to: Address, messages: readonly Uint8Array[]): void {
+    for (let rest = messages; rest.length > 0; ) {
+      const sent = new Set(this.sendWhatFits(to, rest));
+      rest = sent.size === 0 ? [] : rest.filter((message) => !sent.has(message));
+    }
   }
 
   /** True when messages wait to be gossiped. */

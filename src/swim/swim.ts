@@ -31,6 +31,7 @@ import { Lifelines } from './probe/lifelines.ts';
 import { AckTable, Contacts, PingResponder } from './probe/pings.ts';
 import { type Detour, Prober } from './probe/prober.ts';
 import { Questions } from './probe/questions.ts';
+import { Reminders } from './probe/reminders.ts';
 import { Sender } from './sender.ts';
 
 /** Most bytes of metadata a node may announce (memberlist.md 1.11). */
@@ -68,7 +69,12 @@ export class Swim implements Machine {
     const sender = new Sender(context);
     const acks = new AckTable(context);
     const questions = new Questions(context, acks, sender);
-    const membership = new Membership(context, tombstones, questions);
+    const membership = new Membership(
+      context,
+      tombstones,
+      questions,
+      new Reminders(context, questions, sender),
+    );
     const exchange = new StateExchange(context, membership);
     const streams: Streams = new Streams(
       context,

@@ -1,3 +1,4 @@
+import type { Address } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import { encodeAlive, encodeSuspect } from '../messages/messages.ts';
 import type { Accusation } from './claims.ts';
@@ -18,7 +19,8 @@ export class Answers {
     this.#context = context;
   }
 
-  to({ name, incarnation, from }: Accusation): Uint8Array | undefined {
+  /** The answer for `sender`, who may only pass on what another has said. */
+  to(sender: Address, { name, incarnation, from }: Accusation): Uint8Array | undefined {
     const { config, members } = this.#context;
     const known = members.get(name);
     if (!config.deaths.asksBack || known === undefined) return undefined;
@@ -27,8 +29,8 @@ export class Answers {
       return encodeAlive({ ...known.facts, node: name, incarnation: known.incarnation });
     }
     if (known.status !== 'dead' || members.get(from) === undefined) return undefined;
-    // Once to each: an accuser that has come to know of the death would confirm our answer, and we its answer, for ever.
-    const accusation = `${from} ${incarnation} ${name}`;
+    // Once to each: a sender that has come to know of the death would confirm our answer, and we its answer, for ever.
+    const accusation = `${sender.ip} ${sender.port} ${incarnation} ${name}`;
     if (this.#confirmed.has(accusation)) return undefined;
     if (this.#confirmed.size >= CONFIRMED_LIMIT) this.#confirmed.clear();
     this.#confirmed.add(accusation);

@@ -1,13 +1,14 @@
 import { hostPort } from '../../base/address.ts';
 import { unreachable } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import type { Millis } from '../../base/machine.ts';
+import type { Address, Millis } from '../../base/machine.ts';
 import { MAX_BROADCASTS } from '../broadcasts/queue.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death } from '../findings.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../messages/messages.ts';
 import type { Questions } from '../probe/questions.ts';
+import type { Reminders } from '../probe/reminders.ts';
 import { refusalOf } from './admission.ts';
 import { Answers } from './answers.ts';
 import type { Accusation, AliveClaim } from './claims.ts';
@@ -20,9 +21,6 @@ import type { Tombstones } from './tombstones.ts';
 import { isOurs, isSameVersion } from './versions.ts';
 import { Voices } from './voices.ts';
 
-/** How many of those that were cut off tell the same member, on average. */
-const TELLERS = 5;
-
 /**
  * Carries verdicts out: table, broadcast, suspicion, health score, notice. It knows no rule of precedence;
  * those are in judge.ts.
@@ -33,17 +31,17 @@ export class Membership {
   readonly #credibility: Credibility;
   readonly #suspicions: Suspicions;
   readonly voices: Voices;
-  /** When the dead were told last. */
-  #toldAt = Number.NEGATIVE_INFINITY;
+  readonly #reminders: Reminders;
   readonly #answers: Answers;
   #incarnation = 0;
   #leaving = false;
 
-  constructor(context: SwimContext, tombstones: Tombstones, questions: Questions) {
+  constructor(context: SwimContext, tombstones: Tombstones, questions: Questions, reminders: Reminders) {
     this.#context = context;
     this.#tombstones = tombstones;
     this.#credibility = new Credibility(context);
     this.#answers = new Answers(context);
+    this.#reminders = reminders;
     this.voices = new Voices(context);
     this.#suspicions = new Suspicions(context, questions, (now, claim) => this.dead(now, claim));
   }
@@ -129,7 +127,8 @@ export class Membership {
         return;
       case 'ignore':
         if (known === undefined) members.insert(facts);
-        else learnRelease(known, claim);
+        else if (isLive(known)) learnRelease(known, claim);
+        else this.#reminders.tell(now, known);
         finished?.();
         return;
       case 'confirm':
@@ -162,9 +161,9 @@ export class Membership {
   }
 
   /** What an accuser has to know, unless we are about to go. */
-  answerTo(claim: Accusation): Uint8Array | undefined {
+  answerTo(sender: Address, claim: Accusation): Uint8Array | undefined {
     const isOwn = claim.name === this.#context.config.name;
-    return isOwn && this.#leaving ? undefined : this.#answers.to(claim);
+    return isOwn && this.#leaving ? undefined : this.#answers.to(sender, claim);
   }
 
   dead(now: Millis, claim: Accusation, finished?: () => void): void {
@@ -190,6 +189,7 @@ export class Membership {
     if (verdict.status === 'dead') {
       this.#credibility.missed(now, claim.name);
       this.voices.died(claim.name, known.facts.address);
+      if (!suspicion?.confirmations) this.#reminders.diedSuddenly(now, claim.name);
     }
     if (verdict.status === 'dead' && this.#credibility.withholds(claim, death)) {
       counters.add('deaths:withheld');
@@ -210,7 +210,7 @@ export class Membership {
     this.#suspicions.forget(facts.name, now);
     const before = record.status;
     if (before === 'suspect') onFinding?.({ type: 'refute', node: facts.name });
-    if (before === 'dead' && facts.name !== this.#context.config.name) this.#tellTheDead(now, facts.name);
+    if (before === 'dead' && this.isCutOff) this.#reminders.tellTheDead(now, facts.name);
     const changed = !equalBytes(record.facts.meta, facts.meta);
     this.#broadcastAlive(facts, incarnation, finished);
     if (isOurs(record.facts.vsn) !== isOurs(facts.vsn)) this.#context.rings.changed(facts.name, true);
@@ -220,22 +220,6 @@ export class Membership {
     this.#context.counters.metrics?.count('memberlist.msg.alive', 1);
     if (before === 'dead' || before === 'left') delegate.notice(now, { type: 'joined', member: record });
     else if (changed) delegate.notice(now, { type: 'updated', member: record });
-  }
-
-  /**
-   * One of the dead is back, and most are dead: we were cut off, and the others live too. They are told that they are
-   * accused, a few of us telling each, so that all refute now and not when somebody finds them again.
-   */
-  #tellTheDead(now: Millis, except: string): void {
-    const { config, members, random } = this.#context;
-    if (now < this.#toldAt + config.probeIntervalMs || !this.#credibility.isCutOff) return;
-    this.#toldAt = now;
-    for (const member of members.values()) {
-      const { name } = member.facts;
-      if (member.status !== 'dead' || name === except || random.float() * members.liveCount >= TELLERS)
-        continue;
-      this.#suspicions.question(now, member, { name, incarnation: member.incarnation, from: config.name });
-    }
   }
 
   #confirm(now: Millis, claim: Accusation): void {

@@ -86,24 +86,24 @@ describe('stories', () => {
           6.254 n2 member-join n3
           6.255 n3 member-join n2
           6.255 n1 member-join n2
-         32.760 n3 ends: crashed
-         33.760 n3 starts at 10.0.0.3
-         33.760 n3 member-join n3
-         33.764 n3 member-join n2
-         33.764 n3 member-join n1
-         44.260 n3 ends: crashed
-         45.515 n1 member-failed n3
-         45.515 n2 member-failed n3
-         49.760 n3 starts at 10.0.0.3
-         49.760 n3 member-join n3
-         49.764 n3 member-join n1
-         49.764 n3 member-join n2
-         49.765 n1 member-join n3
-         49.765 n2 member-join n3
+         33.760 n3 ends: crashed
+         34.760 n3 starts at 10.0.0.3
+         34.760 n3 member-join n3
+         34.764 n3 member-join n2
+         34.764 n3 member-join n1
+         45.260 n3 ends: crashed
+         46.515 n1 member-failed n3
+         46.515 n2 member-failed n3
+         50.760 n3 starts at 10.0.0.3
+         50.760 n3 member-join n3
+         50.764 n3 member-join n1
+         50.764 n3 member-join n2
+         50.765 n1 member-join n3
+         50.765 n2 member-join n3
          54.679 n1 member-failed n2
          54.680 n3 member-failed n2
-         58.492 n3 member-join n2
-         58.492 n1 member-join n2"
+         60.004 n3 member-join n2
+         60.004 n1 member-join n2"
     `);
   });
 });

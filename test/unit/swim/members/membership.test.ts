@@ -330,7 +330,7 @@ describe('a suspect message', () => {
     expect(node.swim.members.counts.suspect).toBe(0);
   });
 
-  it('about members that are dead here is confirmed once to each accuser, in one datagram', () => {
+  it('about members that are dead here is confirmed once to each sender, in one datagram', () => {
     const node = settled();
     node.meet('b', 'c', 'e');
     node.hear(aliveOf('d', 9, { vsn: Uint8Array.of(1, 5, 1, 2, 5, 5) }));
@@ -345,8 +345,8 @@ describe('a suspect message', () => {
     // Where it is dead by now, our answer accuses it, and the accuser would confirm that in turn.
     node.hear(suspect('b', 1, 'd'));
     expect(node.said()).toEqual([]);
-    // An agent of Serf needs it as much.
-    node.hear(suspect('b', 1, 'e'));
+    // Who only passes the same accusation on needs it as much.
+    node.hear(suspect('b', 1, 'd'), { ip: '10.0.0.4', port: 7946 });
     expect(node.said()).toHaveLength(1);
   });
 });
@@ -358,10 +358,10 @@ describe('a dead message', () => {
     queued(node);
     node.hear(dead('b', 3));
     node.hear(dead('b', 4, 'b'));
+    expect(queued(node)).toEqual([DEAD]);
     node.hear(aliveOf('b', 2, { incarnation: 3 }));
     expect(member(node, 'b')).toMatchObject({ status: 'dead', incarnation: 3 });
     expect(node.story('b')).toEqual(['joined', 'failed']);
-    expect(queued(node)).toEqual([DEAD]);
   });
 
   it('ends a suspicion: no second death when its time would have been over', () => {

@@ -1,0 +1,87 @@
+import type { Millis } from '../../base/machine.ts';
+import type { SwimContext } from '../context.ts';
+import type { SwimMember } from '../delegate.ts';
+import { encodeSuspect } from '../messages/messages.ts';
+import type { Sender } from '../sender.ts';
+import type { Questions } from './questions.ts';
+
+/** How many of those that were cut off tell the same member, on average. */
+const TELLERS = 5;
+/** After so many probe intervals the gossip about a death has run out. */
+const SPREAD_PROBES = 2;
+/** With so many dead, and such a share of all members, gossip loses enough to miss somebody. */
+const MANY_DEAD = 3;
+const DEAD_SHARE = 1 / 8;
+
+/**
+ * Says again that a member is gone, where somebody may have missed it: the member itself, which may well live, or others.
+ * A reminder is always a suspicion, so that a member that lives has time to object (memberlist.md 4.10).
+ */
+export class Reminders {
+  readonly #context: SwimContext;
+  readonly #questions: Questions;
+  readonly #sender: Sender;
+  /** Members that have died suddenly since the last reminder. */
+  readonly #sudden = new Set<string>();
+  /** When all of the dead were told last. */
+  #toldAt = Number.NEGATIVE_INFINITY;
+
+  constructor(context: SwimContext, questions: Questions, sender: Sender) {
+    this.#context = context;
+    this.#questions = questions;
+    this.#sender = sender;
+  }
+
+  /**
+   * Tells a member that it is gone for us. One that has started again counts its incarnations from 1, and if it joined
+   * through somebody who never knew it, nothing else tells it that everybody takes its claims for stale.
+   */
+  tell(now: Millis, { facts, incarnation }: SwimMember): void {
+    const { config } = this.#context;
+    if (!config.deaths.asksBack || facts.name === config.name) return;
+    this.#questions.ask(now, facts, { name: facts.name, incarnation, from: config.name }, () => undefined);
+  }
+
+  /**
+   * One of the dead is back while we are cut off, so the others live too. A few of us tell each, so that all refute now and not
+   * when somebody finds them again.
+   */
+  tellTheDead(now: Millis, except: string): void {
+    const { config, members, random } = this.#context;
+    if (now < this.#toldAt + config.probeIntervalMs) return;
+    this.#toldAt = now;
+    for (const member of members.values()) {
+      if (member.status !== 'dead' || member.facts.name === except) continue;
+      if (random.float() * members.liveCount < TELLERS) this.tell(now, member);
+    }
+  }
+
+  /**
+   * A death has come before its suspicion was confirmed: by one wave of gossip instead of four. Where many have died, much of that
+   * wave went to the dead, and whom it has missed would have to find out alone. So our successors are reminded.
+   */
+  diedSuddenly(now: Millis, name: string): void {
+    const { config, deadlines } = this.#context;
+    if (!config.deaths.inquests) return;
+    if (this.#sudden.size === 0)
+      deadlines.set('reminders', now + SPREAD_PROBES * config.probeIntervalMs, () => this.#tellSuccessors());
+    this.#sudden.add(name);
+  }
+
+  /** Everybody is the successor of three others: enough accusers for the shortest suspicion. */
+  #tellSuccessors(): void {
+    const { config, members, rings } = this.#context;
+    const names = [...this.#sudden];
+    this.#sudden.clear();
+    if (members.counts.dead < Math.max(MANY_DEAD, DEAD_SHARE * members.size)) return;
+    const suspicions = names.flatMap((node) => {
+      const member = members.get(node);
+      if (member?.status !== 'dead') return [];
+      return [encodeSuspect({ node, incarnation: member.incarnation, from: config.name })];
+    });
+    for (const name of rings.successors) {
+      const successor = members.get(name);
+      if (successor !== undefined) this.#sender.sendAll(successor.facts.address, suspicions);
+    }
+  }
+}

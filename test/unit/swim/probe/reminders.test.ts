@@ -1,0 +1,70 @@
+import { describe, expect, it } from 'vitest';
+import { decodeSuspect, encodeDead, MessageType } from '../../../../src/swim/messages/messages.ts';
+import { aliveOf, type LoneSwim, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
+
+/** The suspicions sent since the last call. */
+function reminders(node: LoneSwim) {
+  return node
+    .said()
+    .filter(({ message }) => message[0] === MessageType.suspect)
+    .map(({ to, message }) => ({ to: to.ip, ...decodeSuspect(message.subarray(1)) }));
+}
+
+describe('a stale alive message', () => {
+  it.each([
+    ['has died', 'c'],
+    ['has left', 'b'],
+  ])('about a member that %s has it told what to refute, once for many copies', (_how, from) => {
+    const node = loneSwim(STILL);
+    node.meet('b', 'c');
+    node.hear(encodeDead({ node: 'b', incarnation: 7, from }));
+    for (let copy = 0; copy < 5; copy += 1) node.hear(aliveOf('b', 2));
+    expect(reminders(node)).toEqual([{ to: '10.0.0.2', node: 'b', incarnation: 7, from: 'a' }]);
+    node.pass(60_000);
+    expect(node.story('b')).toHaveLength(2);
+  });
+
+  it('about a member that lives asks nobody', () => {
+    const node = loneSwim(STILL);
+    node.hear(aliveOf('b', 2, { incarnation: 7 }));
+    node.hear(aliveOf('b', 2, { meta: Uint8Array.of(1) }));
+    expect(node.said()).toEqual([]);
+  });
+});
+
+describe('sudden deaths', () => {
+  /** So many members die by the word of b, which lives on with `others` more. */
+  function withDeaths(deaths: number, others = 0) {
+    const node = loneSwim(STILL);
+    const names = Array.from({ length: deaths + others }, (_, i) => `member-${i}`);
+    node.meet('b', ...names);
+    const dead = names.slice(0, deaths);
+    for (const name of dead) node.hear(encodeDead({ node: name, incarnation: 1, from: 'b' }));
+    return { node, dead };
+  }
+
+  it('of many are told to a successor again, each once, in few datagrams', () => {
+    const { node, dead } = withDeaths(60, 70);
+    node.pass(10_000);
+    const told = reminders(node);
+    const successor = told[0]?.to;
+    expect(told.filter(({ to }) => to === successor).map((claim) => claim.node)).toEqual(dead);
+    expect(node.sent.filter(({ to }) => to.ip === successor)).toHaveLength(2);
+  });
+
+  it('leave out whoever is back', () => {
+    const { node, dead } = withDeaths(4);
+    node.hear(aliveOf('member-0', 3, { incarnation: 2 }));
+    node.pass(10_000);
+    expect(new Set(reminders(node).map((claim) => claim.node))).toEqual(new Set(dead.slice(1)));
+  });
+
+  it.each([
+    [2, 0],
+    [5, 60],
+  ])('of %i beside %i that live are left to gossip', (deaths, others) => {
+    const { node } = withDeaths(deaths, others);
+    node.pass(10_000);
+    expect(reminders(node)).toEqual([]);
+  });
+});
