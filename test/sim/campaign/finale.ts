@@ -22,7 +22,8 @@ import {
 } from './trials/calm.ts';
 import { flippingLink, healedPartition } from './trials/links.ts';
 import { movesAfterLeaving } from './trials/move.ts';
-import { flood, quickNews } from './trials/news.ts';
+import { flood, quickNews, trickle } from './trials/news.ts';
+import { massDeath, returnThroughStranger } from './trials/reminders.ts';
 
 /** Snapshot lines reach the disk within half a second. */
 const FLUSHED_MS = 600;
@@ -80,12 +81,15 @@ export class FinaleRun {
     if (parts.has('leave') && stage.wanted.length > 2) this.#leave();
     sameView(this.#parts);
     quickNews(this.#parts);
+    if (scenario.seed % COSTLY_EVERY === 2) trickle(this.#parts);
     farTimes(this.#parts);
     falseAccusation(this.#parts);
     provenDeath(this.#parts);
     loneAccuser(this.#parts);
     healedPartition(this.#parts);
     if (scenario.seed % COSTLY_EVERY === 0) flippingLink(this.#parts);
+    if (scenario.seed % COSTLY_EVERY === 3) returnThroughStranger(this.#parts);
+    massDeath(this.#parts);
     confirmedDeath(this.#parts);
     if (scenario.seed % COSTLY_EVERY === 1) flood(this.#parts);
     quietQueues(this.#parts);

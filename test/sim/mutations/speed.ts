@@ -81,6 +81,24 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
     to: 'deaths: { asksBack: false, inquests: true },',
   },
   {
+    name: 'rounds go on beside a trickle of events',
+    file: 'src/swim/gossiper.ts',
+    from: 'this.#news.trickles(now) &&',
+    to: 'false &&',
+  },
+  {
+    name: 'no reminder for a member that started again',
+    file: 'src/swim/members/membership.ts',
+    from: 'else this.#reminders.tell(now, known);',
+    to: '',
+  },
+  {
+    name: 'no reminder for successors when many die',
+    file: 'src/swim/probe/reminders.ts',
+    from: 'this.#sudden.add(name);',
+    to: '',
+  },
+  {
     name: 'a flapping member is never held',
     file: 'src/serf/events/flapping.ts',
     from: 'this.#held.add(name);',

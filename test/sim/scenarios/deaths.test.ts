@@ -67,6 +67,20 @@ describe('a process that dies', () => {
   });
 });
 
+describe('half of all processes killed at once', () => {
+  it.each([1, 2, 3])(
+    "have failed for all others within 20 seconds, sooner than by Serf's rules: seed %i",
+    (seed) => {
+      const { world, nodes, failures } = scene({ members: 64, seed });
+      const killed = nodes.slice(32);
+      for (const node of killed) node.crash();
+      world.run(20 * SECOND);
+      expect(new Set(failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
+      expect(failures).toHaveLength(32 * 32);
+    },
+  );
+});
+
 describe('a host without power', () => {
   /** The sum over a few seeds, from the loss of power until the last member reports it. */
   function lastReports(setting: Omit<Setting, 'seed'>): Millis {

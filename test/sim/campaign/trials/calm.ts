@@ -121,8 +121,11 @@ export function provenDeath(parts: TrialParts): void {
   const others = nodes.filter((node) => node !== victim);
   const { world } = stage.cluster;
   const reports = (): number[] => others.map((node) => publishedOf(node, 'member-failed', victim.name));
+  // A member that came and went in the chaos has failed for handlers already, until it is steady.
+  const isSteady = (): boolean => others.every(({ serf }) => !serf.peerHealth().flapping.has(victim.name));
   for (const returns of [true, false]) {
     if (!isSettled(parts)) return;
+    world.runUntil(isSteady, victim.config.steadyMs, LOOK_EVERY_MS);
     world.run(LINED_PROBES * probeIntervalMs);
     const before = reports();
     victim.crash();
@@ -280,7 +283,8 @@ export function isSettled({ stage }: TrialParts): boolean {
   return stage.cluster.world.runUntil(well, SETTLED_MS, LOOK_EVERY_MS * 5) !== undefined;
 }
 
-function statusOf(node: SimNode, name: string): SwimStatus | undefined {
+/** What the gossip of a node holds a member for. */
+export function statusOf(node: SimNode, name: string): SwimStatus | undefined {
   return node.swim.members.get(name)?.status;
 }
 

@@ -16,6 +16,11 @@ const FLOOD = 400;
 const PAYLOAD = new Uint8Array(400);
 /** Time for receipts to come, and far from their end. */
 const RECEIPTS_MS = 500;
+/** Events in each gossip interval of a trickle, and the intervals that are counted. */
+const TRICKLE = 4;
+const INTERVALS = 10;
+/** For probes, receipts and the edges of the time that is counted. */
+const BESIDE_ROUNDS = 1.4;
 
 /** An event is everywhere before any clock has ticked, by no more copies than Serf sends (memberlist.md 4.12). */
 export function quickNews(parts: TrialParts): void {
@@ -42,6 +47,27 @@ export function quickNews(parts: TrialParts): void {
     else return;
   }
   complain('quick-news')(`${TRIES} times in a row an event ${why}`);
+}
+
+/** A steady trickle of events takes no more datagrams than rounds alone would (memberlist.md 4.12). */
+export function trickle(parts: TrialParts): void {
+  const { scenario, stage, complain } = parts;
+  const nodes = stage.wanted;
+  const [sender] = nodes;
+  if (sender === undefined || scenario.profile !== 'lan' || !isSettled(parts)) return;
+  const { gossipIntervalMs, gossipNodes } = sender.config.swim;
+  const sentAfterEvents = (): number => {
+    for (let i = 0; i < TRICKLE * INTERVALS; i += 1) {
+      sender.userEvent(stage.mark('e'), null);
+      stage.cluster.world.run(gossipIntervalMs / TRICKLE);
+    }
+    return sum(nodes, ({ traffic }) => traffic.datagramsOut);
+  };
+  stage.cluster.world.run(REST_MS);
+  // The first ones use up the credit for a burst.
+  const before = sentAfterEvents();
+  const share = (sentAfterEvents() - before) / (nodes.length * INTERVALS * gossipNodes);
+  if (share > BESIDE_ROUNDS) complain('trickle')(`it took ${share.toFixed(2)} times the datagrams of rounds`);
 }
 
 /** Who sends more than anybody has read is refused, and may go on as soon as they have (serf.md 9.3). */
