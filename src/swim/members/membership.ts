@@ -174,6 +174,7 @@ export class Membership {
       this.#refute(now, verdict.above, 'a dead', claim.from);
       return;
     }
+    if (claim.from === claim.name) this.#reminders.left(claim);
     if (verdict.type !== 'adopt' || known === undefined) {
       finished?.();
       return;
@@ -184,6 +185,9 @@ export class Membership {
     const suspicion = this.#suspicions.forget(claim.name, now);
     const death: Death = { proof: 'told', by: claim.from, ...suspicion, ...claim.death };
     counters.metrics?.count('memberlist.msg.dead', 1);
+    // A leave with an incarnation that we never heard of may be of an earlier life, and no gossip goes to who has left.
+    if (verdict.status === 'left' && claim.incarnation !== known.incarnation)
+      this.#reminders.tell(now, { facts: known.facts, incarnation: claim.incarnation });
     known.incarnation = claim.incarnation;
     members.setStatus(known, verdict.status, now);
     if (verdict.status === 'dead') {
@@ -218,8 +222,10 @@ export class Membership {
     record.incarnation = incarnation;
     members.setStatus(record, 'alive', now);
     this.#context.counters.metrics?.count('memberlist.msg.alive', 1);
-    if (before === 'dead' || before === 'left') delegate.notice(now, { type: 'joined', member: record });
-    else if (changed) delegate.notice(now, { type: 'updated', member: record });
+    if (before === 'dead' || before === 'left') {
+      this.#reminders.joined(now, claim);
+      delegate.notice(now, { type: 'joined', member: record });
+    } else if (changed) delegate.notice(now, { type: 'updated', member: record });
   }
 
   #confirm(now: Millis, claim: Accusation): void {

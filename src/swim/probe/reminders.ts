@@ -1,6 +1,10 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { SwimMember } from '../delegate.ts';
+import { MAX_NAME_LENGTH } from '../members/admission.ts';
+import type { Accusation, AliveClaim } from '../members/claims.ts';
+import { isLater, laterOf } from '../members/incarnation.ts';
+import { isOurs } from '../members/versions.ts';
 import { encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import type { Questions } from './questions.ts';
@@ -12,6 +16,10 @@ const SPREAD_PROBES = 2;
 /** With so many dead, and such a share of all members, gossip loses enough to miss somebody. */
 const MANY_DEAD = 3;
 const DEAD_SHARE = 1 / 8;
+/** Leaves that are remembered; the one that was told of longest ago gives way. */
+const LEAVES_LIMIT = 1_024;
+/** So many members would tell one of its old leave, if all were ours and knew of it. */
+const LEAVE_TELLERS = 32;
 
 /**
  * Says again that a member is gone, where somebody may have missed it: the member itself, which may well live, or others.
@@ -23,6 +31,8 @@ export class Reminders {
   readonly #sender: Sender;
   /** Members that have died suddenly since the last reminder. */
   readonly #sudden = new Set<string>();
+  /** The incarnations with which members have left. They outlast the records. */
+  readonly #leaves = new Map<string, number>();
   /** When all of the dead were told last. */
   #toldAt = Number.NEGATIVE_INFINITY;
 
@@ -36,10 +46,35 @@ export class Reminders {
    * Tells a member that it is gone for us. One that has started again counts its incarnations from 1, and if it joined
    * through somebody who never knew it, nothing else tells it that everybody takes its claims for stale.
    */
-  tell(now: Millis, { facts, incarnation }: SwimMember): void {
+  tell(now: Millis, { facts, incarnation }: Pick<SwimMember, 'facts' | 'incarnation'>): void {
     const { config } = this.#context;
     if (!config.deaths.asksBack || facts.name === config.name) return;
     this.#questions.ask(now, facts, { name: facts.name, incarnation, from: config.name }, () => undefined);
+  }
+
+  /** Somebody says that a member has left, whether we know it or not. */
+  left({ name, incarnation }: Accusation): void {
+    if (name.length > MAX_NAME_LENGTH) return;
+    const last = laterOf(incarnation, this.#leaves.get(name) ?? incarnation);
+    this.#leaves.delete(name);
+    this.#leaves.set(name, last);
+    const first = this.#leaves.keys().next();
+    if (this.#leaves.size > LEAVES_LIMIT && first.done !== true) this.#leaves.delete(first.value);
+  }
+
+  /**
+   * A member has joined. Serf 0.9.4 never forgets a leave: if the member has not counted past it, such an agent does not see it,
+   * and its next push/pull makes the member fail for everybody. So the member is told of that leave first.
+   */
+  joined(now: Millis, { facts, incarnation }: AliveClaim): void {
+    const { config, members, random } = this.#context;
+    const leftWith = this.#leaves.get(facts.name);
+    this.#leaves.delete(facts.name);
+    if (leftWith === undefined || isLater(incarnation, leftWith)) return;
+    if (random.float() * members.liveCount >= LEAVE_TELLERS) return;
+    const isSerf = ({ facts: { name, vsn } }: SwimMember): boolean =>
+      name !== facts.name && name !== config.name && !isOurs(vsn);
+    if ([...members.values()].some(isSerf)) this.tell(now, { facts, incarnation: leftWith });
   }
 
   /**

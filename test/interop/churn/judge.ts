@@ -64,7 +64,9 @@ export class Judge {
     const session = hosts.find((host) => host.name === name)?.session;
     if (!isRunning(session)) return;
     const whose = [by.host.maker.label, 'of', session.host.maker.label];
-    if (performance.now() - session.startedAt < LATE_MS) this.late.add(...whose);
+    // A leave may be forced at any time while the host is away.
+    const since = type === 'member-failed' ? session.awaySince : session.startedAt;
+    if (performance.now() - since < LATE_MS) this.late.add(...whose);
     else if (this.processor.wasMissing) this.starved.add(...whose);
     else this.find(`${by.host.name} reports ${type} of ${name}, which runs`);
   }

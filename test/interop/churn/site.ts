@@ -19,6 +19,8 @@ export interface Session {
   readonly host: Host;
   readonly agent: Agent;
   readonly startedAt: number;
+  /** When the life before this one ended. */
+  readonly awaySince: number;
   /** Opened once the agent answers. */
   client?: RpcClient;
   /** When it first saw somebody else alive. */
@@ -113,6 +115,7 @@ export class Site {
       host,
       agent,
       startedAt: now,
+      awaySince: host.session?.endedAt ?? now,
       settledAt: never,
       endedAt: never,
       joinedAt: now,

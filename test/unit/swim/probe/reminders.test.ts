@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decodeSuspect, encodeDead, MessageType } from '../../../../src/swim/messages/messages.ts';
-import { aliveOf, type LoneSwim, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
+import { aliveOf, type LoneSwim, loneSwim, STILL, VSN } from '../../../support/machines/lone-swim.ts';
 
 /** The suspicions sent since the last call. */
 function reminders(node: LoneSwim) {
@@ -16,7 +16,7 @@ describe('a stale alive message', () => {
     ['has left', 'b'],
   ])('about a member that %s has it told what to refute, once for many copies', (_how, from) => {
     const node = loneSwim(STILL);
-    node.meet('b', 'c');
+    node.hear(aliveOf('b', 2, { incarnation: 7 }));
     node.hear(encodeDead({ node: 'b', incarnation: 7, from }));
     for (let copy = 0; copy < 5; copy += 1) node.hear(aliveOf('b', 2));
     expect(reminders(node)).toEqual([{ to: '10.0.0.2', node: 'b', incarnation: 7, from: 'a' }]);
@@ -29,6 +29,37 @@ describe('a stale alive message', () => {
     node.hear(aliveOf('b', 2, { incarnation: 7 }));
     node.hear(aliveOf('b', 2, { meta: Uint8Array.of(1) }));
     expect(node.said()).toEqual([]);
+  });
+});
+
+describe('the leave of an earlier life', () => {
+  const LEAVE = encodeDead({ node: 'b', incarnation: 7, from: 'b' });
+  const TOLD = [{ to: '10.0.0.2', node: 'b', incarnation: 7, from: 'a' }];
+  const OURS = Uint8Array.of(1, 5, 1, 2, 5, 5);
+
+  it.each([
+    ['is told to a member that joins below it', 1, VSN, TOLD],
+    ['is told to a member that joins at it', 7, VSN, TOLD],
+    ['is of no concern to a member that has counted past it', 8, VSN, []],
+    ['is of no concern where no agent of Serf could have kept it', 1, OURS, []],
+  ])('%s', (_rule, incarnation, vsn, told) => {
+    const node = loneSwim(STILL);
+    node.hear(aliveOf('c', 3, { vsn }));
+    node.hear(LEAVE);
+    node.hear(aliveOf('b', 2, { incarnation }));
+    expect(reminders(node)).toEqual(told);
+    node.pass(60_000);
+    expect(node.story('b')).toEqual(['joined']);
+  });
+
+  it.each([
+    ['is told to the member when it comes after its join', 1, TOLD],
+    ['is not suspected where the member has that very incarnation', 7, []],
+  ])('%s', (_rule, incarnation, told) => {
+    const node = loneSwim(STILL);
+    node.hear(aliveOf('b', 2, { incarnation }));
+    node.hear(LEAVE);
+    expect(reminders(node)).toEqual(told);
   });
 });
 
