@@ -116,6 +116,28 @@ describeMixed('death and return among real agents and ours', (real) => {
       },
     );
 
+    it.each(KINDS)(
+      'a %s agent that returns through a newcomer does not fail by its old leave',
+      async (kind) => {
+        const start = (maker: Kind, name: string, host: number, seed?: Node): Promise<Node> => {
+          const args = ['-profile=lan', ...(seed === undefined ? [] : [`-join=${seed.ip}`])];
+          return startNode(real, maker, { name, ip: real.ip(kind === 'serf' ? 28 : 29, host), args });
+        };
+        const keeper = await start('serf', 'keeper', 1);
+        const victim = await start(kind, 'victim', 2, keeper);
+        await waitForAll([keeper, victim], ['keeper', 'victim'], 'alive');
+        expect(await victim.stop()).toBe(0);
+        const newcomer = await start('reeve', 'newcomer', 3, keeper);
+        await waitForAll([newcomer], ['keeper'], 'alive');
+        await start(kind, 'victim', 2, newcomer);
+        // Much less than the time between two push/pulls.
+        await waitForAll([keeper], ['victim'], 'alive', 5_000);
+        await succeed(newcomer, 'join', keeper.ip);
+        await waitForAll([newcomer], ['victim'], 'alive');
+        await waitForHistory([newcomer], 'victim', ['join']);
+      },
+    );
+
     it.each(KINDS)('a %s agent that is stopped for a moment refutes the suspicion', async (kind) => {
       const { observers, victim } = await startTrio(real, kind === 'serf' ? 14 : 15, kind);
       const all = [...observers, victim];

@@ -174,7 +174,10 @@ export class Membership {
       this.#refute(now, verdict.above, 'a dead', claim.from);
       return;
     }
-    if (claim.from === claim.name) this.#reminders.left(claim);
+    if (claim.from === claim.name) {
+      if (this.#reminders.isBeingRefuted(now, claim)) return;
+      this.#reminders.left(claim);
+    }
     if (verdict.type !== 'adopt' || known === undefined) {
       finished?.();
       return;

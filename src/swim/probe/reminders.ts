@@ -21,6 +21,12 @@ const LEAVES_LIMIT = 1_024;
 /** So many members would tell one of its old leave, if all were ours and knew of it. */
 const LEAVE_TELLERS = 32;
 
+interface Leave {
+  readonly incarnation: number;
+  /** The member is back, and has until then to refute it. */
+  refutedBy: Millis;
+}
+
 /**
  * Says again that a member is gone, where somebody may have missed it: the member itself, which may well live, or others.
  * A reminder is always a suspicion, so that a member that lives has time to object (memberlist.md 4.10).
@@ -31,8 +37,8 @@ export class Reminders {
   readonly #sender: Sender;
   /** Members that have died suddenly since the last reminder. */
   readonly #sudden = new Set<string>();
-  /** The incarnations with which members have left. They outlast the records. */
-  readonly #leaves = new Map<string, number>();
+  /** By name. They outlast the records of the table. */
+  readonly #leaves = new Map<string, Leave>();
   /** When all of the dead were told last. */
   #toldAt = Number.NEGATIVE_INFINITY;
 
@@ -54,10 +60,11 @@ export class Reminders {
 
   /** Somebody says that a member has left, whether we know it or not. */
   left({ name, incarnation }: Accusation): void {
-    if (name.length > MAX_NAME_LENGTH) return;
-    const last = laterOf(incarnation, this.#leaves.get(name) ?? incarnation);
+    const { config } = this.#context;
+    if (!config.deaths.asksBack || name === config.name || name.length > MAX_NAME_LENGTH) return;
+    const last = laterOf(incarnation, this.#leaves.get(name)?.incarnation ?? incarnation);
     this.#leaves.delete(name);
-    this.#leaves.set(name, last);
+    this.#leaves.set(name, { incarnation: last, refutedBy: Number.NEGATIVE_INFINITY });
     const first = this.#leaves.keys().next();
     if (this.#leaves.size > LEAVES_LIMIT && first.done !== true) this.#leaves.delete(first.value);
   }
@@ -68,13 +75,19 @@ export class Reminders {
    */
   joined(now: Millis, { facts, incarnation }: AliveClaim): void {
     const { config, members, random } = this.#context;
-    const leftWith = this.#leaves.get(facts.name);
-    this.#leaves.delete(facts.name);
-    if (leftWith === undefined || isLater(incarnation, leftWith)) return;
-    if (random.float() * members.liveCount >= LEAVE_TELLERS) return;
+    const leave = this.#leaves.get(facts.name);
+    if (leave === undefined || isLater(incarnation, leave.incarnation)) return;
     const isSerf = ({ facts: { name, vsn } }: SwimMember): boolean =>
       name !== facts.name && name !== config.name && !isOurs(vsn);
-    if ([...members.values()].some(isSerf)) this.tell(now, { facts, incarnation: leftWith });
+    if (random.float() * members.liveCount >= LEAVE_TELLERS || ![...members.values()].some(isSerf)) return;
+    leave.refutedBy = now + SPREAD_PROBES * config.probeIntervalMs;
+    this.tell(now, { facts, incarnation: leave.incarnation });
+  }
+
+  /** True for an old leave whose refutation is on its way: an agent of Serf sends that with its next rounds only. */
+  isBeingRefuted(now: Millis, { name, incarnation }: Accusation): boolean {
+    const leave = this.#leaves.get(name);
+    return leave !== undefined && now < leave.refutedBy && !isLater(incarnation, leave.incarnation);
   }
 
   /**

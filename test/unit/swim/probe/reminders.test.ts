@@ -53,6 +53,20 @@ describe('the leave of an earlier life', () => {
   });
 
   it.each([
+    ['does not count while its refutation is on the way', 7, 500, ['joined']],
+    ['counts when it was not refuted', 7, 2_000, ['joined', 'left']],
+    ['does not hide a new leave', 8, 500, ['joined', 'left']],
+  ])('%s', (_rule, incarnation, afterMs, story) => {
+    const node = loneSwim({ ...STILL, probeIntervalMs: 1_000 });
+    node.hear(aliveOf('c', 3));
+    node.hear(LEAVE);
+    node.hear(aliveOf('b', 2));
+    node.pass(afterMs);
+    node.hear(encodeDead({ node: 'b', incarnation, from: 'b' }));
+    expect(node.story('b')).toEqual(story);
+  });
+
+  it.each([
     ['is told to the member when it comes after its join', 1, TOLD],
     ['is not suspected where the member has that very incarnation', 7, []],
   ])('%s', (_rule, incarnation, told) => {
