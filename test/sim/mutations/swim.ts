@@ -95,8 +95,8 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a member that comes back is announced to nobody',
     file: 'src/swim/members/membership.ts',
-    from: "if (before === 'dead' || before === 'left') delegate.notice",
-    to: "if (before === 'left') delegate.notice",
+    from: "if (before === 'dead' || before === 'left') {",
+    to: "if (before === 'left') {",
   },
   {
     name: 'new tags are noticed by nobody',
