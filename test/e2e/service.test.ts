@@ -236,10 +236,9 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   });
 
   it('is back after a crash before its peers call it failed', async () => {
-    const pid = succeed('systemctl show -P MainPID reeve').trim();
-    succeed(`kill -9 ${pid}`);
-    await until(() => state() === 'active' && !succeed('systemctl show -P MainPID reeve').startsWith(pid));
-    expect(succeed('systemctl show -P NRestarts reeve').trim()).toBe('1');
+    // Not by its number: that is 0 where it does not run, which would kill the whole process group of these tests.
+    succeed('systemctl kill --kill-who=main -s KILL reeve');
+    await until(() => succeed('systemctl show -P NRestarts reeve').trim() === '1' && state() === 'active');
     await sleep(2_000);
     expect(seen().text).toMatch(/^one .* alive/m);
     expect(succeed('journalctl -u peer')).not.toContain('EventMemberFailed: one');
