@@ -1,3 +1,4 @@
+import { keepNewest } from '../base/newest.ts';
 import {
   type History,
   type HistoryEntry,
@@ -144,17 +145,11 @@ export class Journal implements History {
     this.#last = Math.max(this.#last, entry.id);
     const part = PART_OF[entry.type];
     const entries = this.#part(part);
-    entries.set(entry.id, entry);
-    if (entries.size > this.#room(part)) entries.delete(entries.keys().next().value as number);
+    keepNewest(entries, entry.id, entry, this.#room(part));
     const { node, type } = entry;
     if (node === undefined) return;
     if (type === 'reap') this.#statuses.delete(node);
-    if (!STATUS_TYPES.includes(type)) return;
-    this.#statuses.delete(node);
-    this.#statuses.set(node, entry);
-    if (this.#statuses.size > MAX_STATUSES) {
-      this.#statuses.delete(this.#statuses.keys().next().value as string);
-    }
+    if (STATUS_TYPES.includes(type)) keepNewest(this.#statuses, node, entry, MAX_STATUSES);
   }
 
   #forget(now: Date): void {

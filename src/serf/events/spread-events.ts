@@ -1,3 +1,4 @@
+import { keepNewest } from '../../base/newest.ts';
 import type { Broadcast } from '../../swim/broadcasts/queue.ts';
 
 /** Events remembered as they came: as many as an agent of Serf takes before it calls one old. */
@@ -18,12 +19,7 @@ export class SpreadEvents {
 
   /** Remembers an event; returns the oldest one where that has to make room. */
   keep(event: Broadcast): Broadcast | undefined {
-    this.#events.set(keyOf(event.bytes), event);
-    if (this.#events.size <= EVENTS) return undefined;
-    const key = this.#events.keys().next().value as string;
-    const oldest = this.#events.get(key);
-    this.#events.delete(key);
-    return oldest;
+    return keepNewest(this.#events, keyOf(event.bytes), event, EVENTS);
   }
 }
 

@@ -1,5 +1,6 @@
 import { type LamportTime, laterOf } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { LastKnown } from '../../swim/members/tombstones.ts';
 import type { SerfContext } from '../context.ts';
 import type { MemberRecord } from './table.ts';
@@ -28,7 +29,7 @@ export class PrunedMembers {
 
   /** A member is about to be forgotten. */
   reaped({ name, facts, incarnation }: MemberRecord): void {
-    remember(this.#reaped, name, { facts, incarnation });
+    keepNewest(this.#reaped, name, { facts, incarnation }, PRUNED_LIMIT);
   }
 
   /** A member was pruned by a leave intent of this Lamport time, whether it was known or not. */
@@ -38,7 +39,12 @@ export class PrunedMembers {
     const before = this.#pruned.get(name);
     const lastKnown = this.#reaped.get(name);
     this.#reaped.delete(name);
-    remember(this.#pruned, name, { until: now + keepMs, ltime: laterOf(ltime, before?.ltime ?? 0) });
+    keepNewest(
+      this.#pruned,
+      name,
+      { until: now + keepMs, ltime: laterOf(ltime, before?.ltime ?? 0) },
+      PRUNED_LIMIT,
+    );
     swim.bury(now, name, lastKnown, keepMs);
   }
 
@@ -56,12 +62,4 @@ export class PrunedMembers {
     this.#reaped.delete(name);
     this.#pruned.delete(name);
   }
-}
-
-/** Sets an entry as the newest; beyond the limit the oldest gives way. */
-function remember<T>(map: Map<string, T>, name: string, value: T): void {
-  map.delete(name);
-  map.set(name, value);
-  const oldest = map.keys().next();
-  if (map.size > PRUNED_LIMIT && oldest.done !== true) map.delete(oldest.value);
 }

@@ -1,6 +1,7 @@
 import { RE2JS } from 're2js';
 import { messageOf } from '../../base/errors.ts';
 import { COSTLY_CLASSES_LIMIT, costlyClasses } from '../../base/expression-cost.ts';
+import { keepNewest } from '../../base/newest.ts';
 import { arrayOf, decode, encode, structOf, text } from '../../wire/msgpack.ts';
 import type { SerfContext } from '../context.ts';
 
@@ -151,12 +152,7 @@ export class QueryFilter {
     const known = this.#compiled.get(expr);
     const found = known !== undefined || this.#compiled.has(expr);
     const compiled = found ? known : this.#tryCompile(expr);
-    this.#compiled.delete(expr);
-    this.#compiled.set(expr, compiled);
-    if (this.#compiled.size > PATTERN_CACHE_LIMIT) {
-      const oldest = this.#compiled.keys().next();
-      if (oldest.done !== true) this.#compiled.delete(oldest.value);
-    }
+    keepNewest(this.#compiled, expr, compiled, PATTERN_CACHE_LIMIT);
     if (compiled === undefined && found) this.#context.counters.add('drop:query-filter');
     return compiled;
   }

@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 import type { Death } from '../findings.ts';
 import type { Accusation } from './claims.ts';
@@ -50,10 +51,7 @@ export class Credibility {
 
   /** A member is suspected, or held for dead. */
   missed(now: Millis, name: string): void {
-    this.#missedAt.delete(name);
-    this.#missedAt.set(name, now);
-    const first = this.#missedAt.keys().next();
-    if (this.#missedAt.size > RETURNED_LIMIT && first.done !== true) this.#missedAt.delete(first.value);
+    keepNewest(this.#missedAt, name, now, RETURNED_LIMIT);
   }
 
   /**

@@ -2,6 +2,7 @@ import { mayBeIpText } from '../../base/address.ts';
 import type { Load } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { NamedRows, widened } from '../../base/named-rows.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { Random } from '../../base/random.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
@@ -179,10 +180,7 @@ export class MemberTable implements MemberView {
     if (isLive(record)) return;
     record.incarnation = laterOf(incarnation, record.incarnation);
     this.setStatus(record, 'left', now);
-    this.#buried.delete(facts.name);
-    this.#buried.set(facts.name, now + keepMs);
-    const first = this.#buried.keys().next();
-    if (this.#buried.size > BURIED_LIMIT && first.done !== true) this.#buried.delete(first.value);
+    keepNewest(this.#buried, facts.name, now + keepMs, BURIED_LIMIT);
   }
 
   /** True while a tombstone of this name is kept. */

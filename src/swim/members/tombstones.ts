@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import { encodeSuspect } from '../messages/messages.ts';
@@ -34,7 +35,7 @@ export class Tombstones {
   bury(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
     const { members } = this.#context;
     if (lastKnown !== undefined) members.bury(now, lastKnown.facts, lastKnown.incarnation, keepMs);
-    if (!members.isBuried(name, now)) remember(this.#names, name, now + keepMs);
+    if (!members.isBuried(name, now)) keepNewest(this.#names, name, now + keepMs, BURIED_LIMIT);
   }
 
   /** True for a claim that may be older than the tombstone of its member. It must not be judged. */
@@ -58,15 +59,7 @@ export class Tombstones {
     const { config, queue } = this.#context;
     const last = this.#suspected.get(name) ?? Number.NEGATIVE_INFINITY;
     if (now - last < config.suspicionMult * config.probeIntervalMs) return;
-    remember(this.#suspected, name, now);
+    keepNewest(this.#suspected, name, now, BURIED_LIMIT);
     queue.enqueue(encodeSuspect({ incarnation, node: name, from: config.name }), { name });
   }
-}
-
-/** Sets an entry as the newest; beyond the limit the oldest gives way. */
-function remember(map: Map<string, Millis>, name: string, at: Millis): void {
-  map.delete(name);
-  map.set(name, at);
-  const oldest = map.keys().next();
-  if (map.size > BURIED_LIMIT && oldest.done !== true) map.delete(oldest.value);
 }

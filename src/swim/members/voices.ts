@@ -1,4 +1,5 @@
 import type { Address, Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 
 /** Members listened for; the one that died first gives way. */
@@ -31,9 +32,8 @@ export class Voices {
   /** A member is held for dead. */
   died(name: string, address: Address): void {
     if (this.#context.onFinding === undefined) return;
-    this.#dead.set(keyOf(address), { name, since: Number.NaN, toldAt: Number.NEGATIVE_INFINITY });
-    const first = this.#dead.keys().next();
-    if (this.#dead.size > MAX_VOICES && first.done !== true) this.#dead.delete(first.value);
+    const voice = { name, since: Number.NaN, toldAt: Number.NEGATIVE_INFINITY };
+    keepNewest(this.#dead, keyOf(address), voice, MAX_VOICES);
   }
 
   /** A datagram has come. */

@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 import type { SwimMember } from '../delegate.ts';
 import { MAX_NAME_LENGTH } from '../members/admission.ts';
@@ -63,10 +64,8 @@ export class Reminders {
     const { config } = this.#context;
     if (!config.deaths.asksBack || name === config.name || name.length > MAX_NAME_LENGTH) return;
     const last = laterOf(incarnation, this.#leaves.get(name)?.incarnation ?? incarnation);
-    this.#leaves.delete(name);
-    this.#leaves.set(name, { incarnation: last, refutedBy: Number.NEGATIVE_INFINITY });
-    const first = this.#leaves.keys().next();
-    if (this.#leaves.size > LEAVES_LIMIT && first.done !== true) this.#leaves.delete(first.value);
+    const leave = { incarnation: last, refutedBy: Number.NEGATIVE_INFINITY };
+    keepNewest(this.#leaves, name, leave, LEAVES_LIMIT);
   }
 
   /**
