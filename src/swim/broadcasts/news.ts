@@ -1,7 +1,7 @@
 import type { DeadlineSlot } from '../../base/deadlines.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
-import { RINGS } from '../members/rings.ts';
+import { RINGS, turnOf } from '../members/rings.ts';
 import { hearsGossip, type MemberRecord } from '../members/table.ts';
 import { isOurs } from '../members/versions.ts';
 import { newsCopies, transmitLimit } from '../scaling.ts';
@@ -13,28 +13,37 @@ const BURST = 5;
 const FULL_SHARE = 0.9;
 /** Full datagrams sent to each successor with one input. */
 const MAX_AT_ONCE = 4;
+/** A stream takes this share of the datagrams that rounds would; the rest pays for its first burst and its last repair. */
+const STREAM_SHARE = 0.9;
+/** The longest pause in a stream, in gossip intervals, however many agents of Serf are among the successors. */
+const LONGEST_PAUSE = 2;
 
 /**
  * Sends what is new at once to our successors on the rings. While much is new it waits for company, so that datagrams
- * fill up: each datagram costs credit, and a gossip interval earns one more. What was lost the rounds repair.
+ * fill up: each costs credit, which is counted in milliseconds and comes back as they pass. What was lost the rounds repair.
  */
 export class News {
   readonly #context: SwimContext;
   readonly #sender: Sender;
   readonly #wake: DeadlineSlot;
-  readonly #earnMs: Millis;
+  /**
+   * The credit when it is whole. All members run out of it at the same moment; were it the same for all, they would send in
+   * step from then on, and news would take a whole pause for each hop. So it is less the further along the first ring a member
+   * stands: each sends just after the one before it, and news goes round in one pause.
+   */
+  readonly #creditMs: Millis;
   /** When the credit is, or was, whole again. */
   #wholeAt: Millis = Number.NEGATIVE_INFINITY;
 
-  /** When the last datagram left that had room to spare. */
-  #roomyAt: Millis = Number.NEGATIVE_INFINITY;
+  /** The end of the pause after the last datagram that had room to spare. */
+  #tricklesUntil: Millis = Number.NEGATIVE_INFINITY;
   /** Some news could not leave at once. */
   #waits = false;
 
   constructor(context: SwimContext, sender: Sender) {
     this.#context = context;
     this.#sender = sender;
-    this.#earnMs = context.config.gossipIntervalMs;
+    this.#creditMs = (BURST - turnOf(context.config.name)) * context.config.gossipIntervalMs;
     // What waits is sent when the input ends.
     this.#wake = context.deadlines.slot(() => undefined);
   }
@@ -46,7 +55,7 @@ export class News {
    */
   attend(now: Millis, source?: Address): void {
     if (this.#sender.newBytes === 0) return;
-    const payableAt = this.#wholeAt - (BURST - 1) * this.#earnMs;
+    const payableAt = this.#wholeAt - this.#creditMs;
     // While many members come or go, nobody's rings are whole: such news is safer with random members. What we say of
     // ourselves keeps its place before what we say later.
     if (payableAt > now) this.#context.queue.settleNews(this.#context.config.name);
@@ -57,8 +66,7 @@ export class News {
       this.#wake.set(payableAt);
       return;
     }
-    // What waited came from others too.
-    const knower = this.#waits ? undefined : source;
+    const hasWaited = this.#waits;
     this.#waits = false;
     const targets = this.#targets(now);
     if (targets.length === 0) {
@@ -67,9 +75,12 @@ export class News {
       return;
     }
     this.#wake.cancel();
-    if (!this.#isFull(bytes)) this.#roomyAt = now;
+    const pauseMs = this.#pauseMs(targets.length, hasWaited);
+    if (!this.#isFull(bytes)) this.#tricklesUntil = now + pauseMs;
     // Full datagrams go without credit too, but leave no debt behind: whatever comes last leaves within one pause.
-    this.#wholeAt = Math.min(Math.max(now, this.#wholeAt) + this.#earnMs, now + BURST * this.#earnMs);
+    this.#wholeAt = Math.min(Math.max(now, this.#wholeAt), now + this.#creditMs) + pauseMs;
+    // What waited came from others too.
+    const knower = hasWaited ? undefined : source;
     this.#sender.sendNews(targets, knower);
     for (let sent = 1; sent < MAX_AT_ONCE && this.#isFull(this.#sender.newBytes); sent += 1)
       this.#sender.sendNews(targets, knower);
@@ -80,7 +91,13 @@ export class News {
 
   /** News has taken this gossip interval's datagrams, and was too little to fill them. */
   trickles(now: Millis): boolean {
-    return now - this.#roomyAt <= this.#earnMs;
+    return now <= this.#tricklesUntil;
+  }
+
+  /** What a datagram costs: in a stream as long as rounds take for so many copies, and before that no more than one round. */
+  #pauseMs(copies: number, isStream: boolean): Millis {
+    const { gossipIntervalMs, gossipNodes } = this.#context.config;
+    return gossipIntervalMs * Math.min(copies / gossipNodes / STREAM_SHARE, isStream ? LONGEST_PAUSE : 1);
   }
 
   #isFull(bytes: number): boolean {

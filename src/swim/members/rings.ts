@@ -115,6 +115,11 @@ export function placesOf(name: string): readonly number[] {
   return Array.from({ length: RINGS }, (_, ring) => mix(hash + ring * RING_STEP));
 }
 
+/** How far along the first ring a name stands, from 0 to just below 1. */
+export function turnOf(name: string): number {
+  return (placesOf(name)[0] ?? 0) / FULL_TURN;
+}
+
 /** The finish of MurmurHash3 (public domain). */
 function mix(value: number): number {
   const first = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);

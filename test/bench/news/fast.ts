@@ -19,7 +19,7 @@ import { measureNews, measureStream, type NewsFigures } from './virtual.ts';
 /**
  * How fast news travels, beside Serf: a cluster of ours and one of real Serf run at the same time, and take turns. Every
  * agent has its own address. Then the same in virtual time, beside ourselves without news at once.
- * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --virtual --changes --all]
+ * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --virtual --changes --streams --all]
  */
 
 const { values } = parseArgs({
@@ -33,6 +33,8 @@ const { values } = parseArgs({
     all: { type: 'boolean', default: false },
     /** Only queries and changes of members. */
     changes: { type: 'boolean', default: false },
+    /** Only many events a second. */
+    streams: { type: 'boolean', default: false },
   },
 });
 const SIZE = Number(values.nodes);
@@ -155,7 +157,7 @@ function row(label: string, { each, last, delivered, cpuPerDelivery }: Figures, 
       ? ''
       : `, ${(cpuPerDelivery / serf.cpuPerDelivery).toFixed(2)} x Serf's; p50 ${(figure(each, 0.5) / figure(serf.each, 0.5)).toFixed(2)} x`;
   process.stdout.write(
-    `${label.padEnd(26)} each p50 ${ms(each, 0.5)} p99 ${ms(each, 0.99)} ms; last p50 ${ms(last, 0.5)} ms; ` +
+    `${label.padEnd(28)} each p50 ${ms(each, 0.5)} p99 ${ms(each, 0.99)} ms; last p50 ${ms(last, 0.5)} ms; ` +
       `delivered ${(100 * delivered).toFixed(1)} %; CPU per delivery ${(1e6 * cpuPerDelivery).toFixed(0)} us${ratio}\n`,
   );
 }
@@ -289,27 +291,30 @@ async function live(): Promise<void> {
   await compareChanges(fleets);
 }
 
-/** Many events a second from one agent. Two cores have no room for a second cluster then, so each is alone. */
+/** Many events a second, from one agent and from all in turn. Two cores have no room for a second cluster then, so each is alone. */
 async function bursts(): Promise<void> {
-  const serfs = new Map<number, Figures>();
+  const serfs = new Map<string, Figures>();
   for (const kind of KINDS) {
     const fleet = await form(kind, kind === 'serf' ? 3 : 4);
     await sleep(CALM_MS);
     for (const rate of [100, 500]) {
-      const figures = await measure(fleet, () => burst(fleet, rate));
-      row(`${rate} events/s, ${kind}`, figures, serfs.get(rate));
-      if (kind === 'serf') serfs.set(rate, figures);
+      for (const senders of [1, SIZE]) {
+        const what = `${rate} events/s from ${senders}`;
+        const figures = await measure(fleet, () => burst(fleet, rate, senders));
+        row(`${what}, ${kind}`, figures, serfs.get(what));
+        if (kind === 'serf') serfs.set(what, figures);
+      }
     }
     await stopAll();
   }
 }
 
-async function burst(fleet: Fleet, rate: number): Promise<void> {
+async function burst(fleet: Fleet, rate: number, senders: number): Promise<void> {
   const from = performance.now();
   for (let i = 0; i < rate * BURST_SECONDS; i += 1) {
     const early = from + (1000 * i) / rate - performance.now();
     if (early > 1) await sleep(early);
-    void send(fleet, `b${rate}-${i}`, 0).catch(() => undefined);
+    void send(fleet, `b${rate}-${senders}-${i}`, i % senders).catch(() => undefined);
   }
 }
 
@@ -354,10 +359,14 @@ function virtualStreams(): void {
     ['at once', { newsAtOnce: true }],
     ['half of each', { newsAtOnce: true, serfs: 12 }],
   ] as const;
-  for (const perSecond of [2, 5, 20, 50, 100, 500]) {
+  const streams = [1, 24].flatMap((senders) =>
+    [2, 5, 20, 50, 100, 500].map((perSecond) => ({ senders, perSecond })),
+  );
+  for (const { senders, perSecond } of streams) {
     for (const [label, who] of clusters) {
       const run = measureStream({
         nodes: 24,
+        senders,
         perSecond,
         seconds: perSecond < 100 ? 60 : 8,
         loss: 0,
@@ -366,7 +375,7 @@ function virtualStreams(): void {
       });
       const each = ascending(run.each);
       process.stdout.write(
-        `${String(perSecond).padStart(3)} events/s from one of 24, ${label.padEnd(12)}: ` +
+        `${String(perSecond).padStart(3)} events/s from ${String(senders).padStart(2)} of 24, ${label.padEnd(12)}: ` +
           `p50 ${figure(each, 0.5).toFixed(0)} p99 ${figure(each, 0.99).toFixed(0)} ms; ` +
           `delivered ${(100 * run.delivered).toFixed(1)} %; ${run.packets.toFixed(3)} packets\n`,
       );
@@ -375,10 +384,10 @@ function virtualStreams(): void {
 }
 
 try {
-  if (!values.virtual) await live();
+  if (!values.virtual && !values.streams) await live();
   await stopAll();
   if (!values.virtual && !values.changes) await bursts();
-  if (!values.changes) {
+  if (!values.changes && !values.streams) {
     virtual();
     virtualStreams();
   }

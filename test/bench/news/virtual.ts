@@ -36,10 +36,12 @@ const EVENT_MS = 1500;
 /** How long the last events of a stream are given. */
 const LATE_MS = 4000;
 
-/** What is measured over a stream of events from one node. */
+/** What is measured over a stream of events. */
 export interface StreamRun extends Omit<NewsRun, 'events'> {
   readonly perSecond: number;
   readonly seconds: number;
+  /** So many of the nodes, the first ones, send in turn; one where nothing is said. */
+  readonly senders?: number;
 }
 
 export interface StreamFigures {
@@ -69,22 +71,23 @@ function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0 }: Omit<NewsRun, '
 
 /** Sends events at a steady rate, and waits for those that come late. */
 export function measureStream(run: StreamRun): StreamFigures {
-  const { nodes: n, perSecond, seconds, loss } = run;
+  const { nodes: n, perSecond, seconds, loss, senders = 1 } = run;
   const { cluster, world, nodes, idle } = quietCluster(run);
   world.weather.loss = loss;
-  const sent = new Map<string, number>();
+  const sent = new Map<string, { readonly at: number; readonly by: SimNode }>();
   const each: number[] = [];
   cluster.watch({
     published(node, event) {
-      const at = event.type === 'user' ? sent.get(event.name) : undefined;
-      if (at !== undefined && node !== nodes[0]) each.push(world.now - at);
+      const origin = event.type === 'user' ? sent.get(event.name) : undefined;
+      if (origin !== undefined && node !== origin.by) each.push(world.now - origin.at);
     },
   });
   const [from, start] = [traffic(nodes), world.now];
   const events = perSecond * seconds;
   for (let i = 0; i < events; i += 1) {
-    sent.set(`e${i}`, world.now);
-    (nodes[0] as SimNode).userEvent(`e${i}`, new Uint8Array(10));
+    const by = nodes[i % senders] as SimNode;
+    sent.set(`e${i}`, { at: world.now, by });
+    by.userEvent(`e${i}`, new Uint8Array(10));
     world.run(1000 / perSecond);
   }
   world.run(LATE_MS);

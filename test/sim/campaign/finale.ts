@@ -22,7 +22,7 @@ import {
 } from './trials/calm.ts';
 import { flippingLink, healedPartition } from './trials/links.ts';
 import { movesAfterLeaving } from './trials/move.ts';
-import { flood, quickNews, trickle } from './trials/news.ts';
+import { flood, quickNews, streamFromAll, trickle } from './trials/news.ts';
 import { massDeath, returnThroughStranger } from './trials/reminders.ts';
 
 /** Snapshot lines reach the disk within half a second. */
@@ -82,6 +82,7 @@ export class FinaleRun {
     sameView(this.#parts);
     quickNews(this.#parts);
     if (scenario.seed % COSTLY_EVERY === 2) trickle(this.#parts);
+    if (scenario.seed % COSTLY_EVERY === 3) streamFromAll(this.#parts);
     farTimes(this.#parts);
     falseAccusation(this.#parts);
     provenDeath(this.#parts);

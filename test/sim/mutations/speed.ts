@@ -59,8 +59,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'credit for news is never earned again',
     file: 'src/swim/broadcasts/news.ts',
-    from: 'const payableAt = this.#wholeAt - (BURST - 1) * this.#earnMs;',
-    to: 'const payableAt = this.#waits ? now : now + this.#earnMs;',
+    from: 'const payableAt = this.#wholeAt - this.#creditMs;',
+    to: 'const payableAt = this.#waits ? now : now + this.#context.config.gossipIntervalMs;',
   },
   {
     name: 'an event that comes back is passed on again',
@@ -85,6 +85,12 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
     file: 'src/swim/gossiper.ts',
     from: 'this.#news.trickles(now) &&',
     to: 'false &&',
+  },
+  {
+    name: 'all members of a stream send in step',
+    file: 'src/swim/broadcasts/news.ts',
+    from: 'turnOf(context.config.name)',
+    to: '1',
   },
   {
     name: 'no reminder for a member that started again',

@@ -1,3 +1,4 @@
+import { ascending, quantile } from '../../../../src/base/math.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { retransmitLimit } from '../../../../src/swim/scaling.ts';
 import { historyOf } from '../history.ts';
@@ -21,6 +22,10 @@ const TRICKLE = 4;
 const INTERVALS = 10;
 /** For probes, receipts and the edges of the time that is counted. */
 const BESIDE_ROUNDS = 1.4;
+/** Among so many, news takes several hops. */
+const MANY_NODES = 16;
+/** Gossip intervals until half of them have an event of a stream: rounds take a little more than one. */
+const STREAM_INTERVALS = 1.25;
 
 /** An event is everywhere before any clock has ticked, by no more copies than Serf sends (memberlist.md 4.12). */
 export function quickNews(parts: TrialParts): void {
@@ -68,6 +73,33 @@ export function trickle(parts: TrialParts): void {
   const before = sentAfterEvents();
   const share = (sentAfterEvents() - before) / (nodes.length * INTERVALS * gossipNodes);
   if (share > BESIDE_ROUNDS) complain('trickle')(`it took ${share.toFixed(2)} times the datagrams of rounds`);
+}
+
+/** In a stream from all members, an event does not wait a whole pause at each hop (memberlist.md 4.12). */
+export function streamFromAll(parts: TrialParts): void {
+  const { scenario, stage, complain } = parts;
+  if (stage.wanted.length < MANY_NODES || scenario.profile !== 'lan' || !isSettled(parts)) return;
+  const { world } = stage.cluster;
+  const { gossipIntervalMs } = (stage.wanted[0] as SimNode).config.swim;
+  let median = 0;
+  for (let tries = 0; tries < TRIES; tries += 1) {
+    world.run(REST_MS);
+    const sentAt = new Map<string, number>();
+    for (let i = 0; i < 2 * TRICKLE * INTERVALS; i += 1) {
+      const name = stage.mark('e');
+      sentAt.set(name, world.now);
+      stage.wanted[i % stage.wanted.length]?.userEvent(name, null);
+      world.run(gossipIntervalMs / TRICKLE / 2);
+    }
+    world.run(REST_MS);
+    const took = stage.wanted.flatMap(historyOf).flatMap(({ event, at }) => {
+      const from = event.type === 'user' ? sentAt.get(event.name) : undefined;
+      return from === undefined ? [] : [at - from];
+    });
+    median = quantile(ascending(took), 0.5) ?? Number.POSITIVE_INFINITY;
+    if (median <= STREAM_INTERVALS * gossipIntervalMs) return;
+  }
+  complain('stream')(`${TRIES} times in a row half of its events took longer than ${median.toFixed(0)} ms`);
 }
 
 /** Who sends more than anybody has read is refused, and may go on as soon as they have (serf.md 9.3). */

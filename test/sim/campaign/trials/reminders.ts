@@ -45,7 +45,8 @@ export function massDeath(parts: TrialParts): void {
   let missed: string[] = [];
   for (let tries = 0; tries < TRIES; tries += 1) {
     missed = killQuarter(parts);
-    if (!isSettled(parts) || missed.length === 0) return;
+    if (!isSettled(parts)) complain('mass-death')('the cluster does not come to rest when they are back');
+    if (missed.length === 0) return;
   }
   complain('mass-death')(`${TRIES} times in a row the dead are alive: ${missed.join(', ')}`);
 }

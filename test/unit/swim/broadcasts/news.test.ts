@@ -5,6 +5,7 @@ import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import type { SwimConfig } from '../../../../src/swim/config.ts';
 import { retransmitLimit } from '../../../../src/swim/scaling.ts';
+import { median } from '../../../bench/fleet.ts';
 import { measureStream } from '../../../bench/news/virtual.ts';
 import { formConverged } from '../../../sim/converged.ts';
 import { aliveOf, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
@@ -50,6 +51,26 @@ describe('a steady trickle of events, in virtual time', () => {
     const ours = measureStream({ ...run, newsAtOnce: true });
     expect(ours.delivered).toBe(1);
     expect(ours.packets / measureStream({ ...run, newsAtOnce: false }).packets).toBeLessThan(1.03);
+  });
+
+  it.each([
+    [8, 50],
+    [24, 20],
+    [24, 100],
+    [64, 20],
+  ])('is faster than rounds, by no more datagrams, when all of %i send: %i a second', (nodes, perSecond) => {
+    const run = { nodes, senders: nodes, perSecond, seconds: 15, loss: 0, seed: 3 };
+    const ours = measureStream({ ...run, newsAtOnce: true });
+    const rounds = measureStream({ ...run, newsAtOnce: false });
+    expect(ours.delivered).toBe(1);
+    expect(median(ours.each)).toBeLessThan(median(rounds.each));
+    expect(ours.packets / rounds.packets).toBeLessThan(1.03);
+  });
+
+  it('takes no more datagrams than rounds where half of the members are like Serf', () => {
+    const run = { nodes: 24, perSecond: 20, seconds: 30, loss: 0, seed: 3 };
+    const mixed = measureStream({ ...run, newsAtOnce: true, serfs: 12 });
+    expect(mixed.packets / measureStream({ ...run, newsAtOnce: false }).packets).toBeLessThan(1.03);
   });
 
   it('does not keep a query from its rounds', () => {
@@ -102,28 +123,31 @@ describe('an agent of Serf among few of ours, in virtual time', () => {
 });
 
 describe('a burst of user events, in virtual time', () => {
-  it.each([100, 500])('of %i a second: all arrive everywhere within 250 ms, also the last ones', (rate) => {
-    const cluster = new SimCluster({ seed: 5 });
-    const { world } = cluster;
-    Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
-    const nodes = formConverged(cluster, 12, { snapshot: false, swim: { pushPullIntervalMs: 0 } });
-    world.run(4000);
-    const sentAt: number[] = [];
-    const took: number[] = [];
-    cluster.watch({
-      published(_node, event) {
-        if (event.type === 'user') took.push(world.now - (sentAt[Number(event.name)] ?? 0));
-      },
-    });
-    for (let i = 0; i < 3 * rate; i += 1) {
-      sentAt.push(world.now);
-      nodes[0]?.userEvent(String(i), new Uint8Array(10));
-      world.run(1000 / rate);
-    }
-    world.run(1000);
-    expect(took).toHaveLength(3 * rate * nodes.length);
-    expect(Math.max(...took)).toBeLessThan(250);
-  });
+  it.each([100, 500])(
+    'of %i a second: all arrive everywhere within two gossip intervals, also the last ones',
+    (rate) => {
+      const cluster = new SimCluster({ seed: 5 });
+      const { world } = cluster;
+      Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
+      const nodes = formConverged(cluster, 12, { snapshot: false, swim: { pushPullIntervalMs: 0 } });
+      world.run(4000);
+      const sentAt: number[] = [];
+      const took: number[] = [];
+      cluster.watch({
+        published(_node, event) {
+          if (event.type === 'user') took.push(world.now - (sentAt[Number(event.name)] ?? 0));
+        },
+      });
+      for (let i = 0; i < 3 * rate; i += 1) {
+        sentAt.push(world.now);
+        nodes[0]?.userEvent(String(i), new Uint8Array(10));
+        world.run(1000 / rate);
+      }
+      world.run(1000);
+      expect(took).toHaveLength(3 * rate * nodes.length);
+      expect(Math.max(...took)).toBeLessThan(400);
+    },
+  );
 });
 
 describe('a user event under loss, in virtual time', () => {
