@@ -9,6 +9,10 @@ import type { Clock } from './system.ts';
 
 /** Turns of the event loop a due deadline waits for input that is already in the kernel. */
 const MAX_DRAIN_TURNS = 8;
+/** A timer that is later than this may have waited for a process that stood still. */
+const ON_TIME_MS = 3;
+/** After so long without an input, the sockets have no backlog. */
+const QUIET_MS = 50;
 /** Bytes of an input shown when it broke an invariant; a whole gossip datagram. */
 const MAX_SHOWN_BYTES = 1_400;
 
@@ -63,6 +67,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   #dueAt: Millis = Number.NEGATIVE_INFINITY;
   /** Inputs so far; lets the drain see whether a turn brought any. */
   #inputs = 0;
+  #lastInputAt: Millis = Number.NEGATIVE_INFINITY;
   #draining = false;
 
   constructor(options: PumpOptions) {
@@ -158,7 +163,8 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   #begin(): Millis {
     this.#inside = true;
     this.#inputs += 1;
-    return this.#options.clock();
+    this.#lastInputAt = this.#options.clock();
+    return this.#lastInputAt;
   }
 
   #finish(): void {
@@ -191,13 +197,16 @@ export class Pump<M extends PumpedMachine> implements Ingress {
 
   /**
    * Drain before judging: after a stall the timer fires before sockets are read, and would condemn a member whose
-   * ack is already in the buffer. So the tick waits until a turn brings nothing.
+   * ack is already in the buffer. So the tick waits until a turn brings nothing. A quiet node that wakes on time has just
+   * waited at its sockets, and saves itself that turn.
    */
   #wake(): void {
     this.#timer = undefined;
     this.#armedFor = Number.POSITIVE_INFINITY;
     this.#draining = true;
-    this.#drain(1);
+    const now = this.#options.clock();
+    if (now - this.#dueAt <= ON_TIME_MS && now - this.#lastInputAt >= QUIET_MS) this.#tick();
+    else this.#drain(1);
   }
 
   #drain(turn: number): void {

@@ -16,6 +16,10 @@ import { silenceLimitMs } from './cluster.ts';
 /** Pause between two looks; a request gets the state of that moment. */
 const LOOK_INTERVAL_MS = 5_000;
 
+/** Who has heard a member so lately has its address, unless that member is on this host: most looks are left out then. */
+const LATELY_MS = 2_000;
+const LOOKS_LEFT_OUT = 5;
+
 /** Counts datagrams for which this host has no way out. */
 const UNREACHABLE = 'undeliverable:unreachable';
 
@@ -43,6 +47,7 @@ export class OwnNetwork {
   /** Datagrams without a route when a member was last heard. */
   #lostBefore = 0;
   #told: NetworkProblems = new Map();
+  #leftOut = 0;
 
   constructor(context: OwnNetworkContext, addresses = hostAddresses, clock = systemClock) {
     this.#context = context;
@@ -53,7 +58,15 @@ export class OwnNetwork {
   /** Looks now, and again and again until the cluster ends. */
   start(): void {
     this.look();
-    repeat(() => this.look(), LOOK_INTERVAL_MS, this.#context.cluster.signal);
+    repeat(() => this.glance(), LOOK_INTERVAL_MS, this.#context.cluster.signal);
+  }
+
+  /** Looks, or mostly not while all seems well: to ask the system would be a twentieth of all that a quiet agent does. */
+  glance(): void {
+    const { heardAt = Number.NEGATIVE_INFINITY } = this.#context.cluster.peerHealth();
+    const seemsWell = this.#told.size === 0 && this.#clock() - heardAt <= LATELY_MS;
+    this.#leftOut = seemsWell && this.#leftOut < LOOKS_LEFT_OUT ? this.#leftOut + 1 : 0;
+    if (this.#leftOut === 0) this.look();
   }
 
   /** Tells the log what has begun since the last look, and what is over. */

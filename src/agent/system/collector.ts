@@ -1,4 +1,4 @@
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { repeat } from '../../system/timers.ts';
 
@@ -11,28 +11,37 @@ const BUSY_MS = 150;
 /** The least work that leaves enough behind. */
 const WORTH_MS = 500;
 
+/** Growth of the heap that is worth the first collection: some hundred members. After a smaller start, V8's own one is enough. */
+const WORTH_BYTES = 2.5 * 1024 * 1024;
+
 /** Work costs at most a tenth more for what is done after it. */
 const WORTH_OF_COST = 10;
 
 /**
- * Has the garbage collected once after each busy time, the start included. V8 looks for it when it needs room: a process that
- * was busy and is quiet would stay as large as it has become for days.
+ * Has the garbage collected once after each busy time, and after a start that has left much. V8 looks for it when it needs room: a
+ * process that was busy and is quiet would stay as large as it has become for days.
  */
 export class Collector {
   readonly #collect: () => void;
   readonly #cpuMs: () => number;
+  readonly #heapBytes: () => number;
   #seenMs: number;
-  #workedMs = WORTH_MS;
+  #workedMs = 0;
+  /** The least that the heap has taken; undefined after the first collection. */
+  #leastBytes: number | undefined;
   #worthMs = WORTH_MS;
 
   /**
    * @param collect collects all garbage
    * @param cpuMs processor time that this process has used
+   * @param heapBytes memory that its heap takes
    */
-  constructor(collect: () => void, cpuMs: () => number) {
+  constructor(collect: () => void, cpuMs: () => number, heapBytes: () => number) {
     this.#collect = collect;
     this.#cpuMs = cpuMs;
+    this.#heapBytes = heapBytes;
     this.#seenMs = cpuMs();
+    this.#leastBytes = heapBytes();
   }
 
   /** To be called every five seconds. */
@@ -40,12 +49,18 @@ export class Collector {
     const now = this.#cpuMs();
     const spent = now - this.#seenMs;
     this.#seenMs = now;
+    if (this.#leastBytes !== undefined) {
+      const bytes = this.#heapBytes();
+      this.#leastBytes = Math.min(this.#leastBytes, bytes);
+      if (bytes - this.#leastBytes >= WORTH_BYTES) this.#worthMs = 0;
+    }
     if (spent > BUSY_MS) {
       this.#workedMs += spent;
     } else if (this.#workedMs >= this.#worthMs) {
       this.#collect();
       this.#seenMs = this.#cpuMs();
       this.#workedMs = 0;
+      this.#leastBytes = undefined;
       this.#worthMs = Math.max(WORTH_MS, WORTH_OF_COST * (this.#seenMs - now));
     }
   }
@@ -53,10 +68,14 @@ export class Collector {
 
 /** Collects the garbage of this process whenever it has become quiet, until the abort. */
 export function collectWhenQuiet(until: AbortSignal): void {
-  const collector = new Collector(collectAll, () => {
-    const { user, system } = process.cpuUsage();
-    return (user + system) / 1000;
-  });
+  const collector = new Collector(
+    collectAll,
+    () => {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1000;
+    },
+    () => getHeapStatistics().total_physical_size,
+  );
   repeat(() => collector.look(), LOOK_MS, until);
 }
 

@@ -179,6 +179,22 @@ describe('Pump', () => {
     expect(machine.log.slice(3)).toEqual(['lagged 700', 'tick@1900']);
   });
 
+  it.each([
+    ['judges at once when it is quiet and on time', 1_000, 1_501, true],
+    ['drains first when it is a little late', 1_000, 1_510, false],
+    ['drains first when it is on time, but busy', 1_490, 1_501, false],
+  ])('%s', async (_, inputAt, wokenAt, hasJudged) => {
+    const { pump, loop, machine } = await start();
+    machine.deadline = 1_500;
+    loop.now = inputAt;
+    pump.datagram(FROM, Buffer.from('x'));
+    loop.now = wokenAt;
+    loop.fire();
+    expect(machine.log.includes(`tick@${wokenAt}`)).toBe(hasJudged);
+    loop.turn();
+    expect(machine.log.filter((line) => line.startsWith('tick'))).toHaveLength(1);
+  });
+
   it('is not late for a deadline that had passed when it was set', async () => {
     const { pump, loop, machine } = await start();
     machine.deadline = Number.NEGATIVE_INFINITY;

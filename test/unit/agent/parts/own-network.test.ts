@@ -65,6 +65,22 @@ describe("a node's own network", () => {
     expect(logged.slice(1)).toEqual(['INFO this node has its address again']);
   });
 
+  it.each([
+    ['at the first glance when nobody was heard lately', 3_000, 1],
+    ['at the sixth glance while members are heard', 0, 6],
+  ])('is named %s, and its return at the next', (_, silentMs, glances) => {
+    const { world, logged, network } = node();
+    const addresses = world.addresses.splice(0);
+    world.silentMs = silentMs;
+    for (let glance = 1; glance <= glances; glance += 1) {
+      network.glance();
+      expect(logged).toHaveLength(glance < glances ? 0 : 1);
+    }
+    Object.assign(world, { addresses, silentMs: 0 });
+    network.glance();
+    expect(logged.at(-1)).toBe('INFO this node has its address again');
+  });
+
   it('is named when only its address went, also where the node listens everywhere', () => {
     const { world, said } = node('0.0.0.0');
     world.addresses = [{ name: 'eth0', ip: '10.0.0.9', prefix: 24 }];

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Collector } from '../../../../src/agent/system/collector.ts';
 
-/** Looks after so much processor time each; says at which of them garbage was collected. */
-function collectedAt(spent: readonly number[], costMs = 0): readonly number[] {
+/** Looks after so much processor time each; says at which of them garbage was collected. The last size of the heap stays. */
+function collectedAt(spent: readonly number[], costMs = 0, heapMiB = [11, 15]): readonly number[] {
   const collected: number[] = [];
   let cpuMs = 130;
   let look = 0;
@@ -12,6 +12,7 @@ function collectedAt(spent: readonly number[], costMs = 0): readonly number[] {
       cpuMs += costMs;
     },
     () => cpuMs,
+    () => (heapMiB[Math.min(look, heapMiB.length - 1)] ?? 0) * 2 ** 20,
   );
   for (const more of spent) {
     look += 1;
@@ -22,8 +23,12 @@ function collectedAt(spent: readonly number[], costMs = 0): readonly number[] {
 }
 
 describe('garbage is collected', () => {
-  it('once after the start, when that is over', () => {
+  it('once after a start that has left much, when that is over', () => {
     expect(collectedAt([400, 160, 20, 20, 20, 20])).toEqual([3]);
+  });
+
+  it('not after the start in a small cluster, but when that has grown', () => {
+    expect(collectedAt([20, 20, 20, 20, 20, 20], 0, [11, 13, 10, 12, 13, 20])).toEqual([4]);
   });
 
   it('after a busy time, not in it', () => {
