@@ -46,10 +46,14 @@ const opened = new Map(
     .map((path) => [path, openSync(path, 'r')]),
 );
 
+/** One file after another is read into the same pages: to get new ones from the kernel takes longer than to fill them. */
+let pages: WeakRef<Buffer> | undefined;
+const PAGES_BYTES = 1024 * 1024;
+
 if (require.main === module) linker(compile, require, programUrl)();
 
 /** Parts that an agent, or else its clients, hardly ever load. */
-const RARE = use === 'agent' ? /^other-/ : /^(?:run|http)-/;
+const RARE = use === 'agent' ? /^other-/ : /^(?:run\d+|http)-/;
 
 /**
  * Compiles the program for an agent, or else for its clients, and keeps that. The build does so: code that was left by a run
@@ -58,7 +62,7 @@ const RARE = use === 'agent' ? /^other-/ : /^(?:run|http)-/;
 export function compileAhead(): void {
   for (const file of PROGRAM.filter((name) => !RARE.test(name))) {
     setFlagsFromString('--no-lazy');
-    const script = scriptOf(file);
+    const script = scriptOf(file, textOf(file));
     // V8 takes compiled code only under the flags it was made with.
     setFlagsFromString('--lazy');
     keepCompiled(script, compiledPathOf(file));
@@ -69,8 +73,12 @@ function compiledPathOf(file: string): string {
   return `${join(__dirname, file)}.${use}-${runtime}`;
 }
 
-function scriptOf(file: string, cachedData?: Buffer): Script {
-  return new Script(read(join(__dirname, file)).toString('latin1'), {
+function textOf(file: string): string {
+  return read(join(__dirname, file)).toString('latin1');
+}
+
+function scriptOf(file: string, text: string, cachedData?: Buffer): Script {
+  return new Script(text, {
     // Compiled code keeps this name, wherever it is installed.
     filename: file,
     ...(cachedData && { cachedData }),
@@ -81,24 +89,27 @@ function scriptOf(file: string, cachedData?: Buffer): Script {
 
 function compile(file: string): Script {
   const compiledPath = compiledPathOf(file);
+  const text = textOf(file);
   const cachedData = readCompiled(compiledPath);
-  const script = scriptOf(file, cachedData);
+  const script = scriptOf(file, text, cachedData);
   if (cachedData === undefined || script.cachedDataRejected === true) {
     process.once('exit', () => keepCompiled(script, compiledPath));
   }
   return script;
 }
 
+/** The bytes of a file, until the next one is read. */
 function read(path: string): Buffer {
   const file = opened.get(path) ?? openSync(path, 'r');
   opened.delete(path);
   try {
     const { size } = fstatSync(file);
-    // After megabytes of a program given back, everything later would take that much.
-    const bytes = ownPages(size);
-    for (let at = 0, got = 1; at < size && got > 0; at += got)
-      got = readSync(file, bytes, at, size - at, null);
-    return bytes;
+    const kept = pages?.deref();
+    const bytes = kept !== undefined && kept.length >= size ? kept : ownPages(Math.max(size, PAGES_BYTES));
+    pages = new WeakRef(bytes);
+    let at = 0;
+    for (let got = 1; at < size && got > 0; at += got) got = readSync(file, bytes, at, size - at, null);
+    return bytes.subarray(0, at);
   } finally {
     closeSync(file);
   }

@@ -15,10 +15,7 @@ type Chunk = (
 
 type Chunks = Readonly<Record<string, Chunk>>;
 
-/**
- * The program's files, the first needed by all. Their names change with their content: compiled code of another text would
- * run unnoticed.
- */
+/** The program's files. Their names change with their content: compiled code of another text would run unnoticed. */
 declare const PROGRAM: readonly string[];
 
 /** An agent and its clients run different parts of the program, and unused code costs each of them a little. */
@@ -37,12 +34,20 @@ const FRUGAL = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-s
 /** What V8 has without them; the size follows from the first. */
 const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2${IS_20 ? ' --interrupt-budget=67584 --no-memory-reducer-single-gc' : ''}`;
 
+/** Modules of Node.js that an agent has by now; at first those that `tune` brings. To change flags for them would be wasted. */
+const builtins = new Set(
+  ['buffer', 'child_process', 'dgram', 'fs', 'net', 'path', 'url', 'util', 'v8', 'vm'].map(
+    (name) => `node:${name}`,
+  ),
+);
+
 /**
  * Loads a module of Node.js. V8 takes compiled code only under the flags it was made with, and Node's own modules come with code
  * made under the usual ones: to compile them anew would be a tenth of an agent's start.
  */
 function builtin(require: NodeJS.Require, name: string): unknown {
-  if (use !== 'agent') return require(name);
+  if (use !== 'agent' || builtins.has(name)) return require(name);
+  builtins.add(name);
   setFlagsFromString(USUAL);
   try {
     return require(name);

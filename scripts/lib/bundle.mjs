@@ -102,6 +102,25 @@ function partsOf(outputs) {
 }
 
 /**
+ * While V8 reads compiled code it keeps a list of all that is in it. The C library takes the largest piece that it was ever given
+ * back for what this process usually needs, and keeps that much in each thread: 2 MiB for good, were an agent in one file.
+ */
+const FILE_BYTES = 240_000;
+
+/** Cuts the part of an agent into `run1`, `run2` and so on. */
+function cutUp(partOf, outputs) {
+  const sizes = [];
+  for (const [path, part] of partOf) {
+    if (part !== 'run') continue;
+    const size = Object.values(outputs[path].inputs).reduce((sum, input) => sum + input.bytesInOutput, 0);
+    const fitting = sizes.findIndex((taken) => taken + size <= FILE_BYTES);
+    const at = fitting < 0 ? sizes.push(0) - 1 : fitting;
+    sizes[at] += size;
+    partOf.set(path, `${part}${at + 1}`);
+  }
+}
+
+/**
  * A chunk as a function for `bin/launch.ts`: it loads what it needs and gives what it exports. Names are bound once, as cheap
  * to use as its own, so an exported variable may not change later (`test/tidy` sees to it). What the launcher lends has names
  * that no source uses.
@@ -119,7 +138,8 @@ async function linked(text, nameOf) {
     )
     .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names) => {
       const given = names.split(',').map((name) => name.replace(/^(\S+) as (\S+)$/, '$2:$1'));
-      return `$give({${given}});`;
+      // Without a prototype V8 makes a plain table of it, and no hidden class for each name.
+      return `$give({__proto__:null,${given}});`;
     });
   const { code, map } = await transform(bound, {
     format: 'cjs',
@@ -171,6 +191,7 @@ async function bundleCommand(outdir) {
     chunkNames: '[name]-[hash]',
   });
   const parts = partsOf(program.metafile.outputs);
+  cutUp(parts, program.metafile.outputs);
   // The name of a chunk tells its part, so that no other part is read to find it.
   const named = new Map([...parts].map(([path, part]) => [chunkOf(path), `${part}/${chunkOf(path)}`]));
   const nameOf = (chunk) => named.get(chunk);
@@ -183,7 +204,7 @@ async function bundleCommand(outdir) {
   );
   const folder = join(outdir, 'bin');
   mkdirSync(folder, { recursive: true });
-  const names = Object.keys(PARTS).map((name) =>
+  const names = [...new Set(parts.values())].map((name) =>
     writePart(
       folder,
       name,
@@ -207,10 +228,7 @@ function bundleLauncher(entry, names, outfile) {
 
 /** Writes the script that starts the program inside one file; returns the names of the files it is to find there. */
 export async function bundleSingle(folder, outfile) {
-  const all = readdirSync(folder);
-  const names = Object.keys(PARTS).map((part) =>
-    all.find((name) => name.startsWith(`${part}-`) && name.endsWith('.js')),
-  );
+  const names = readdirSync(folder).filter((name) => /^\w+-[\da-f]+\.js$/.test(name));
   await bundleLauncher('bin/single.ts', names, outfile);
   return names;
 }

@@ -120,7 +120,11 @@ const ZERO = { string: '', boolean: false, number: 0, array: [] } as const;
 
 /** Reads a command's flags with yargs' own parser. Undefined when something is wrong; yargs itself then says what. */
 export function parseFlags<F extends FlagTable>(words: string[], table: F): Arguments<F> | undefined {
-  const flags = Object.entries(table);
+  const all = Object.entries(table);
+  const defaults = (of: typeof all) => of.map(([name, flag]) => [name, flag.default ?? ZERO[flag.type]]);
+  // The parser takes its time for each flag that it is told of, and an agent has a hundred.
+  const named = new Set(words.map((word) => flagOf(word).name));
+  const flags = all.filter(([name, flag]) => named.has(name) || flag.coerce !== undefined);
   const ofType = (type: Flag['type']) => flags.filter(([, flag]) => flag.type === type).map(([name]) => name);
   const coerce = flags.flatMap(([name, flag]) => (flag.coerce === undefined ? [] : [[name, flag.coerce]]));
   const withValue = flags.filter(([, flag]) => flag.type !== 'boolean').map(([name]) => name);
@@ -131,11 +135,11 @@ export function parseFlags<F extends FlagTable>(words: string[], table: F): Argu
     string: [...ofType('string'), ...ofType('array')],
     narg: Object.fromEntries(withValue.map((name) => [name, Number.NaN])),
     coerce: Object.fromEntries(coerce),
-    default: Object.fromEntries(flags.map(([name, flag]) => [name, flag.default ?? ZERO[flag.type]])),
+    default: Object.fromEntries(defaults(flags)),
     configuration: PARSER_CONFIGURATION,
   });
   const isKnown = Object.keys(argv).every((name) => name === '_' || Object.hasOwn(table, name));
-  return error === null && isKnown ? (argv as unknown as Arguments<F>) : undefined;
+  return error === null && isKnown ? { ...Object.fromEntries(defaults(all)), ...argv } : undefined;
 }
 
 /** True when a word before `--` is one of `words`: how Serf finds `-h` and `-v` anywhere in the arguments. */

@@ -15,23 +15,13 @@ export interface InterfaceAddress {
 }
 
 /** What Serf takes for private: special blocks of RFC 6890, of which 2001::/16 holds public addresses too. */
-const PRIVATE = new BlockList();
-PRIVATE.addSubnet('10.0.0.0', 8);
-PRIVATE.addSubnet('100.64.0.0', 10);
-PRIVATE.addSubnet('172.16.0.0', 12);
-PRIVATE.addSubnet('192.88.99.0', 24);
-PRIVATE.addSubnet('192.168.0.0', 16);
-PRIVATE.addSubnet('198.18.0.0', 15);
-PRIVATE.addSubnet('64:ff9b::', 96, 'ipv6');
-PRIVATE.addSubnet('100::', 64, 'ipv6');
-PRIVATE.addSubnet('2001::', 16, 'ipv6');
-PRIVATE.addSubnet('2002::', 16, 'ipv6');
-PRIVATE.addSubnet('fc00::', 7, 'ipv6');
+const PRIVATE = [
+  ...['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.88.99.0/24', '192.168.0.0/16', '198.18.0.0/15'],
+  ...['64:ff9b::/96', '100::/64', '2001::/16', '2002::/16', 'fc00::/7'],
+];
 
 /** Those of them that no router passes on. */
-const UNROUTED = new BlockList();
-UNROUTED.addSubnet('2001:db8::', 32, 'ipv6');
-UNROUTED.addSubnet('2001:10::', 28, 'ipv6');
+const UNROUTED = ['2001:db8::/32', '2001:10::/28'];
 
 /** Bridges to this host's own containers and virtual machines: others have the same addresses on theirs. */
 const OWN_BRIDGE = /^(br-[0-9a-f]{12}|(cni|docker|lxcbr|lxdbr|podman|virbr)\d+)$/;
@@ -40,9 +30,16 @@ const ANY = '00000000';
 
 /** True for an address that Serf announces without being told to. */
 export function isPrivate(ip: string): boolean {
-  const family = isIP(ip);
-  const kind = family === 6 ? 'ipv6' : 'ipv4';
-  return family !== 0 && PRIVATE.check(ip, kind) && !UNROUTED.check(ip, kind);
+  return isIP(ip) !== 0 && isWithin(PRIVATE, ip) && !isWithin(UNROUTED, ip);
+}
+
+/** The list is made when it is asked: an agent that is told its address never needs it. */
+function isWithin(blocks: readonly string[], ip: string): boolean {
+  const kindOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4');
+  const list = new BlockList();
+  for (const [first = '', bits] of blocks.map((block) => block.split('/')))
+    list.addSubnet(first, Number(bits), kindOf(first));
+  return list.check(ip, kindOf(ip));
 }
 
 /**
