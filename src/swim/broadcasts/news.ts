@@ -1,49 +1,36 @@
 import type { DeadlineSlot } from '../../base/deadlines.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
-import { RINGS, turnOf } from '../members/rings.ts';
+import { RINGS } from '../members/rings.ts';
 import { hearsGossip, type MemberRecord } from '../members/table.ts';
 import { isOurs } from '../members/versions.ts';
 import { newsCopies, transmitLimit } from '../scaling.ts';
 import type { Sender } from '../sender.ts';
+import { Credit } from './credit.ts';
 
-/** Datagrams of news that may follow each other without a pause. */
-const BURST = 5;
 /** So full a datagram waits for no company. */
 const FULL_SHARE = 0.9;
 /** Full datagrams sent to each successor with one input. */
 const MAX_AT_ONCE = 4;
-/** A stream takes this share of the datagrams that rounds would; the rest pays for its first burst and its last repair. */
-const STREAM_SHARE = 0.9;
-/** The longest pause in a stream, in gossip intervals, however many agents of Serf are among the successors. */
-const LONGEST_PAUSE = 2;
 
 /**
  * Sends what is new at once to our successors on the rings. While much is new it waits for company, so that datagrams
- * fill up: each costs credit, which is counted in milliseconds and comes back as they pass. What was lost the rounds repair.
+ * fill up. What was lost the rounds repair.
  */
 export class News {
   readonly #context: SwimContext;
   readonly #sender: Sender;
   readonly #wake: DeadlineSlot;
-  /**
-   * The credit when it is whole. All members run out of it at the same moment; were it the same for all, they would send in
-   * step from then on, and news would take a whole pause for each hop. So it is less the further along the first ring a member
-   * stands: each sends just after the one before it, and news goes round in one pause.
-   */
-  readonly #creditMs: Millis;
-  /** When the credit is, or was, whole again. */
-  #wholeAt: Millis = Number.NEGATIVE_INFINITY;
-
+  readonly #credit: Credit;
   /** The end of the pause after the last datagram that had room to spare. */
   #tricklesUntil: Millis = Number.NEGATIVE_INFINITY;
-  /** Some news could not leave at once. */
-  #waits = false;
+  /** Bytes of news when they began to wait; 0 while none do. */
+  #waitedBytes = 0;
 
   constructor(context: SwimContext, sender: Sender) {
     this.#context = context;
     this.#sender = sender;
-    this.#creditMs = (BURST - turnOf(context.config.name)) * context.config.gossipIntervalMs;
+    this.#credit = new Credit(context.config);
     // What waits is sent when the input ends.
     this.#wake = context.deadlines.slot(() => undefined);
   }
@@ -55,19 +42,20 @@ export class News {
    */
   attend(now: Millis, source?: Address): void {
     if (this.#sender.newBytes === 0) return;
-    const payableAt = this.#wholeAt - this.#creditMs;
+    const hasWaited = this.#waitedBytes > 0;
+    if (hasWaited && this.#sender.newBytes > this.#waitedBytes) this.#credit.gathered();
+    const { payableAt } = this.#credit;
     // While many members come or go, nobody's rings are whole: such news is safer with random members. What we say of
     // ourselves keeps its place before what we say later.
     if (payableAt > now) this.#context.queue.settleNews(this.#context.config.name);
     const bytes = this.#sender.newBytes;
     if (bytes === 0) return;
     if (payableAt > now && !this.#isFull(bytes)) {
-      this.#waits = true;
+      this.#waitedBytes ||= bytes;
       this.#wake.set(payableAt);
       return;
     }
-    const hasWaited = this.#waits;
-    this.#waits = false;
+    this.#waitedBytes = 0;
     const targets = this.#targets(now);
     if (targets.length === 0) {
       this.#context.queue.settleNews();
@@ -75,29 +63,20 @@ export class News {
       return;
     }
     this.#wake.cancel();
-    const pauseMs = this.#pauseMs(targets.length, hasWaited);
-    if (!this.#isFull(bytes)) this.#tricklesUntil = now + pauseMs;
-    // Full datagrams go without credit too, but leave no debt behind: whatever comes last leaves within one pause.
-    this.#wholeAt = Math.min(Math.max(now, this.#wholeAt), now + this.#creditMs) + pauseMs;
+    this.#credit.pay(now, targets.length, this.#isFull(bytes));
+    if (!this.#isFull(bytes)) this.#tricklesUntil = now + this.#credit.pauseMs(targets.length);
     // What waited came from others too.
     const knower = hasWaited ? undefined : source;
     this.#sender.sendNews(targets, knower);
     for (let sent = 1; sent < MAX_AT_ONCE && this.#isFull(this.#sender.newBytes); sent += 1)
       this.#sender.sendNews(targets, knower);
-    if (this.#sender.newBytes === 0) return;
-    this.#waits = true;
-    this.#wake.set(now + 1);
+    this.#waitedBytes = this.#sender.newBytes;
+    if (this.#waitedBytes > 0) this.#wake.set(now + 1);
   }
 
   /** News has taken this gossip interval's datagrams, and was too little to fill them. */
   trickles(now: Millis): boolean {
     return now <= this.#tricklesUntil;
-  }
-
-  /** What a datagram costs: in a stream as long as rounds take for so many copies, and before that no more than one round. */
-  #pauseMs(copies: number, isStream: boolean): Millis {
-    const { gossipIntervalMs, gossipNodes } = this.#context.config;
-    return gossipIntervalMs * Math.min(copies / gossipNodes / STREAM_SHARE, isStream ? LONGEST_PAUSE : 1);
   }
 
   #isFull(bytes: number): boolean {

@@ -35,8 +35,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'news never leaves',
     file: 'src/swim/broadcasts/news.ts',
-    from: 'if (this.#sender.newBytes === 0) return;\n    const payableAt',
-    to: 'if (this.#sender.newBytes >= 0) return;\n    const payableAt',
+    from: 'if (this.#sender.newBytes === 0) return;\n    const hasWaited',
+    to: 'if (this.#sender.newBytes >= 0) return;\n    const hasWaited',
   },
   {
     name: 'news for which there is nobody yet is lost',
@@ -59,8 +59,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'credit for news is never earned again',
     file: 'src/swim/broadcasts/news.ts',
-    from: 'const payableAt = this.#wholeAt - this.#creditMs;',
-    to: 'const payableAt = this.#waits ? now : now + this.#context.config.gossipIntervalMs;',
+    from: 'const { payableAt } = this.#credit;',
+    to: 'const payableAt = this.#waitedBytes > 0 ? now : now + this.#context.config.gossipIntervalMs;',
   },
   {
     name: 'an event that comes back is passed on again',
@@ -88,8 +88,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'all members of a stream send in step',
-    file: 'src/swim/broadcasts/news.ts',
-    from: 'turnOf(context.config.name)',
+    file: 'src/swim/broadcasts/credit.ts',
+    from: 'turnOf(config.name)',
     to: '1',
   },
   {

@@ -153,7 +153,7 @@ describe('a burst of user events, in virtual time', () => {
 describe('a user event under loss, in virtual time', () => {
   it.each([
     [8, 0.05, 50],
-    [24, 0.2, 40],
+    [24, 0.2, 200],
   ])('among %i nodes that lose %d of their datagrams: within 50 ms at nearly all', (count, loss, events) => {
     const cluster = new SimCluster({ seed: 7 });
     const { world } = cluster;
