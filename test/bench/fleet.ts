@@ -8,6 +8,9 @@ import { RpcClient } from '../../src/rpc/client/client.ts';
 
 const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 
+/** Certificates that it names are read by every start of Node.js, which would add 2 MiB and hide differences of time. */
+const { NODE_EXTRA_CA_CERTS: _, ...ENV } = process.env;
+
 export interface Agent {
   readonly kind: 'reeve' | 'serf';
   readonly name: string;
@@ -43,6 +46,7 @@ export function startAgent(
   const [program = '', ...before] = [...(more.enter ?? []), ...command];
   const child = spawn(program, [...before, ...common], {
     stdio: ['ignore', 'pipe', 'pipe'],
+    env: ENV,
     detached: more.ownSession ?? false,
   });
   const agent: Agent = { kind, name, ip, process: child, pid: child.pid ?? 0, output: '' };
@@ -121,7 +125,7 @@ export function median(values: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
 }
 
-export { sleep };
+export { ENV, sleep };
 
 /** CPU seconds of a process, its living descendants, and all the children that any of them has waited for. */
 export function treeCpuSeconds(pid: number): number {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { RpcClient } from '../../src/rpc/client/client.ts';
 import { openCrowd } from './crowd.ts';
-import { until, usage } from './fleet.ts';
+import { ENV, until, usage } from './fleet.ts';
 
 const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 const SIZES = [1_000, 5_000];
@@ -19,7 +19,7 @@ const CROWD_PORT = 7_950;
 async function measure(command: string, ip: string, size: number): Promise<readonly number[]> {
   const crowd = await openCrowd(CROWD_PORT);
   const flags = ['run', '-node=memory', `-bind=${ip}`, `-rpc-addr=${ip}:7373`];
-  const agent: ChildProcess = spawn(process.execPath, [command, ...flags], { stdio: 'ignore' });
+  const agent: ChildProcess = spawn(process.execPath, [command, ...flags], { stdio: 'ignore', env: ENV });
   const connect = (): Promise<RpcClient> => RpcClient.connect({ address: { host: ip, port: 7373 } });
   const resident = (): number => usage(agent.pid ?? 0).residentMiB;
   try {

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { median } from './fleet.ts';
+import { ENV, median } from './fleet.ts';
 
 const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 const NODE = process.env['NODE'] ?? process.execPath;
@@ -19,8 +19,6 @@ const HANDSHAKE = Buffer.from(
   '82a7436f6d6d616e64a968616e647368616b65a353657100' + '81a756657273696f6e01',
   'hex',
 );
-/** Certificates that it names are read by every start of Node.js, which would hide the differences. */
-const { NODE_EXTRA_CA_CERTS: _, ...ENV } = process.env;
 
 interface Cost {
   readonly wallMs: number;

@@ -19,7 +19,8 @@ import { measureNews, measureStream, type NewsFigures } from './virtual.ts';
 /**
  * How fast news travels, beside Serf: a cluster of ours and one of real Serf run at the same time, and take turns. Every
  * agent has its own address. Then the same in virtual time, beside ourselves without news at once.
- * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --virtual --changes --streams --all]
+ * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --all]
+ * `--singles`, `--changes`, `--streams` and `--virtual` choose some of its parts.
  */
 
 const { values } = parseArgs({
@@ -27,16 +28,20 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '24' },
     events: { type: 'string', default: '25' },
     seconds: { type: 'string', default: '10' },
-    /** Only the part in virtual time. */
+    /** Idle agents, and one event at a time. */
+    singles: { type: 'boolean', default: false },
+    /** Queries and changes of members. */
+    changes: { type: 'boolean', default: false },
+    /** Many events a second. */
+    streams: { type: 'boolean', default: false },
+    /** Events in virtual time. */
     virtual: { type: 'boolean', default: false },
     /** Then the other benchmarks of the table in docs/evaluation.md too: about an hour. */
     all: { type: 'boolean', default: false },
-    /** Only queries and changes of members. */
-    changes: { type: 'boolean', default: false },
-    /** Only many events a second. */
-    streams: { type: 'boolean', default: false },
   },
 });
+const PARTS = ['singles', 'changes', 'streams', 'virtual'] as const;
+const wants = (part: (typeof PARTS)[number]): boolean => values[part] || !PARTS.some((each) => values[each]);
 const SIZE = Number(values.nodes);
 const EVENTS = Number(values.events);
 const BURST_SECONDS = Number(values.seconds);
@@ -264,9 +269,7 @@ async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
   }
 }
 
-async function live(): Promise<void> {
-  const fleets = [await form('serf', 1), await form('reeve', 2)];
-  await sleep(3000);
+async function compareSingles(fleets: readonly Fleet[]): Promise<void> {
   const compareIdle = async (when: string, seconds: number): Promise<void> => {
     const before = fleets.map(cpuOf);
     await sleep(1000 * seconds);
@@ -275,10 +278,6 @@ async function live(): Promise<void> {
       `idle CPU of ${SIZE} agents in ${seconds} s, ${when}: Serf ${serf.toFixed(2)} s, ours ${ours.toFixed(2)} s, ${(ours / serf).toFixed(2)} x\n`,
     );
   };
-  if (values.changes) {
-    await compareChanges(fleets);
-    return;
-  }
   await compareIdle('just formed', 10);
   const single = async (fleet: Fleet): Promise<void> => {
     for (let i = 0; i < EVENTS; i += 1) {
@@ -288,7 +287,13 @@ async function live(): Promise<void> {
   };
   await compare('single events', fleets, single, 1000);
   await compareIdle('a minute later', 40);
-  await compareChanges(fleets);
+}
+
+async function live(): Promise<void> {
+  const fleets = [await form('serf', 1), await form('reeve', 2)];
+  await sleep(3000);
+  if (wants('singles')) await compareSingles(fleets);
+  if (wants('changes')) await compareChanges(fleets);
 }
 
 /** Many events a second, from one agent and from all in turn. Two cores have no room for a second cluster then, so each is alone. */
@@ -384,10 +389,10 @@ function virtualStreams(): void {
 }
 
 try {
-  if (!values.virtual && !values.streams) await live();
+  if (wants('singles') || wants('changes')) await live();
   await stopAll();
-  if (!values.virtual && !values.changes) await bursts();
-  if (!values.changes && !values.streams) {
+  if (wants('streams')) await bursts();
+  if (wants('virtual')) {
     virtual();
     virtualStreams();
   }
