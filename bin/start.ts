@@ -27,12 +27,12 @@ const IS_20 = process.version.startsWith('v20.');
 /**
  * An agent is idle most of its life, and its members should cost little memory. V8 keeps less for speed then, and does not let a
  * busy moment make the place for new objects 16 times as large. A quiet agent runs each function now and then; V8 would spend
- * more on optimizing it than that ever saves, so it is to wait four times as long. Later releases count otherwise, and have a
- * cheaper compiler in between. When a busy time is over it looks for garbage once, not up to three times.
+ * more on optimizing it than that ever saves, so it is to wait fifteen times as long. Later releases count otherwise, and have a
+ * cheaper compiler in between. It looks for garbage as soon as a start is over, and after a busy time once, not up to three times.
  */
-const FRUGAL = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge${IS_20 ? ' --interrupt-budget=300000 --memory-reducer-single-gc' : ''}`;
+const FRUGAL = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000 --memory-reducer-single-gc' : ''}`;
 /** What V8 has without them; the size follows from the first. */
-const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2${IS_20 ? ' --interrupt-budget=67584 --no-memory-reducer-single-gc' : ''}`;
+const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2 --gc-memory-reducer-start-delay-ms=8000${IS_20 ? ' --interrupt-budget=67584 --no-memory-reducer-single-gc' : ''}`;
 
 /** Modules of Node.js that an agent has by now; at first those that `tune` brings. To change flags for them would be wasted. */
 const builtins = new Set(

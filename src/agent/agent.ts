@@ -102,7 +102,7 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
   ui.detail('');
   log.open();
   void run.world.manager?.ready((text) => log.write('WARN', 'agent', text), run.until);
-  run.world.tidy?.(run.until);
+  run.world.tidy?.(() => agent.cluster.peerHealth().live, run.until);
   lookForMembers(agent, run);
   return await superviseAgent(agent, signals, run);
 }

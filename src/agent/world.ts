@@ -23,7 +23,7 @@ export interface AgentWorld {
   /** Resolves after the time, or at once on the abort; never keeps the process alive. */
   readonly sleep: (ms: number, until?: AbortSignal) => Promise<void>;
   /** Gives memory back after busy times, until the abort; absent where others live in the process. */
-  readonly tidy?: ((until: AbortSignal) => void) | undefined;
+  readonly tidy?: ((members: () => number, until: AbortSignal) => void) | undefined;
   /** Reads the files of the page that the HTTP server shows, by their paths; absent for none. */
   readonly page?: (() => ReadonlyMap<string, Uint8Array>) | undefined;
   /** systemd, where it waits to hear that the agent is up; absent outside of a service. */

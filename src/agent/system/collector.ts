@@ -1,4 +1,4 @@
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { repeat } from '../../system/timers.ts';
 
@@ -11,37 +11,35 @@ const BUSY_MS = 150;
 /** The least work that leaves enough behind. */
 const WORTH_MS = 500;
 
-/** Growth of the heap that is worth the first collection: some hundred members. After a smaller start, V8's own one is enough. */
-const WORTH_BYTES = 2.5 * 1024 * 1024;
+/** To learn of so many members leaves enough behind, however fast it went. With fewer, V8's own collection is enough. */
+const WORTH_MEMBERS = 300;
 
 /** Work costs at most a tenth more for what is done after it. */
 const WORTH_OF_COST = 10;
 
 /**
- * Has the garbage collected once after each busy time, and after a start that has left much. V8 looks for it when it needs room: a
+ * Has the garbage collected once after each busy time, and after a large cluster was joined. V8 looks for it when it needs room: a
  * process that was busy and is quiet would stay as large as it has become for days.
  */
 export class Collector {
   readonly #collect: () => void;
   readonly #cpuMs: () => number;
-  readonly #heapBytes: () => number;
+  readonly #members: () => number;
   #seenMs: number;
   #workedMs = 0;
-  /** The least that the heap has taken; undefined after the first collection. */
-  #leastBytes: number | undefined;
+  #isLarge = false;
   #worthMs = WORTH_MS;
 
   /**
    * @param collect collects all garbage
    * @param cpuMs processor time that this process has used
-   * @param heapBytes memory that its heap takes
+   * @param members how many of them the node knows
    */
-  constructor(collect: () => void, cpuMs: () => number, heapBytes: () => number) {
+  constructor(collect: () => void, cpuMs: () => number, members: () => number) {
     this.#collect = collect;
     this.#cpuMs = cpuMs;
-    this.#heapBytes = heapBytes;
+    this.#members = members;
     this.#seenMs = cpuMs();
-    this.#leastBytes = heapBytes();
   }
 
   /** To be called every five seconds. */
@@ -49,10 +47,9 @@ export class Collector {
     const now = this.#cpuMs();
     const spent = now - this.#seenMs;
     this.#seenMs = now;
-    if (this.#leastBytes !== undefined) {
-      const bytes = this.#heapBytes();
-      this.#leastBytes = Math.min(this.#leastBytes, bytes);
-      if (bytes - this.#leastBytes >= WORTH_BYTES) this.#worthMs = 0;
+    if (!this.#isLarge && this.#members() >= WORTH_MEMBERS) {
+      this.#isLarge = true;
+      this.#worthMs = 0;
     }
     if (spent > BUSY_MS) {
       this.#workedMs += spent;
@@ -60,21 +57,20 @@ export class Collector {
       this.#collect();
       this.#seenMs = this.#cpuMs();
       this.#workedMs = 0;
-      this.#leastBytes = undefined;
       this.#worthMs = Math.max(WORTH_MS, WORTH_OF_COST * (this.#seenMs - now));
     }
   }
 }
 
 /** Collects the garbage of this process whenever it has become quiet, until the abort. */
-export function collectWhenQuiet(until: AbortSignal): void {
+export function collectWhenQuiet(members: () => number, until: AbortSignal): void {
   const collector = new Collector(
     collectAll,
     () => {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1000;
     },
-    () => getHeapStatistics().total_physical_size,
+    members,
   );
   repeat(() => collector.look(), LOOK_MS, until);
 }

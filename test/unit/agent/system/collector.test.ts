@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Collector } from '../../../../src/agent/system/collector.ts';
 
-/** Looks after so much processor time each; says at which of them garbage was collected. The last size of the heap stays. */
-function collectedAt(spent: readonly number[], costMs = 0, heapMiB = [11, 15]): readonly number[] {
+/** Looks after so much processor time each; says at which of them garbage was collected. The last number of members stays. */
+function collectedAt(spent: readonly number[], costMs = 0, members = [1000]): readonly number[] {
   const collected: number[] = [];
   let cpuMs = 130;
   let look = 0;
@@ -12,7 +12,7 @@ function collectedAt(spent: readonly number[], costMs = 0, heapMiB = [11, 15]): 
       cpuMs += costMs;
     },
     () => cpuMs,
-    () => (heapMiB[Math.min(look, heapMiB.length - 1)] ?? 0) * 2 ** 20,
+    () => members[Math.min(look, members.length - 1)] ?? 0,
   );
   for (const more of spent) {
     look += 1;
@@ -23,12 +23,12 @@ function collectedAt(spent: readonly number[], costMs = 0, heapMiB = [11, 15]): 
 }
 
 describe('garbage is collected', () => {
-  it('once after a start that has left much, when that is over', () => {
+  it('once after a start in a large cluster, when that is over', () => {
     expect(collectedAt([400, 160, 20, 20, 20, 20])).toEqual([3]);
   });
 
   it('not after the start in a small cluster, but when that has grown', () => {
-    expect(collectedAt([20, 20, 20, 20, 20, 20], 0, [11, 13, 10, 12, 13, 20])).toEqual([4]);
+    expect(collectedAt([20, 20, 20, 20, 20, 20], 0, [1, 24, 24, 200, 400, 2000])).toEqual([4]);
   });
 
   it('after a busy time, not in it', () => {
