@@ -30,7 +30,8 @@ export class Ring<T> {
 
   /** Removes and returns the oldest entry. */
   shift(): T | undefined {
-    if (this.size === 0) return undefined;
+    // Most readers keep up.
+    if (this.#items.length <= 1) return this.#items.pop();
     const item = this.#items[this.#taken];
     this.#taken += 1;
     if (2 * this.#taken >= this.#items.length) {

@@ -102,13 +102,17 @@ export function logLine(time: string, level: TraceLevel, source: string, text: s
 /** Characters shown of a text that quotes a peer: a name can have sixty thousand, and 512 lines are kept for monitors. */
 export const QUOTING_LINE_CHARS = 2048;
 
+/** Nearly all lines have nothing else, and need no closer look. */
+const PRINTABLE = /^[ -~]*$/;
+
 /** Text as one line: what a peer sends must not look like a line of ours, nor fill the log. */
 export function oneLine(text: string): string {
   const shown = text.length > QUOTING_LINE_CHARS ? `${text.slice(0, QUOTING_LINE_CHARS)}…` : text;
-  return shown.replaceAll('\r', '\\r').replaceAll('\n', '\\n');
+  return PRINTABLE.test(shown) ? shown : shown.replaceAll('\r', '\\r').replaceAll('\n', '\\n');
 }
 
 function visible(text: string): string {
+  if (PRINTABLE.test(text)) return text;
   const shown = harmless(text);
   return shown.endsWith('\n') ? shown.slice(0, -1) : shown;
 }

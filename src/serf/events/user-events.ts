@@ -142,12 +142,12 @@ export class UserEvents {
       return false;
     }
     if (slot === undefined) {
-      slot = { ltime, events: [], bytes: 0, isClosed: false };
+      // Most times have one event, and an empty array would grow to take seventeen.
+      slot = { ltime, events: [{ name, payload }], bytes: 0, isClosed: false };
       this.#recent.add(slot);
       this.#times += 1;
-    }
+    } else slot.events.push({ name, payload });
     const cost = name.length + (payload?.length ?? 0) + EVENT_OVERHEAD_BYTES;
-    slot.events.push({ name, payload });
     slot.bytes += cost;
     this.#bytes += cost;
     if (this.#bytes > EVENT_MEMORY_BYTES) this.#makeRoom();
