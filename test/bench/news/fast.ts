@@ -49,7 +49,7 @@ const BURST_SECONDS = Number(values.seconds);
 const SETTLE_MS = 4000;
 const LONGEST_SETTLE_MS = 60_000;
 /** So long after its start a cluster is idle: ours has collected its garbage by then. */
-const CALM_MS = 30_000;
+const CALM_MS = 10_000;
 /** A cluster that takes less than this times its idle processor time is quiet again. */
 const QUIET = 3;
 /** How often each change of members and each query is made. */
@@ -296,18 +296,26 @@ async function live(): Promise<void> {
   if (wants('changes')) await compareChanges(fleets);
 }
 
-/** Many events a second, from one agent and from all in turn. Two cores have no room for a second cluster then, so each is alone. */
+/**
+ * Many events a second, from one agent and from all in turn. Both clusters have 100 at the same time, for what the same work
+ * costs changes by a quarter within minutes. At 500 two cores have no room for a second cluster, so each is alone.
+ */
 async function bursts(): Promise<void> {
   const serfs = new Map<string, Figures>();
-  for (const kind of KINDS) {
-    const fleet = await form(kind, kind === 'serf' ? 3 : 4);
+  for (const [rate, kinds] of [
+    [100, KINDS],
+    [500, ['serf']],
+    [500, ['reeve']],
+  ] as const) {
+    const fleets: Fleet[] = [];
+    for (const kind of kinds) fleets.push(await form(kind, kind === 'serf' ? 3 : 4));
     await sleep(CALM_MS);
-    for (const rate of [100, 500]) {
-      for (const senders of [1, SIZE]) {
-        const what = `${rate} events/s from ${senders}`;
-        const figures = await measure(fleet, () => burst(fleet, rate, senders));
-        row(`${what}, ${kind}`, figures, serfs.get(what));
-        if (kind === 'serf') serfs.set(what, figures);
+    for (const senders of [1, SIZE]) {
+      const what = `${rate} events/s from ${senders}`;
+      const all = await Promise.all(fleets.map((fleet) => measure(fleet, () => burst(fleet, rate, senders))));
+      for (const [at, { kind }] of fleets.entries()) {
+        row(`${what}, ${kind}`, all[at] as Figures, serfs.get(what));
+        if (kind === 'serf') serfs.set(what, all[at] as Figures);
       }
     }
     await stopAll();

@@ -17,6 +17,7 @@ npm run bench:churn -- --minutes 5         shorter
                        --serf 0.10.1=PATH  a Serf release by its name and program; repeat it for more
                        --nodes 12          hosts; each kind has the same share
                        --plain             gossip without encryption, so without key rotation
+                       --only-serf         none of ours: what Serf does and logs without them
                        --logs FOLDER       where the logs of all agents go`;
 
 const { values } = readArguments(USAGE, {
@@ -24,6 +25,7 @@ const { values } = readArguments(USAGE, {
   nodes: { type: 'string', default: '12' },
   serf: { type: 'string', multiple: true, default: ['serf=serf'] },
   plain: { type: 'boolean', default: false },
+  'only-serf': { type: 'boolean', default: false },
   logs: { type: 'string' },
 });
 const minutes = wholeNumber(USAGE, 'minutes', values.minutes, 1);
@@ -32,7 +34,7 @@ const makers: Maker[] = values.serf.map((text) => {
   const [label = '', path = label] = text.split('=');
   return { label: basename(label), serf: path };
 });
-makers.unshift({ label: 'reeve' });
+if (!values['only-serf']) makers.unshift({ label: 'reeve' });
 const folder = resolve(values.logs ?? mkdtempSync(join(tmpdir(), 'reeve-churn-')));
 mkdirSync(folder, { recursive: true });
 
