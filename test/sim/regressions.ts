@@ -395,4 +395,21 @@ export const REGRESSIONS: readonly Regression[] = [
       finale: ['leave'],
     },
   },
+  {
+    what: 'a member whose leave took longer than its time away was never started again, by a fault of the campaign',
+    scenario: {
+      seed: 2009981,
+      size: 1,
+      profile: 'lan',
+      encrypted: false,
+      protocols: [5],
+      maxQueueDepth: 4096,
+      chaosMs: 47224,
+      steps: [
+        { at: 35393, action: { type: 'clock-rate', node: 'n1', rate: 0, forMs: 11007 } },
+        { at: 42002, action: { type: 'leave', node: 'n1', returnAfterMs: 2067, newAddress: false } },
+      ],
+      finale: [],
+    },
+  },
 ];

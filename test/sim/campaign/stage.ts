@@ -19,6 +19,8 @@ import { strangersOf } from './strangers.ts';
 
 /** An evicted agent is started again after this long, as by a service manager with a back-off. */
 const EVICTED_RESTART_MS = 30_000;
+/** Who is still leaving when it should come back is looked at again after this long. */
+const STILL_LEAVING_MS = 500;
 /** Members an operator names for a join. */
 const JOIN_TARGETS = 3;
 const PARTITION = { separate, deafen, mute } as const;
@@ -209,12 +211,15 @@ export class Stage implements Watcher {
       case 'leave': {
         this.leave(node);
         const { returnAfterMs, newAddress = false } = action;
-        if (returnAfterMs !== undefined) this.#wanted.add(node.name);
-        if (returnAfterMs !== undefined) {
-          this.cluster.world.after(returnAfterMs, () => {
-            if (!node.isRunning && this.#wanted.has(node.name)) this.#restart(node, true, newAddress);
-          });
-        }
+        if (returnAfterMs === undefined) return;
+        this.#wanted.add(node.name);
+        const { lives } = node;
+        const comeBack = (): void => {
+          if (!this.#wanted.has(node.name)) return;
+          if (!node.isRunning) this.#restart(node, true, newAddress);
+          else if (node.lives === lives) this.cluster.world.after(STILL_LEAVING_MS, comeBack);
+        };
+        this.cluster.world.after(returnAfterMs, comeBack);
         return;
       }
       case 'force-leave':
