@@ -46,8 +46,9 @@ export class Coordinates {
         member: name,
       });
     } else if (before !== undefined) {
-      const movedSeconds = distance(before, this.#client.current);
-      metrics?.sample('serf.coordinate.adjustment-ms', movedSeconds * 1000);
+      const movedMs = distance(before, this.#client.current) * 1000;
+      // A peer's absurd place can throw ours further than any number says.
+      if (Number.isFinite(movedMs)) metrics?.sample('serf.coordinate.adjustment-ms', movedMs);
     }
   }
 

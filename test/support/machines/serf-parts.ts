@@ -1,4 +1,5 @@
 import type { Millis } from '../../../src/base/machine.ts';
+import type { Metrics } from '../../../src/base/metrics.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { TraceRecord } from '../../../src/base/trace.ts';
 import type { ClusterEvent } from '../../../src/events/event.ts';
@@ -48,6 +49,7 @@ export interface Bench {
 }
 
 export interface BenchSettings extends SerfSettings {
+  readonly metrics?: Metrics | undefined;
   /** Our own name, `me` if absent. */
   readonly name?: string;
   readonly effects?: Partial<SerfEffects>;
@@ -59,7 +61,7 @@ const nothing = (): void => {};
 
 /** A bench for a node at 10.0.0.100, every clock at 1, as after a start. */
 export function bench(settings: BenchSettings = {}): Bench {
-  const { name = 'me', effects = {}, port = {}, ...config } = settings;
+  const { name = 'me', effects = {}, port = {}, metrics, ...config } = settings;
   const events: ClusterEvent[] = [];
   const sent: Uint8Array[] = [];
   const log: TraceRecord[] = [];
@@ -67,6 +69,7 @@ export function bench(settings: BenchSettings = {}): Bench {
     config: serfConfig(name, { ip: '10.0.0.100', port: 7946 }, config),
     random: seededRandom(1),
     effects: effects as SerfEffects,
+    metrics,
     trace: { note: (record) => void log.push(record) },
   });
   context.connect({ bury: nothing, self: { facts: facts(name, 100) }, ...port } as unknown as SwimPort);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { Metrics } from '../../../../src/base/metrics.ts';
 import { COORDINATE_DEFAULTS } from '../../../../src/coordinates/config.ts';
 import { type Coordinate, distance, originCoordinate } from '../../../../src/coordinates/coordinate.ts';
 import { Coordinates } from '../../../../src/serf/coordinates/coordinates.ts';
@@ -11,8 +12,8 @@ import { bench, facts } from '../../../support/machines/serf-parts.ts';
 const ORIGIN = originCoordinate(COORDINATE_DEFAULTS);
 const THEIRS: Coordinate = { vec: [1, 2, 3, 4, 5, 6, 7, 8], error: 0.5, adjustment: 0.001, height: 0.002 };
 
-function coordinatesOn(options: { disabled?: boolean; members?: readonly string[] } = {}) {
-  const on = bench({ disableCoordinates: options.disabled === true });
+function coordinatesOn(options: { disabled?: boolean; members?: readonly string[]; metrics?: Metrics } = {}) {
+  const on = bench({ disableCoordinates: options.disabled === true, metrics: options.metrics });
   const members = new SerfMembers(1);
   for (const name of options.members ?? ['me', 'b', 'c']) members.add(facts(name), 'alive');
   const coordinates = new Coordinates(on.context, members);
@@ -53,6 +54,26 @@ describe('what an ack brings', () => {
     expect(log.map((record) => record.level)).toEqual(['ERR']);
     expect(texts()[0]).toContain(text);
   });
+
+  it.each([
+    [0.001, 1],
+    [1e100, 0],
+  ])(
+    'how far an adjustment of %d s moves ours is measured only where that is a number',
+    (adjustment, count) => {
+      const samples: number[] = [];
+      const { coordinates } = coordinatesOn({
+        metrics: {
+          count() {},
+          gauge() {},
+          sample: (_name, ms) => void samples.push(ms),
+          timed: (_name, work) => work(),
+        },
+      });
+      coordinates.measured('b', 20, encodePingPayload({ ...THEIRS, adjustment }));
+      expect(samples).toHaveLength(count);
+    },
+  );
 
   it('no payload is no news', () => {
     const { coordinates, log, counters } = coordinatesOn();
