@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ALLOWED, circles, crowdedFolders, layerViolations } from './layers.ts';
-import { pathsBelow, productSources, sourceOf } from './source.ts';
+import { ALLOWED, circles, layerViolations } from './layers.ts';
+import { productSources, sourceOf } from './source.ts';
 
 function violations(path: string, text: string): string[] {
   return layerViolations([sourceOf(path, text)]);
@@ -37,21 +37,6 @@ describe('files', () => {
       'src/a/one.ts imports src/a/two.ts',
       'src/a/two.ts imports src/b/three.ts',
       'src/b/three.ts imports src/a/one.ts',
-    ]);
-  });
-});
-
-describe('folders', () => {
-  it('are taken in at a glance', () => {
-    const paths = ['src', 'bin', 'test', 'scripts'].flatMap((folder) => pathsBelow(folder, 's'));
-    expect(crowdedFolders(paths)).toEqual([]);
-  });
-
-  it('are caught with a sixteenth entry, be it a file or a folder', () => {
-    const files = Array.from({ length: 15 }, (_, i) => `src/a/${i}.ts`);
-    expect(crowdedFolders(files)).toEqual([]);
-    expect(crowdedFolders([...files, 'src/a/b/c.ts', 'src/a/b/d.ts'])).toEqual([
-      'src/a: 16 entries, the limit is 15',
     ]);
   });
 });

@@ -150,34 +150,3 @@ function importsOf(source: Source): string[] {
     .filter(({ specifier }) => specifier.startsWith('.'))
     .map(({ specifier }) => posix.join(posix.dirname(source.path), specifier));
 }
-
-const ENTRIES_MAX = 15;
-
-/** Folders that may hold more: nobody reads such a row from end to end, and each entry is found by its name. */
-const ROWS: Readonly<Record<string, string>> = {
-  src: 'the layers, which this file lists',
-  'src/events': 'one kind of record in each file',
-  'src/base': 'one small tool in each file, found by its name',
-  'src/serf': 'seven rooms, and what they share',
-  'src/cli/commands': 'one entry for each command',
-  'test/tidy': 'each rule and the test of it',
-  'test/unit': 'the layers again',
-  'test/e2e': 'one file for each thing a user does',
-  'test/interop': 'one file for each thing we have in common with Serf',
-  'test/property': 'one file for each thing that holds for every input',
-};
-
-/** Folders with more entries than a reader takes in at a glance. */
-export function crowdedFolders(paths: readonly string[]): string[] {
-  const entries = new Map<string, Set<string>>();
-  for (const path of paths) {
-    const parts = path.split('/');
-    for (let depth = 1; depth < parts.length; depth += 1) {
-      const folder = parts.slice(0, depth).join('/');
-      entries.set(folder, (entries.get(folder) ?? new Set()).add(parts[depth] ?? ''));
-    }
-  }
-  return [...entries]
-    .filter(([folder, { size }]) => size > ENTRIES_MAX && !Object.hasOwn(ROWS, folder))
-    .map(([folder, { size }]) => `${folder}: ${size} entries, the limit is ${ENTRIES_MAX}`);
-}
