@@ -2,7 +2,7 @@ import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { runCommand } from '../render/file/command.ts';
-import { type Recipe, recipeFile } from './recipe.ts';
+import { type Recipe, recipeText } from './recipe.ts';
 
 /** Asks the program that reads a file whether it accepts it. */
 
@@ -53,7 +53,7 @@ export async function checkFile(
       Object.entries(words).reduce((done, [word, value]) => done.replaceAll(`{${word}}`, value), text);
     writeFileSync(words.staged, bytes);
     if (checker.wrap !== undefined) {
-      writeFileSync(words.wrap, fill(recipeFile(recipe, checker.wrap).toString('utf8')));
+      writeFileSync(words.wrap, fill(recipeText(recipe, checker.wrap)));
     }
     const record = await runCommand({
       step: 'check',

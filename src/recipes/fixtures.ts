@@ -4,6 +4,8 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { textMap } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { membersOf, nobody } from '../render/template/listed-members.ts';
+import { decodeText } from '../system/decode-text.ts';
+import { isSidecarFile } from '../system/read-text.ts';
 import type { Choice } from './options.ts';
 import type { Recipe } from './recipe.ts';
 
@@ -70,7 +72,7 @@ export function readFixtures(recipe: Recipe): readonly Fixture[] {
   const folder = join(recipe.folder, 'fixtures');
   const names = existsSync(folder)
     ? readdirSync(folder)
-        .filter((name) => name.endsWith('.json'))
+        .filter((name) => name.endsWith('.json') && !isSidecarFile(name))
         .map((name) => name.slice(0, -'.json'.length))
     : [];
   const required = requiredFixtures(recipe);
@@ -86,7 +88,7 @@ function readFixture(folder: string, name: string): Fixture {
     new CodedError('ERR_RECIPE_FIXTURE', `${path}: ${why}`, { cause });
   let root: Readonly<Record<string, unknown>>;
   try {
-    root = JSON.parse(readFileSync(path, 'utf8')) as Readonly<Record<string, unknown>>;
+    root = JSON.parse(decodeText(readFileSync(path))) as Readonly<Record<string, unknown>>;
   } catch (error) {
     throw wrong(messageOf(error), error);
   }

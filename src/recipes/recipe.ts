@@ -4,6 +4,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/nearest.ts';
 import { NAME } from '../base/text.ts';
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
+import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readText } from '../system/read-text.ts';
 
 /** A recipe: a folder of plain files that makes one file, one handler or one duty follow the cluster. */
@@ -122,6 +123,20 @@ export function recipeFile({ name, folder }: Pick<Recipe, 'name' | 'folder'>, fi
     return readFileSync(join(folder, file));
   } catch (error) {
     throw new CodedError('ERR_RECIPE', `recipe ${name}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+/**
+ * The text of a file of the recipe.
+ *
+ * @throws CodedError `ERR_RECIPE` when it is missing or is not text
+ */
+export function recipeText(recipe: Pick<Recipe, 'name' | 'folder'>, file: string): string {
+  const bytes = recipeFile(recipe, file);
+  try {
+    return decodeKeepingLineEnds(bytes);
+  } catch (error) {
+    throw new CodedError('ERR_RECIPE', `${join(recipe.folder, file)}: ${messageOf(error)}`, { cause: error });
   }
 }
 

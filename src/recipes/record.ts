@@ -3,6 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { textMap } from '../base/text.ts';
+import { decodeText } from '../system/decode-text.ts';
+import { isSidecarFile } from '../system/read-text.ts';
 import type { Choice } from './options.ts';
 
 /** The record of what `recipe add` wrote: which recipe, what was chosen, and how the files looked. */
@@ -51,7 +53,7 @@ export function readRecord(directory: string, name: string): Installed | undefin
   const path = recordPath(directory, name);
   if (!existsSync(path)) return undefined;
   try {
-    const root = JSON.parse(readFileSync(path, 'utf8')) as Readonly<Record<string, unknown>>;
+    const root = JSON.parse(decodeText(readFileSync(path))) as Readonly<Record<string, unknown>>;
     const { recipe, target = '', tags } = root;
     if (typeof recipe !== 'string' || typeof target !== 'string') throw new Error("it has no 'recipe'");
     const map = (key: string): ReadonlyMap<string, string> =>
@@ -75,7 +77,7 @@ export function readRecord(directory: string, name: string): Installed | undefin
 export function installedIn(directory: string): readonly Installed[] {
   if (!existsSync(directory)) return [];
   return namesIn(directory)
-    .filter((file) => file.endsWith(RECORD_ENDING))
+    .filter((file) => file.endsWith(RECORD_ENDING) && !isSidecarFile(file))
     .sort()
     .flatMap((file) => readRecord(directory, file.slice(0, -RECORD_ENDING.length)) ?? []);
 }

@@ -8,7 +8,7 @@ import { compose, holdsContent } from '../render/file/compose.ts';
 import type { RendererSpec } from '../render/spec.ts';
 import { compileTemplate } from '../render/template/template.ts';
 import type { Fixture } from './fixtures.ts';
-import { type JsonObject, type Recipe, recipeFile } from './recipe.ts';
+import { type JsonObject, type Recipe, recipeText } from './recipe.ts';
 
 /** Reads the renderer `name` of a piece of configuration, as an agent would. */
 export type RendererLoader = (fragment: JsonObject, name: string) => RendererSpec;
@@ -89,7 +89,7 @@ export function templateText(recipe: Recipe): string {
   const file = recipe.files.get('template');
   if (file === undefined)
     throw new CodedError('ERR_RECIPE', `recipe ${recipe.name}: 'files' has no 'template'`);
-  return recipeFile(recipe, file).toString('utf8');
+  return recipeText(recipe, file);
 }
 
 /** Writes the result as the expected file, for its author to check. */

@@ -1,12 +1,12 @@
 import { existsSync, type Stats } from 'node:fs';
 import { dirname } from 'node:path';
-import { textOfBytes } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../events/renders.ts';
 import type { Action, GovernorOptions, KeptMemory } from '../policy/governance.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
+import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/place.ts';
 import { SYSTEM_CLOCK, startTimer } from '../system/timers.ts';
@@ -48,7 +48,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
     const found = readFile(spec.template, LONGEST_TEMPLATE);
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
-    text = textOfBytes(found.bytes);
+    text = decodeKeepingLineEnds(found.bytes);
   } catch (error) {
     throw new CodedError(
       'ERR_TEMPLATE',

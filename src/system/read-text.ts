@@ -1,4 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { decodeText } from './decode-text.ts';
 import { codeOf } from './errors.ts';
 
 /** How long the writer of a pipe may take; the agent does nothing else meanwhile. */
@@ -9,7 +10,8 @@ const CHUNK_BYTES = 64 * 1024;
 
 /**
  * The text of a small file. It may be a pipe, as a shell makes it of `<(command)`; a pipe without a writer is
- * empty after a second, and never holds up the agent. Throws the system's error, or one that names the limit.
+ * empty after a second, and never holds up the agent. Throws the system's error, an `EncodingError`, or an error
+ * that names the limit.
  */
 export function readText(path: string, limitBytes: number, patienceMs = PIPE_PATIENCE_MS): string {
   const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -25,7 +27,7 @@ export function readText(path: string, limitBytes: number, patienceMs = PIPE_PAT
       if (size > limitBytes) throw new Error(`larger than ${limitBytes} bytes`);
       chunks.push(chunk);
     }
-    return Buffer.concat(chunks).toString('utf8');
+    return decodeText(Buffer.concat(chunks));
   } finally {
     closeSync(file);
   }
@@ -51,4 +53,9 @@ function readNow(file: number, buffer: Buffer): number | undefined {
     if (codeOf(error) === 'EAGAIN') return undefined;
     throw error;
   }
+}
+
+/** True for a file that a tool leaves next to a real one, with the same extension: `._NAME` (macOS) and `.#NAME` (Emacs). */
+export function isSidecarFile(name: string): boolean {
+  return name.startsWith('._') || name.startsWith('.#');
 }

@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises';
 import { hostPort } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { MAX_JOIN_ENTRIES } from '../../runtime/network/resolve.ts';
+import { decodeText } from '../../system/decode-text.ts';
 import type { Environment } from '../../system/programs.ts';
 import { type ProgramEnd, runProgram } from '../../system/programs.ts';
 import { commandMistake } from '../../system/scripts/script-mistakes.ts';
@@ -130,7 +131,7 @@ async function readSource(path: string): Promise<string> {
       throw new CodedError('ERR_JOIN_SOURCE', text);
     }
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
-    return buffer.toString('utf8', 0, bytesRead);
+    return decodeText(buffer.subarray(0, bytesRead));
   } finally {
     await file.close();
   }

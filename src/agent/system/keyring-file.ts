@@ -1,5 +1,6 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import { decodeText } from '../../system/decode-text.ts';
 import { type FileState, readFile, replaceFile } from '../../system/files.ts';
 import { validateKey } from '../../wire/keyring.ts';
 import { openToAll } from '../config/check/secrets.ts';
@@ -45,7 +46,7 @@ function parse(path: string): JsonNode {
   const { bytes, stats } = file;
   const fault = openToAll(path, stats);
   if (fault !== undefined) throw failure(`Keyring file ${fault}`);
-  return attempt(`Failed to decode keyring file: ${path}`, () => parseWholeJson(bytes.toString('utf8')));
+  return attempt(`Failed to decode keyring file: ${path}`, () => parseWholeJson(decodeText(bytes)));
 }
 
 function texts(path: string, root: JsonNode): readonly string[] {

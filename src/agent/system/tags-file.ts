@@ -1,4 +1,5 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
+import { decodeText } from '../../system/decode-text.ts';
 import { readFile, replaceFile } from '../../system/files.ts';
 import { fileErrorText } from '../config/read/file.ts';
 import { type JsonNode, parseWholeJson } from '../config/read/json.ts';
@@ -13,7 +14,7 @@ export function readTagsFile(path: string): ReadonlyMap<string, string> | undefi
   try {
     const found = readFile(path);
     if (found === undefined) return undefined;
-    text = found.bytes.toString('utf8');
+    text = decodeText(found.bytes);
   } catch (error) {
     throw failure('read', fileErrorText(path, error), error);
   }

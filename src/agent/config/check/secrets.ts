@@ -1,5 +1,6 @@
 import { type Stats, statSync } from 'node:fs';
 import { CodedError } from '../../../base/errors.ts';
+import { EncodingError } from '../../../system/decode-text.ts';
 import { readText } from '../../../system/read-text.ts';
 import { fileErrorText } from '../read/file.ts';
 import type { MergedConfig } from '../read/merge.ts';
@@ -29,7 +30,8 @@ export function readSecretFile(key: string, path: string): string {
     if (fault !== undefined) throw fail(fault);
     text = readText(path, LARGEST_SECRET_BYTES).trim();
   } catch (error) {
-    throw error instanceof CodedError ? error : fail(fileErrorText(path, error), error);
+    if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
+    throw fail(fileErrorText(path, error), error);
   }
   if (text === '') throw fail(`${path} is empty`);
   if (/[\r\n]/.test(text)) throw fail(`${path} holds more than one line`);

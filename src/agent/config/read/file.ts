@@ -1,8 +1,9 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError } from '../../../base/errors.ts';
+import { EncodingError } from '../../../system/decode-text.ts';
 import { systemText } from '../../../system/errors.ts';
-import { readText } from '../../../system/read-text.ts';
+import { isSidecarFile, readText } from '../../../system/read-text.ts';
 import { type ReadConfig, readConfig } from './decode.ts';
 import type { Refusal } from './merge.ts';
 import { CONFIG_ENDINGS, syntaxOf } from './syntax.ts';
@@ -55,9 +56,8 @@ export function filesOf(path: string): readonly string[] {
   try {
     if (!statSync(path).isDirectory()) return [path];
     refuseOtherWriters(path);
-    // An editor marks a file that is open by a link beside it, which leads nowhere.
     const isConfig = (name: string): boolean =>
-      !name.startsWith('.#') && CONFIG_ENDINGS.some((ending) => name.endsWith(ending));
+      !isSidecarFile(name) && CONFIG_ENDINGS.some((ending) => name.endsWith(ending));
     const names = readdirSync(path).filter(isConfig);
     return names
       .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
@@ -78,6 +78,9 @@ function readConfigText(path: string): string {
 }
 
 function unreadable(path: string, error: unknown): CodedError {
+  if (error instanceof EncodingError) {
+    return new CodedError(error.code, `Error reading '${path}': ${error.message}`, { cause: error });
+  }
   if (error instanceof CodedError) return error;
   return new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${fileErrorText(path, error)}`, {
     cause: error,
@@ -86,5 +89,6 @@ function unreadable(path: string, error: unknown): CodedError {
 
 /** A file error as Go prints it: `open P: no such file or directory`. */
 export function fileErrorText(path: string, error: unknown, action = 'open'): string {
+  if (error instanceof EncodingError) return `${path}: ${error.message}`;
   return `${action} ${path}: ${systemText(error)}`;
 }

@@ -11,6 +11,7 @@ import {
   targetState,
 } from '../../../recipes/remove.ts';
 import type { RendererSpec } from '../../../render/spec.ts';
+import { decodeText } from '../../../system/decode-text.ts';
 import { defineCommand, EXIT, failure, usageError } from '../../command.ts';
 import { outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
@@ -98,7 +99,7 @@ function specOf(directory: string, name: string): RendererSpec | undefined {
   const path = join(directory, `${name}.json`);
   if (!existsSync(path)) return undefined;
   try {
-    return LOADER.renderer(JSON.parse(readFileSync(path, 'utf8')) as JsonObject, name);
+    return LOADER.renderer(JSON.parse(decodeText(readFileSync(path))) as JsonObject, name);
   } catch {
     // A handler, or a file that was broken by hand: there is no block to find.
     return undefined;

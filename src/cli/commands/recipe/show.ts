@@ -1,6 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { findRecipe, type Recipe, recipeFile } from '../../../recipes/recipe.ts';
+import { findRecipe, type Recipe, recipeText } from '../../../recipes/recipe.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { FORMAT_FLAGS, outputFormat } from '../../flags.ts';
@@ -44,7 +44,7 @@ export const command = defineCommand({
 export function shown(recipe: Recipe, install: string, width: number | undefined): readonly string[] {
   const readme = join(recipe.folder, 'README.md');
   const intro = existsSync(readme)
-    ? readFileSync(readme, 'utf8').trimEnd()
+    ? recipeText(recipe, 'README.md').trimEnd()
     : `# ${recipe.name}\n\n${recipe.summary}`;
   const broken = (text: string): string => (width === undefined ? text : reflowed(text, width));
   const { statuses, why } = recipe.lists;
@@ -96,7 +96,7 @@ function filesText(recipe: Recipe): string {
     ...(recipe.duty && { duty: recipe.duty }),
   };
   const files = [...recipe.files.values()].map(
-    (file) => `\n--- ${file}\n${recipeFile(recipe, file).toString('utf8').trimEnd()}`,
+    (file) => `\n--- ${file}\n${recipeText(recipe, file).trimEnd()}`,
   );
   return [
     ...files,

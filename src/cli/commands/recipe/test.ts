@@ -11,6 +11,7 @@ import {
   testInstalled,
   testRecipe,
 } from '../../../recipes/test-recipe.ts';
+import { decodeText } from '../../../system/decode-text.ts';
 import { type CommandContext, defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { outputFormat } from '../../flags.ts';
@@ -112,7 +113,7 @@ async function testCopy(
 
 function readCopy<T>(path: string, parse: (text: string) => T): T {
   try {
-    return parse(readFileSync(path, 'utf8'));
+    return parse(decodeText(readFileSync(path)));
   } catch (error) {
     const again = "'recipe add' writes it again";
     throw new CodedError('ERR_RECIPE', `${path}: ${messageOf(error)}; ${again}`, { cause: error });

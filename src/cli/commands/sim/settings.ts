@@ -27,7 +27,7 @@ export function readJsonFile(path: string): unknown {
   try {
     // This one knows line and column.
     parseWholeJson(text);
-    return JSON.parse(text.replace(/^\ufeff/, ''));
+    return JSON.parse(text);
   } catch (error) {
     throw failure(`${path} is no JSON: ${messageOf(error)}`, error);
   }

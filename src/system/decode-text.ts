@@ -1,0 +1,79 @@
+import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../base/bytes.ts';
+import { CodedError } from '../base/errors.ts';
+
+/** The bytes of a file are not text in a supported encoding. The caller adds the file's name to the message. */
+export class EncodingError extends CodedError {
+  /** Counted from 1. */
+  readonly line: number;
+
+  /** @param before the text that precedes the problem */
+  constructor(before: string, problem: string) {
+    const line = before.split(/\r\n?|\n/).length;
+    super('ERR_ENCODING', `line ${line} ${problem}; save the file as UTF-8`);
+    this.line = line;
+  }
+}
+
+/** Concatenating files leaves a byte order mark at the start of a later line too. */
+const BYTE_ORDER_MARKS = /^\ufeff+/gm;
+
+/**
+ * Decodes a text file that a person may have saved: UTF-8 or UTF-16, with or without a byte order mark, which is removed.
+ * CRLF and CR become LF. Error messages never quote the content, because it may be a secret.
+ *
+ * @throws EncodingError for any other encoding, and for binary data
+ */
+export function decodeText(bytes: Uint8Array): string {
+  return decodeKeepingLineEnds(bytes).replace(/\r\n?/g, '\n');
+}
+
+/** Like `decodeText`, for templates: their line endings are part of the output. */
+export function decodeKeepingLineEnds(bytes: Uint8Array): string {
+  const text = decode(asBuffer(bytes));
+  const nul = text.indexOf('\0');
+  if (nul >= 0) {
+    throw new EncodingError(text.slice(0, nul), 'contains a NUL byte: it is probably UTF-16 or binary data');
+  }
+  return text.replace(BYTE_ORDER_MARKS, '');
+}
+
+/** Without a byte order mark, the zero bytes of the first character identify the encoding (YAML 1.2, section 5.2). */
+function decode(bytes: Buffer): string {
+  const head = bytes.toString('hex', 0, 4);
+  if (/^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00))/.test(head)) {
+    throw new EncodingError('', 'is UTF-32, which is not supported');
+  }
+  if (/^(?:fffe|(?!00)..00)/.test(head)) return decodeUtf16(bytes, 'LE');
+  if (/^(?:feff|00(?!00))/.test(head)) return decodeUtf16(bytes, 'BE');
+  if (isUtf8(bytes)) return bytes.toString('utf8');
+  const at = firstInvalidByte(bytes);
+  const problem = `is not valid UTF-8: it is probably ${likelyEncoding(bytes, at)}`;
+  throw new EncodingError(bytes.toString('utf8', 0, at), problem);
+}
+
+function decodeUtf16(bytes: Buffer, order: 'LE' | 'BE'): string {
+  const units = bytes.subarray(0, bytes.length - (bytes.length % 2));
+  const text = (order === 'LE' ? units : Buffer.from(units).swap16()).toString('utf16le');
+  const loneSurrogate = text.search(/\p{Cs}/u);
+  if (loneSurrogate < 0 && units.length === bytes.length) return text;
+  throw new EncodingError(
+    loneSurrogate < 0 ? text : text.slice(0, loneSurrogate),
+    `is not valid UTF-16${order}: the file is probably truncated, binary, or mixed with another encoding`,
+  );
+}
+
+/** Decoding replaces an invalid sequence with U+FFFD, so the first byte that changes in a round trip belongs to it. */
+function firstInvalidByte(bytes: Buffer): number {
+  const replaced = Buffer.from(bytes.toString('utf8'));
+  let at = 0;
+  while (at < bytes.length - 1 && bytes[at] === replaced[at]) at += 1;
+  return at;
+}
+
+/** Western languages have single accented letters among ASCII; other scripts have runs of bytes above 127. */
+function likelyEncoding(bytes: Buffer, at: number): string {
+  if (bytes.includes(0)) return 'UTF-16 or binary data';
+  const isRun = /[\x80-\xff]{3}/.test(bytes.toString('latin1', Math.max(0, at - 2), at + 3));
+  return isRun ? 'a legacy encoding such as Windows-1251, GBK or Shift JIS' : 'Windows-1252 or Latin-1';
+}
