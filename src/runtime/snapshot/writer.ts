@@ -4,6 +4,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Trace, TraceLevel } from '../../base/trace.ts';
 import {
+  isDeliveryLine,
   isLeaveLine,
   isOutgrown,
   SNAPSHOT_FAILED_SECONDS,
@@ -17,7 +18,7 @@ import type { LineStore } from './disk.ts';
 /** Lines that wait for the disk; when more come, the file is written anew instead (Serf's buffer, serf.md 15.1). */
 export const SNAPSHOT_QUEUE_LIMIT = 2_048;
 
-/** No line waits longer than this for its write, and no two writes are closer together (serf.md 16.2). */
+/** Lines about members are collected for at most this long and then written together (serf.md 16.2). */
 const FLUSH_MS = 500;
 /** Pause between attempts to write the whole file anew (serf.md 16.3). */
 const RETRY_MS = 30_000;
@@ -45,6 +46,8 @@ export class SnapshotWriter {
   /** The file lacks lines that are in no queue any more: only writing it anew helps. */
   #isBehind = false;
   #needsSync = false;
+  /** The queue holds the time of an event or query. Its write starts at once, because a handler is about to run. */
+  #isUrgent = false;
   #isClosed = false;
   #flushedAt: Millis = Number.NEGATIVE_INFINITY;
   /** Not before this may the file be written anew: an attempt has failed, or was needed because of a failure. */
@@ -70,6 +73,7 @@ export class SnapshotWriter {
     const whole = stamped(line, calendarSeconds());
     snapshot.apply(whole);
     if (isLeaveLine(line)) this.#needsSync = true;
+    if (isDeliveryLine(line)) this.#isUrgent = true;
     if (!this.#isBehind) this.#queue.push(whole);
     if (this.#queue.length > SNAPSHOT_QUEUE_LIMIT) {
       counters.add('snapshot-overflows');
@@ -104,6 +108,11 @@ export class SnapshotWriter {
   /** Sets the timer for the next write; an urgent one replaces a later one. */
   #arm(): void {
     if (this.#work !== undefined || this.#isClosed) return;
+    if (this.#isUrgent && !this.#isBehind) {
+      clearTimeout(this.#timer);
+      this.#run();
+      return;
+    }
     if (this.#timer !== undefined && !this.#needsSync) return;
     const waitMs = this.#dueAt() - this.#parts.clock();
     if (waitMs === Number.POSITIVE_INFINITY) return;
@@ -119,6 +128,7 @@ export class SnapshotWriter {
 
   #run(): void {
     this.#timer = undefined;
+    this.#isUrgent = false;
     this.#work = this.#step().finally(() => {
       this.#work = undefined;
       this.#arm();

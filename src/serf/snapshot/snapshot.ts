@@ -71,6 +71,11 @@ export function isLeaveLine(line: string): boolean {
   return line === LEAVE;
 }
 
+/** True for a line that marks a user event or a query as seen. Without it, a restarted node would deliver that event again. */
+export function isDeliveryLine(line: string): boolean {
+  return line.startsWith(CLOCKS.event.prefix) || line.startsWith(CLOCKS.query.prefix);
+}
+
 /** The line with the time it was recorded at, in unix seconds, where it needs one. */
 export function stamped(line: string, seconds: number): string {
   return line.startsWith(FAILED) ? `${line} ${Math.floor(seconds)}` : line;

@@ -86,6 +86,21 @@ describe('writing a snapshot', () => {
     expect(state.calls).toHaveLength(2);
   });
 
+  it.each(['event-clock', 'query-clock'])(
+    'writes %s without delay, and combines the lines that arrive during a write',
+    async (clock) => {
+      const { state, writer, written } = start();
+      writer.record(alive(1));
+      await pass(0);
+      writer.record(alive(2));
+      for (const time of [1, 2, 3]) writer.record(`${clock}: ${time}`);
+      expect(state.calls).toEqual(['append', 'append']);
+      await pass(0);
+      expect(written()).toEqual([alive(1), alive(2), `${clock}: 1`, `${clock}: 2`, `${clock}: 3`]);
+      expect(state.calls).toEqual(['append', 'append', 'append']);
+    },
+  );
+
   it('makes a leave durable at once', async () => {
     const { state, writer, written } = start();
     writer.record(alive(1));
