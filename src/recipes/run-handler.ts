@@ -1,15 +1,23 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, join } from 'node:path';
 import { CodedError } from '../base/errors.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../events/event.ts';
 import { dutyWork } from '../handlers/input/duty.ts';
-import { eventVariables, supervisedEnvironment, wholeEnvironment } from '../handlers/input/environment.ts';
+import { eventVariables, supervisedEnvironment } from '../handlers/input/environment.ts';
 import { selectEvent } from '../handlers/input/selection.ts';
 import { handlerInput } from '../handlers/input/stdin.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
-import { codeOf } from '../system/errors.ts';
 import { daemonPath } from './checker.ts';
 import type { Fixture, FixtureEvent } from './fixtures.ts';
 import type { JsonObject } from './recipe.ts';
@@ -73,17 +81,25 @@ function runOnce(
   if (told === undefined) return;
   const [program = '', ...args] = spec.command.map((word) => places.get(word) ?? word);
   const set = new Map([...spec.environment.set].map(([name, value]) => [name, places.get(value) ?? value]));
-  const environment = supervisedEnvironment(
+  const env = supervisedEnvironment(
     { inherited: { PATH: standIns + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
     { rule: { inherit: undefined, set }, user: undefined, about: told.about },
   );
-  const env = wholeEnvironment(environment);
-  const { input } = told;
-  const run = spawnSync(program, args, { env, input, cwd: work, timeout: RUN_TIMEOUT_MS, encoding: 'utf8' });
-  // EPIPE means that it did not read its input. That is fine if it succeeds.
-  const trouble = codeOf(run.error) === 'EPIPE' ? undefined : run.error;
-  if (trouble === undefined && run.status === 0) return;
-  const why = trouble?.message ?? `exit ${run.status ?? run.signal}: ${run.stderr.trim()}`;
+  // Files replace Node's default sockets, on which a handler could not open `/dev/stdin` or `/dev/stderr`.
+  const [input, errors] = [join(work, '.stdin'), join(work, '.stderr')];
+  writeFileSync(input, told.input);
+  writeFileSync(errors, '');
+  const [stdin, stderr] = [openSync(input, 'r'), openSync(errors, 'a')];
+  const run = spawnSync(program, args, {
+    env,
+    stdio: [stdin, 'ignore', stderr],
+    cwd: work,
+    timeout: RUN_TIMEOUT_MS,
+  });
+  for (const fd of [stdin, stderr]) closeSync(fd);
+  if (run.error === undefined && run.status === 0) return;
+  const why =
+    run.error?.message ?? `exit ${run.status ?? run.signal}: ${readFileSync(errors, 'utf8').trim()}`;
   throw new CodedError('ERR_RECIPE', `the handler failed on ${happened.event}: ${why}`);
 }
 

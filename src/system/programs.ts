@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync } from 'node:fs';
 import { messageOf } from '../base/errors.ts';
 import { codeOf } from './errors.ts';
 import { endGroup, type GroupEnd } from './groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
+import { openOutputPair, outputStream } from './pipes.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
 import { scriptMistake } from './scripts/script-mistakes.ts';
 import { startTimer, within } from './timers.ts';
@@ -31,6 +33,8 @@ export interface ProgramOptions {
   readonly keepBytes: number;
   /** A program that prints more than is kept is ended, for what is missing counts. */
   readonly needsAll?: boolean;
+  /** Set for commands that users write. They may open `/dev/stdout` or `/dev/stderr`, which fails on Node's default sockets. */
+  readonly realPipes?: boolean;
   /** Open files it gets, from descriptor 3 on. */
   readonly descriptors?: readonly number[];
 }
@@ -60,14 +64,21 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
     stdout: stdout.text(),
     stderr: stderr.text(),
   });
+  const pipes = options.realPipes === true ? await openOutputPair() : undefined;
+  const streams = pipes?.map(outputStream);
   let child: ChildProcess;
   try {
     refuseForeignProgram(argv);
-    const stdio = ['ignore', 'pipe', 'pipe', ...(options.descriptors ?? [])] as const;
+    const writers = pipes?.map(({ writer }) => writer) ?? (['pipe', 'pipe'] as const);
+    const stdio = ['ignore', ...writers, ...(options.descriptors ?? [])] as const;
     child = spawn(program, args, { env: { ...env }, stdio: [...stdio], detached: true });
   } catch (error) {
+    for (const stream of streams ?? []) stream.destroy();
     return ended({ type: 'error', message: messageOf(error) });
+  } finally {
+    for (const { writer } of pipes ?? []) closeSync(writer);
   }
+  const outputs = streams ?? [child.stdout, child.stderr];
   const end = (reason: ProgramEnd['why']): void => {
     if (ending !== undefined || child.pid === undefined) return;
     why = reason;
@@ -77,13 +88,15 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   const timer = startTimer(() => end('timeout'), timeoutMs);
   signal?.addEventListener('abort', onAbort, { once: true });
   if (signal?.aborted === true) onAbort();
-  child.stdout?.on('data', (chunk: Uint8Array) => {
+  outputs[0]?.on('data', (chunk: Uint8Array) => {
     stdout.push(chunk);
     if (needsAll && stdout.total > keepBytes) end('too-much');
   });
-  child.stderr?.on('data', (chunk: Uint8Array) => stderr.push(chunk));
-  for (const output of [child.stdout, child.stderr]) output?.on('error', () => {});
-  const closed = new Promise<void>((resolve) => child.once('close', () => resolve()));
+  outputs[1]?.on('data', (chunk: Uint8Array) => stderr.push(chunk));
+  for (const output of outputs) output?.on('error', () => {});
+  const closed = Promise.all(
+    outputs.map((output) => output && new Promise((resolve) => output.once('close', resolve))),
+  );
   const exit = await exitOf(child, (error) => notStarted(program, env['PATH'], error));
   clearTimeout(timer);
   signal?.removeEventListener('abort', onAbort);
@@ -91,7 +104,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   ending?.hurry(0);
   await ending?.gone;
   await within(OUTPUT_GRACE_MS, closed);
-  leaveOutputs([child.stdout, child.stderr]);
+  leaveOutputs(outputs);
   return ended(exit);
 }
 

@@ -96,7 +96,6 @@ const SCRIPTS: Readonly<Record<string, typeof COMMAND>> = {
     writeFileSync(`${file}.sh`, `#!/bin/sh\n${COMMAND(file)}\n`, { mode: 0o755 });
     return `${file}.sh`;
   },
-  'a line that needs a shell of its own': (file) => `n=$$; ${COMMAND(file)}`,
 };
 
 /** Both programs in turn, so that a busy minute of the machine meets both; the median of each counts. */

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import { textOfBytes } from '../../src/base/bytes.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../../src/events/event.ts';
-import { handlerEnvironment, wholeEnvironment } from '../../src/handlers/input/environment.ts';
+import { handlerEnvironment } from '../../src/handlers/input/environment.ts';
 import { handlerInput } from '../../src/handlers/input/stdin.ts';
 import { member, query, user } from '../unit/events/samples.ts';
 
@@ -75,7 +75,7 @@ describe('handler runs captured from serf 0.9.4', () => {
     }
     const self = { name: vector.env['SERF_SELF_NAME']!, tags };
     const environment = handlerEnvironment(eventOf(vector), { inherited: {}, secretNames: [], self });
-    expect(wholeEnvironment(environment)).toEqual(vector.env);
+    expect(environment).toEqual(vector.env);
   });
 
   test.each(vectors.map((vector) => [vector.name, vector] as const))(

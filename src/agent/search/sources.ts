@@ -155,7 +155,14 @@ interface CommandOptions {
 export async function runSource(command: string, options: CommandOptions): Promise<string> {
   const { timeoutMs = COMMAND_TIMEOUT_MS } = options;
   const argv = ['/bin/sh', '-c', command];
-  const end = await runProgram({ ...options, argv, timeoutMs, keepBytes: MAX_SOURCE_BYTES, needsAll: true });
+  const end = await runProgram({
+    ...options,
+    argv,
+    timeoutMs,
+    keepBytes: MAX_SOURCE_BYTES,
+    needsAll: true,
+    realPipes: true,
+  });
   const failure = failureOf(command, end, timeoutMs);
   if (failure !== undefined) throw new CodedError('ERR_JOIN_SOURCE', failure);
   return end.stdout;

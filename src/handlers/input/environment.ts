@@ -20,21 +20,8 @@ export interface EnvironmentSource {
   readonly self: HandlerSelf;
 }
 
-/**
- * A process's environment in two parts. A handler's many runs share the first one, which is the same object for all of them:
- * what follows from it is worked out once.
- */
-export interface HandlerEnvironment {
-  /** The agent's own less its secrets, and what is configured. */
-  readonly lasting: Readonly<Record<string, string>>;
-  /** Serf's variables, which win. */
-  readonly variables: Readonly<Record<string, string>>;
-}
-
-/** As a process gets it. */
-export function wholeEnvironment({ lasting, variables }: HandlerEnvironment): Record<string, string> {
-  return { ...lasting, ...variables };
-}
+/** The variables that a handler's process starts with. */
+export type HandlerEnvironment = Readonly<Record<string, string>>;
 
 const SCRIPT_RULE: EnvironmentRule = { inherit: undefined, set: new Map() };
 
@@ -56,39 +43,18 @@ export interface SupervisedVariables {
  * variables, which win.
  */
 export function supervisedEnvironment(
-  source: EnvironmentSource,
+  { inherited, secretNames, self }: EnvironmentSource,
   { rule, user, about }: SupervisedVariables,
 ): HandlerEnvironment {
   const variables: Record<string, string> = {};
-  for (const [name, value] of selfVariables(source.self)) variables[name] = passable(value);
-  for (const [name, value] of about) variables[name] = passable(value);
-  return { lasting: lastingVariables(source, rule, user), variables };
-}
-
-/** What was worked out last for each rule, and from what. */
-const lastingOf = new WeakMap<
-  EnvironmentRule,
-  { readonly from: readonly unknown[]; readonly lasting: HandlerEnvironment['lasting'] }
->();
-
-function lastingVariables(
-  { inherited, secretNames }: EnvironmentSource,
-  rule: EnvironmentRule,
-  user: HandlerUser | undefined,
-): HandlerEnvironment['lasting'] {
-  const from = [inherited, secretNames, user];
-  const known = lastingOf.get(rule);
-  if (known?.from.every((part, i) => part === from[i])) return known.lasting;
-  const lasting: Record<string, string> = {};
-  for (const name in inherited) {
-    const value = inherited[name];
+  for (const [name, value] of Object.entries(inherited)) {
     if (value === undefined || SECRET_VARIABLES.includes(name) || secretNames.includes(name)) continue;
-    if (rule.inherit?.includes(name) ?? true) lasting[name] = value;
+    if (rule.inherit?.includes(name) ?? true) variables[name] = value;
   }
-  if (user !== undefined) Object.assign(lasting, { HOME: user.home, USER: user.name, LOGNAME: user.name });
-  for (const [name, value] of rule.set) lasting[name] = passable(value);
-  lastingOf.set(rule, { from, lasting });
-  return lasting;
+  if (user !== undefined) Object.assign(variables, { HOME: user.home, USER: user.name, LOGNAME: user.name });
+  for (const [name, value] of [...rule.set, ...selfVariables(self), ...about])
+    variables[name] = passable(value);
+  return variables;
 }
 
 /** Serf's variables about this node. */

@@ -4,7 +4,7 @@ import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/
 import { matches } from '../../events/filter.ts';
 import { within } from '../../system/timers.ts';
 import type { HandlerRun } from '../context.ts';
-import { eventVariables, handlerEnvironment, wholeEnvironment } from '../input/environment.ts';
+import { eventVariables, handlerEnvironment } from '../input/environment.ts';
 import { selectEvent } from '../input/selection.ts';
 import { handlerInput } from '../input/stdin.ts';
 import { scriptLaunch } from '../process/launch.ts';
@@ -56,7 +56,7 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
       concerns: (event) => spec.filters.filter((filter) => matches(filter, event)).map(() => event),
       run: (job) => startInTurn(job.event, (earlier) => start(spec, job, parts, earlier)),
       environment: (event) =>
-        wholeEnvironment(handlerEnvironment(event, { inherited: {}, secretNames: [], self: context.self() })),
+        handlerEnvironment(event, { inherited: {}, secretNames: [], self: context.self() }),
     },
     parts,
   );

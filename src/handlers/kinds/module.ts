@@ -1,4 +1,4 @@
-import { stat } from 'node:fs/promises';
+import { realpath, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -94,8 +94,11 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
 
 async function load(path: string): Promise<Handle> {
   refuseForeignProgram([resolve(path)]);
-  const url = pathToFileURL(resolve(path));
-  url.searchParams.set('mtime', String((await stat(url)).mtimeMs));
+  // Node caches where a symlink leads, and caches modules by URL. The URL must therefore identify the current file. A
+  // deployment may preserve the modification time, but not the change time.
+  const url = pathToFileURL(await realpath(path));
+  const { ino, ctimeMs } = await stat(url);
+  url.searchParams.set('version', `${ino}-${ctimeMs}`);
   // The installed program imports by its launcher (bin/launch.ts).
   const launcher: unknown = Reflect.get(globalThis, Symbol.for('reeve.import'));
   const module: unknown = await (typeof launcher === 'function' ? launcher(url.href) : import(url.href));

@@ -1,11 +1,7 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
+import type { Readable, Writable } from 'node:stream';
 import { messageOf } from '../../base/errors.ts';
-import { exitOf } from '../../system/programs.ts';
-import { wholeEnvironment } from '../input/environment.ts';
-import { type Channels, type Launch, launchFailure, spawnOn } from './launch.ts';
-import { LauncherPool } from './launched.ts';
-import { pipeStream, streamedOutput } from './output.ts';
 import {
   discard,
   giveTo,
@@ -13,9 +9,31 @@ import {
   type OutputEnds,
   openInput,
   openOutput,
+  outputStream,
   type Pipe,
   PipePool,
-} from './pipes.ts';
+} from '../../system/pipes.ts';
+import { exitOf, type ProgramExit } from '../../system/programs.ts';
+import { type Launch, launchFailure } from './launch.ts';
+
+/** A started program and its standard streams. */
+export interface StartedProgram {
+  readonly exited: Promise<ProgramExit>;
+  /** Its process group. Undefined if it could not be started; `exited` then gives the reason. */
+  readonly group: number | undefined;
+  /** Stdout and stderr, or one stream that carries both. */
+  readonly outputs: readonly Readable[];
+  /** Its standard input, if that stays open while it runs. */
+  readonly input: Writable | undefined;
+}
+
+/** Standard input and output for one run. */
+export interface Channels {
+  /** Starts a program in a process group of its own. Throws when the system refuses. */
+  spawn(launch: Launch): StartedProgram;
+  /** Ends the use of the channels; `drained` means that the outputs were read to their end. */
+  release(drained: boolean): void;
+}
 
 /** Joins the two outputs, then becomes the very process that the plain call would be. */
 const JOINED_OUTPUT = 'exec "$@" 2>&1';
@@ -29,7 +47,6 @@ const JOINED_OUTPUT = 'exec "$@" 2>&1';
 export class ChannelPool {
   readonly #onFallback: (reason: string) => void;
   readonly #pipes = new PipePool();
-  readonly #launchers = new LauncherPool(this.#pipes);
   #toldFallback = false;
 
   /** @param onFallback called once, when the first run has to use sockets */
@@ -41,8 +58,6 @@ export class ChannelPool {
   async acquire(input: Uint8Array | undefined, launch: Launch): Promise<Channels> {
     const taken: Pipe[] = [];
     try {
-      const launched = input === undefined ? undefined : await this.#launchers.channelsFor(launch, input);
-      if (launched !== undefined) return launched;
       while (taken.length < (launch.apart ? 3 : 2)) taken.push(await this.#pipes.take());
       for (const pipe of taken) if (launch.owner !== undefined) giveTo(pipe, launch.owner);
       const [inputPipe, ...outputPipes] = taken as [Pipe, ...Pipe[]];
@@ -57,7 +72,6 @@ export class ChannelPool {
 
   /** Closes the idle pipes; those in use are closed when released. */
   close(): void {
-    this.#launchers.close();
     this.#pipes.close();
   }
 }
@@ -76,16 +90,14 @@ function pipeChannels(
       const outputs: OutputEnds[] = [];
       try {
         for (const pipe of outputPipes) outputs.push(openOutput(pipe));
-        const writers = outputs.map(({ writer }) => writer);
-        return {
-          ...spawnOn(launch, input, writers),
-          outputs: outputs.map(({ reader }) => streamedOutput(pipeStream(reader))),
-          input: input.writer,
-        };
+        const [stdout, stderr = stdout] = outputs.map(({ writer }) => writer);
+        const child = spawnDetached(launch, [input.reader, stdout, stderr]);
+        return { ...watch(child, launch), outputs: outputs.map(outputStream), input: input.writer };
       } catch (error) {
         for (const { reader } of outputs) closeSync(reader);
         throw error;
       } finally {
+        closeSync(input.reader);
         for (const { writer } of outputs) closeSync(writer);
       }
     },
@@ -105,29 +117,32 @@ function socketChannels(input: Uint8Array | undefined): Channels {
   return {
     spawn(launch) {
       const { file, args, apart } = launch;
-      const child = spawn(
-        apart ? file : '/bin/sh',
-        apart ? args : ['-c', JOINED_OUTPUT, '/bin/sh', file, ...args],
-        {
-          stdio: ['pipe', 'pipe', apart ? 'pipe' : 'ignore'],
-          cwd: launch.directory,
-          env: wholeEnvironment(launch.environment),
-          detached: true,
-        },
-      );
+      const child = apart
+        ? spawnDetached(launch, 'pipe')
+        : spawnDetached(
+            { ...launch, file: '/bin/sh', args: ['-c', JOINED_OUTPUT, '/bin/sh', file, ...args] },
+            ['pipe', 'pipe', 'ignore'],
+          );
       const { stdin, stdout, stderr } = child;
       // A script may end without reading its input.
       stdin?.on('error', () => {});
       if (input !== undefined) stdin?.end(input);
       child.once('exit', () => stdin?.destroy());
-      const outputs = [stdout, stderr].filter((stream) => stream !== null).map(streamedOutput);
       return {
-        claimGroup: () => child.pid,
-        exited: exitOf(child, (error) => launchFailure(launch, error)),
-        outputs,
+        ...watch(child, launch),
+        outputs: [stdout, stderr].filter((stream) => stream !== null),
         input: input === undefined ? (stdin ?? undefined) : undefined,
       };
     },
     release() {},
   };
+}
+
+/** Every run is a new process, so its directory, its program and any symlinks to them are resolved again. */
+function spawnDetached({ file, args, directory, environment }: Launch, stdio: StdioOptions): ChildProcess {
+  return spawn(file, args, { stdio, cwd: directory, env: environment, detached: true });
+}
+
+function watch(child: ChildProcess, launch: Launch): Pick<StartedProgram, 'group' | 'exited'> {
+  return { group: child.pid, exited: exitOf(child, (error) => launchFailure(launch, error)) };
 }

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.ts';
 import { exitText } from '../../system/programs.ts';
 import { commandMistake } from '../../system/scripts/script-mistakes.ts';
 import { type HandlerRun, plainOutcome, type RunOutcome, SUCCESS } from '../context.ts';
-import { type HandlerEnvironment, supervisedEnvironment, wholeEnvironment } from '../input/environment.ts';
+import { type HandlerEnvironment, supervisedEnvironment } from '../input/environment.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { UnitParts } from '../unit.ts';
 import { type Launch, supervisedLaunch } from './launch.ts';
@@ -138,7 +138,7 @@ export function supervisedVariables(
   about: ReadonlyMap<string, string>,
   { context }: UnitParts,
 ): Readonly<Record<string, string>> {
-  return wholeEnvironment(environmentOf(spec, about, { context, inherited: {} }));
+  return environmentOf(spec, about, { context, inherited: {} });
 }
 
 function environmentOf(

@@ -1,11 +1,11 @@
-import type { Writable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { endGroup, type GroupEnd } from '../../system/groups.ts';
-import { OUTPUT_GRACE_MS, OutputTail } from '../../system/outputs.ts';
+import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../../system/outputs.ts';
 import type { ProgramExit } from '../../system/programs.ts';
 import { startTimer, type Timer, within } from '../../system/timers.ts';
-import { type Channels, type Launch, launchFailure, type StartedProgram } from './launch.ts';
-import type { ProgramOutput } from './output.ts';
+import type { Channels, StartedProgram } from './channels.ts';
+import { type Launch, launchFailure } from './launch.ts';
 
 /** Bytes of output kept, the last ones: an answer to a query is at most a packet (agent.md 14.2). */
 export const OUTPUT_LIMIT = 8192;
@@ -53,7 +53,6 @@ export class ScriptProcess {
   readonly #timers: Timer[] = [];
   #settle: (result: ScriptResult) => void = () => {};
   #program: StartedProgram | undefined;
-  #outputs: readonly ProgramOutput[] = [];
   #exit: ProgramExit | undefined;
   /** Outputs that have not ended, and whether all others were read whole. */
   #unclosed = 0;
@@ -91,49 +90,36 @@ export class ScriptProcess {
 
   #watch({ outputs, exited, input }: StartedProgram): void {
     const { onOutput, onSlow, timeoutMs, termGraceMs } = this.#options;
-    this.#outputs = outputs;
     this.#tails = outputs.map((output, i) => this.#follow(output, i === 0 ? onOutput : undefined));
     // A script may end without reading its input; its exit says how it went.
     input?.on('error', () => {});
     void exited.then((exit) => {
       this.#exit ??= exit;
       input?.destroy();
-      for (const output of outputs) output.exited();
       this.#finishIfOver();
     });
-    const endAfter = (ms: number): void => {
-      if (timeoutMs > 0) this.#timers.push(startTimer(() => this.#end('timeout', termGraceMs), ms));
-    };
-    // Most scripts are short, and one timer is enough for them.
-    if (onSlow === undefined || (timeoutMs > 0 && timeoutMs <= SLOW_MS)) endAfter(timeoutMs);
-    else {
-      const slow = (): void => {
-        endAfter(timeoutMs - SLOW_MS);
-        onSlow();
-      };
-      this.#timers.push(startTimer(slow, SLOW_MS));
-    }
+    if (timeoutMs > 0) this.#timers.push(startTimer(() => this.#end('timeout', termGraceMs), timeoutMs));
+    if (onSlow !== undefined) this.#timers.push(startTimer(onSlow, SLOW_MS));
   }
 
-  #follow(output: ProgramOutput, onOutput?: (bytes: Uint8Array) => void): OutputTail {
+  #follow(output: Readable, onOutput?: (bytes: Uint8Array) => void): OutputTail {
     const tail = new OutputTail(OUTPUT_LIMIT);
     this.#unclosed += 1;
-    output.read(
-      (bytes) => {
-        tail.push(bytes);
-        onOutput?.(bytes);
-      },
-      (isWhole) => {
-        this.#unclosed -= 1;
-        if (!isWhole) this.#isWhole = false;
-        this.#finishIfOver();
-      },
-    );
+    output.on('data', (bytes: Uint8Array) => {
+      tail.push(bytes);
+      onOutput?.(bytes);
+    });
+    output.on('error', () => {});
+    output.once('close', () => {
+      this.#unclosed -= 1;
+      if (!output.readableEnded) this.#isWhole = false;
+      this.#finishIfOver();
+    });
     return tail;
   }
 
   #finishIfOver(): void {
-    if (this.#why !== 'finished' || this.#exit === undefined) return;
+    if (this.#settled || this.#why !== 'finished' || this.#exit === undefined) return;
     if (this.#unclosed === 0) this.#finish();
     else this.#timers.push(startTimer(() => this.#finish(), OUTPUT_GRACE_MS));
   }
@@ -145,7 +131,7 @@ export class ScriptProcess {
       return;
     }
     const program = this.#program;
-    const group = this.#exit === undefined ? program?.claimGroup() : undefined;
+    const group = this.#exit === undefined ? program?.group : undefined;
     if (program === undefined || group === undefined) {
       this.#finish();
       return;
@@ -160,10 +146,9 @@ export class ScriptProcess {
     this.#settled = true;
     for (const timer of this.#timers) clearTimeout(timer);
     const outputHeld = this.#why === 'finished' && this.#unclosed > 0;
-    for (const output of this.#outputs) {
-      if (outputHeld) output.leave();
-      else output.close();
-    }
+    const outputs = this.#program?.outputs ?? [];
+    if (outputHeld) leaveOutputs(outputs);
+    else for (const output of outputs) output.destroy();
     const [out, errors] = this.#tails;
     this.#options.channels.release(this.#isWhole && this.#unclosed === 0);
     this.#settle({

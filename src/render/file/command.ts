@@ -5,7 +5,7 @@ import { type ProgramEnd, type ProgramOptions, runProgram } from '../../system/p
 export const OUTPUT_TAIL_BYTES = 8_192;
 
 /** A command to run. */
-export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'needsAll'> {
+export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'needsAll' | 'realPipes'> {
   /** What it is for, in records: `check`, `reload`, `verify`. */
   readonly step: string;
 }
@@ -13,7 +13,7 @@ export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'need
 /** Runs a command and resolves with what is put on record; never rejects. */
 export async function runCommand({ step, ...options }: CommandRequest): Promise<CommandRecord> {
   const began = performance.now();
-  const end = await runProgram({ ...options, keepBytes: OUTPUT_TAIL_BYTES });
+  const end = await runProgram({ ...options, keepBytes: OUTPUT_TAIL_BYTES, realPipes: true });
   const outcome = outcomeOf(end, options.timeoutMs);
   const durationMs = Math.round(performance.now() - began);
   const { stdout, stderr } = end;

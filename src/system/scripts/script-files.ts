@@ -2,11 +2,11 @@ import type { Stats } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { writableByOthers } from '../place.ts';
-import { find, headOf, type ProgramSearch, statsOf, wordsOf } from './script-mistakes.ts';
+import { statsOf } from './script-mistakes.ts';
 
 /**
- * What has to be known of the files that a command runs before it starts: whether somebody could have changed what root is
- * about to run, and whether a script asks who started it. A file is read again only when it has changed.
+ * Checks whether another user could have changed the files that a command is about to run as root. A file is checked again
+ * only when it has changed.
  */
 
 /** Programs whose first argument is a script. */
@@ -17,10 +17,6 @@ const COMMAND_END = /[;&|<>()\n]/;
 const BEFORE_PROGRAM = /^(?:[A-Za-z_]\w*=.*|exec)$/;
 /** What a command calls so is its own, and not the agent's. */
 const OWN_DESCRIPTOR = /^\/(?:dev\/(?:stdin|fd\/\d+)|proc\/self\/fd\/\d+)$/;
-/** What a shell writes into a file is not run; the file may be long, and change with each run. */
-const WRITTEN = /(?<!<)>[>|]?\s*[^\s;&|<>()'"`]+/g;
-/** Scripts are short; whoever asks for his parent after this many bytes is not heard. */
-const SCRIPT_BYTES = 65_536;
 
 /** Whoever could change what root is about to run. */
 interface Writers {
@@ -88,40 +84,10 @@ const writersOfFile = remembered((path: string, user: number | undefined): Write
     ? `'${path}' runs as root, and ${who} can change it${through}; if he should not, ${remedy}`
     : `'${path}' is not run as root, because ${who} can change it${through}; ${remedy}`;
   return { text, isOwner };
-}, true);
-
-/** Whether a script may ask for its parent, as `kill -HUP $PPID` does to reload the agent. */
-export function asksForParent(line: string, search: ProgramSearch): boolean {
-  if (line.includes('PPID')) return true;
-  return wordsNotWritten(line).some((word, at) => {
-    const path = word.includes('/')
-      ? wholePath(search.directory ?? '.', word)
-      : at === 0 && onPath(word, search);
-    return path !== false && path !== undefined && readsParent(path) === true;
-  });
-}
-
-const wordsNotWritten = known((line) => wordsOf(line.replace(WRITTEN, ' ')));
-
-const readsParent = remembered((path: string): boolean => {
-  const text = headOf(path, SCRIPT_BYTES);
-  return !text.includes('\0') && /ppid/i.test(text);
 });
 
 /** More files than handlers name; with more of them all are looked at anew. */
 const MOST_REMEMBERED = 256;
-
-/** Where the names of programs lead, which takes a look into each directory of the `PATH`. */
-const programs = new Map<string, string | undefined>();
-
-function onPath(name: string, search: ProgramSearch): string | undefined {
-  const key = `${name}\0${search.path}`;
-  if (programs.has(key)) return programs.get(key);
-  if (programs.size >= MOST_REMEMBERED) programs.clear();
-  const path = find(name, search)?.path;
-  programs.set(key, path);
-  return path;
-}
 
 /** Works out what follows from a text alone, once for each. */
 function known<T>(read: (text: string) => T): (text: string) => T {
@@ -136,15 +102,14 @@ function known<T>(read: (text: string) => T): (text: string) => T {
   };
 }
 
-/** Answers as before while neither the file nor, `withFolder`, what its directory holds has changed; undefined for no file. */
+/** Answers as before while neither the file nor what its directory holds has changed; undefined for no file. */
 function remembered<T>(
   look: (path: string, user?: number) => T,
-  withFolder = false,
 ): (path: string, user?: number) => T | undefined {
   const answers = new Map<string, { readonly state: string; readonly answer: T }>();
   return (path, user) => {
     const file = statsOf(path);
-    const folder = withFolder ? statsOf(dirname(path)) : file;
+    const folder = statsOf(dirname(path));
     if (file === undefined || folder === undefined) return undefined;
     const state = `${user} ${stateOf(file)} ${stateOf(folder)}`;
     const before = answers.get(path);

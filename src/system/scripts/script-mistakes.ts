@@ -44,17 +44,17 @@ export function commandMistake(line: string, code: number, search: ProgramSearch
 }
 
 /** The words of a shell's line, without what stands between them. */
-export function wordsOf(line: string): string[] {
+function wordsOf(line: string): string[] {
   return line.split(/[\s;&|<>()'"`=]+/).filter((word) => word !== '');
 }
 
-export interface Found {
+interface Found {
   readonly path: string;
   readonly stats: Stats;
 }
 
 /** The file that a word of a command means; undefined when there is none. */
-export function find(file: string, { directory = '.', path = '' }: ProgramSearch): Found | undefined {
+function find(file: string, { directory = '.', path = '' }: ProgramSearch): Found | undefined {
   const folders = file.includes('/') ? [isAbsolute(file) ? '' : directory] : path.split(':');
   for (const folder of folders) {
     const full = folder === '' || folder === '.' ? file : join(folder, file);
@@ -96,9 +96,9 @@ function missingInterpreter(path: string): string | undefined {
  * The beginning of a file; empty for one that cannot be read. Pipes and devices are never opened: what is read from them is
  * missing for others, and some begin to act.
  */
-export function headOf(path: string, bytes = HEAD_BYTES): string {
+function headOf(path: string): string {
   if (statsOf(path)?.isFile() !== true) return '';
-  const head = Buffer.alloc(bytes);
+  const head = Buffer.alloc(HEAD_BYTES);
   let descriptor: number | undefined;
   try {
     descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);

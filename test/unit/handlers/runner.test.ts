@@ -239,8 +239,8 @@ describe('a script', () => {
     const before = openFiles();
     for (let i = 0; i < 20; i += 1) runner.dispatch(user('u', i, payload('x')));
     await until(() => runner.units[0]?.status.runs === 21, 'twenty runs');
-    // The output of a short run stays open for the next one; a longer one takes it along.
-    expect(openFiles()).toBeLessThanOrEqual(before + 1);
+    // Pipes are made six at a time, so up to five more may be waiting in the pool.
+    expect(openFiles()).toBeLessThanOrEqual(before + 5);
   });
 });
 

@@ -24,7 +24,14 @@ import { knownRenderers } from '../render/known.ts';
 import { handlersText, outputLines, runsText, type TextOptions, testText } from './text.ts';
 
 const DEFAULT_RUNS = 10;
-const LOOK_MS = 200;
+const POLL_MS = 200;
+/**
+ * `wait` needs this many polls in a row without activity. That outlasts the second for which an agent holds an event to
+ * coalesce it, and the half second that older releases take to write an event to the snapshot.
+ */
+const QUIET_POLLS = 6;
+/** A busy cluster is never quiet. This many polls after the handlers were first idle, any idle moment will do. */
+const MAX_SETTLE_POLLS = 20;
 
 const FLAGS = {
   event: {
@@ -99,15 +106,25 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     return result.executed?.ok === false ? EXIT.error : EXIT.ok;
   },
   wait: async ({ client, context }) => {
-    let said = '';
+    let printed = '';
+    let lastActivity = '';
+    let quietPolls = 0;
+    let settlePolls = 0;
     for (;;) {
+      const stats = await explained('Error querying agent', client.stats());
       const handlers = await explained('Error listing handlers', listHandlers(client));
-      const names = handlers.filter(({ kind, running }) => kind !== 'persistent' && running > 0);
-      if (names.length === 0) return EXIT.ok;
-      const text = `Waiting for ${names.map(({ name }) => `'${name}'`).join(', ')}`;
-      if (text !== said) context.out.line(text);
-      said = text;
-      await pause(LOOK_MS);
+      const counts = handlers.map(({ runs, running, queued }) => [runs, running, queued]);
+      const activity = JSON.stringify([stats.get('serf')?.get('event_time'), counts]);
+      quietPolls = activity === lastActivity ? quietPolls + 1 : 0;
+      lastActivity = activity;
+      const busy = handlers.filter(({ kind, running }) => kind !== 'persistent' && running > 0);
+      if (busy.length === 0 || settlePolls > 0) settlePolls += 1;
+      if (busy.length > 0) {
+        const text = `Waiting for ${busy.map(({ name }) => `'${name}'`).join(', ')}`;
+        if (text !== printed) context.out.line(text);
+        printed = text;
+      } else if (quietPolls >= QUIET_POLLS || settlePolls > MAX_SETTLE_POLLS) return EXIT.ok;
+      await pause(POLL_MS);
     }
   },
   approve: async ({ client, context, name }) => {

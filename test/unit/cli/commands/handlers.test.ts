@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { writtenEvent } from '../../../../src/cli/commands/handlers/handlers.ts';
 import { ageText, handlersText, runsText, testText } from '../../../../src/cli/commands/handlers/text.ts';
 import { palette, shownText } from '../../../../src/cli/style.ts';
@@ -147,16 +147,44 @@ describe('reeve handlers', () => {
     expect(stderr).toContain(text);
   });
 
-  test('waits until no handler runs but those that always do', async () => {
-    const agents = [['deploy', 'hosts'], ['hosts'], []].map((busy) => [
-      ...['deploy', 'hosts'].map((name) => ({ ...hosts, name, running: busy.includes(name) ? 1 : 0 })),
-      { ...hosts, name: 'worker', kind: 'persistent', running: 1 },
-    ]);
-    const { code, stdout } = await run(['handlers', 'wait'], {
-      client: { ask: async <T>() => agents.shift() as T },
+  /** Runs `handlers wait` against an agent whose running handlers and event time depend on the number of the poll. */
+  async function wait(agentAt: (poll: number) => { busy?: readonly string[]; eventTime?: number }) {
+    vi.useFakeTimers({ toFake: ['setTimeout'] }).setTimerTickMode('nextTimerAsync');
+    onTestFinished(() => void vi.useRealTimers());
+    let polls = 0;
+    const stats = async () => {
+      polls += 1;
+      return new Map([['serf', new Map([['event_time', String(agentAt(polls).eventTime ?? 1)]])]]);
+    };
+    const ask = async <T>() =>
+      [
+        ...['deploy', 'hosts'].map((name) => ({
+          ...hosts,
+          name,
+          running: agentAt(polls).busy?.includes(name) ? 1 : 0,
+        })),
+        { ...hosts, name: 'worker', kind: 'persistent', running: 1 },
+      ] as T;
+    const { code, stdout } = await run(['handlers', 'wait'], { client: { ask, stats } });
+    return { code, stdout, polls };
+  }
+
+  test('wait returns six quiet polls after the last run, and ignores persistent handlers', async () => {
+    expect(await wait((poll) => ({ busy: ['deploy', 'hosts'].slice(poll - 1) }))).toEqual({
+      code: 0,
+      stdout: "Waiting for 'deploy', 'hosts'\nWaiting for 'hosts'\n",
+      polls: 3 + 6,
     });
-    expect([code, stdout]).toEqual([0, "Waiting for 'deploy', 'hosts'\nWaiting for 'hosts'\n"]);
-    expect(agents).toEqual([]);
+  });
+
+  test('wait includes the run for an event that the agent holds back for coalescing', async () => {
+    const agentAt = (poll: number) => ({ eventTime: poll < 5 ? 1 : 2, busy: poll === 10 ? ['deploy'] : [] });
+    expect(await wait(agentAt)).toEqual({ code: 0, stdout: "Waiting for 'deploy'\n", polls: 11 + 6 });
+  });
+
+  test('wait returns at an idle moment if events never stop', async () => {
+    const agentAt = (poll: number) => ({ eventTime: poll, busy: poll % 2 === 1 ? ['deploy'] : [] });
+    expect(await wait(agentAt)).toMatchObject({ code: 0, polls: 22 });
   });
 
   test('says that it needs one of our agents when Serf answers', async () => {

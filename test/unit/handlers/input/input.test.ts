@@ -1,21 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
-import type { ClusterEvent } from '../../../../src/events/event.ts';
-import {
-  type EnvironmentSource,
-  handlerEnvironment,
-  wholeEnvironment,
-} from '../../../../src/handlers/input/environment.ts';
+import { handlerEnvironment } from '../../../../src/handlers/input/environment.ts';
 import { handlerInput } from '../../../../src/handlers/input/stdin.ts';
 import { member, query, user } from '../../events/samples.ts';
 
 describe('handlerEnvironment', () => {
-  const environmentOf = (event: ClusterEvent, source: EnvironmentSource): Record<string, string> =>
-    wholeEnvironment(handlerEnvironment(event, source));
   const self = (tags: Record<string, string>) => ({ name: 'a', tags: new Map(Object.entries(tags)) });
 
   test('is the own environment less its secrets, then the variables of Serf, which win', () => {
-    const environment = environmentOf(user('deploy', 7), {
+    const environment = handlerEnvironment(user('deploy', 7), {
       inherited: {
         PATH: '/bin',
         SERF_EVENT: 'old',
@@ -39,7 +32,7 @@ describe('handlerEnvironment', () => {
   });
 
   test('a role that is not set is an empty variable', () => {
-    const environment = environmentOf(query('q'), { inherited: {}, secretNames: [], self: self({}) });
+    const environment = handlerEnvironment(query('q'), { inherited: {}, secretNames: [], self: self({}) });
     expect(environment).toMatchObject({ SERF_SELF_ROLE: '', SERF_QUERY_NAME: 'q', SERF_QUERY_LTIME: '1' });
   });
 
@@ -53,19 +46,19 @@ describe('handlerEnvironment', () => {
     ['nul\0=', 'NUL__'],
   ])('tag %j is SERF_TAG_%s', (tag, variable) => {
     const source = { inherited: {}, secretNames: [], self: self({ [tag]: 'v' }) };
-    expect(environmentOf(query('q'), source)).toHaveProperty(`SERF_TAG_${variable}`, 'v');
+    expect(handlerEnvironment(query('q'), source)).toHaveProperty(`SERF_TAG_${variable}`, 'v');
   });
 
   test('a NUL in a value becomes U+FFFD, because no environment can hold it', () => {
     const source = { inherited: {}, secretNames: [], self: self({ t: 'a\0b' }) };
-    expect(environmentOf(query('q'), source)).toHaveProperty('SERF_TAG_T', 'a\ufffdb');
+    expect(handlerEnvironment(query('q'), source)).toHaveProperty('SERF_TAG_T', 'a\ufffdb');
   });
 
   test('is worked out anew where the agent has another secret, or other variables', () => {
     const source = { inherited: { A: '1', B: '2' }, secretNames: [], self: self({}) };
-    expect(environmentOf(query('q'), source)).toMatchObject({ A: '1', B: '2' });
-    expect(environmentOf(query('q'), { ...source, secretNames: ['A'] })).not.toHaveProperty('A');
-    expect(environmentOf(query('q'), { ...source, inherited: { A: '3' } })).toMatchObject({ A: '3' });
+    expect(handlerEnvironment(query('q'), source)).toMatchObject({ A: '1', B: '2' });
+    expect(handlerEnvironment(query('q'), { ...source, secretNames: ['A'] })).not.toHaveProperty('A');
+    expect(handlerEnvironment(query('q'), { ...source, inherited: { A: '3' } })).toMatchObject({ A: '3' });
   });
 });
 

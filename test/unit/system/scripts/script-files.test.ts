@@ -17,11 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import {
-  asksForParent,
-  foreignWriters,
-  refuseForeignProgram,
-} from '../../../../src/system/scripts/script-files.ts';
+import { foreignWriters, refuseForeignProgram } from '../../../../src/system/scripts/script-files.ts';
 import { commandMistake } from '../../../../src/system/scripts/script-mistakes.ts';
 
 const STRANGER = 4711;
@@ -156,18 +152,6 @@ describe.runIf(isRoot)('a program of an agent that runs as root (skipped for oth
 });
 
 describe('a script', () => {
-  const asks = (line: string): boolean =>
-    asksForParent(line.replaceAll('SCRIPT', script), { path: join(folder, 'bin') });
-
-  it.each(['kill -HUP $PPID', 'import os; os.getppid()', 'ps -o ppid= -p $$'])(
-    'that says %j asks for its parent, whichever way it is called',
-    (text) => {
-      for (const line of ['SCRIPT', 'cd /; SCRIPT', 'h.sh now']) expect(asks(line)).toBe(false);
-      writeFileSync(script, `#!/bin/sh\n${text}\n`);
-      for (const line of ['SCRIPT', 'cd /; SCRIPT', 'h.sh now']) expect(asks(line)).toBe(true);
-    },
-  );
-
   it.each([
     ['a file on the PATH', 'no-such-program'],
     ['links in a circle', 'cat LOOP'],
@@ -178,7 +162,6 @@ describe('a script', () => {
     symlinkSync(loop, loop);
     const line = text.replace('LOOP', loop).replace('SCRIPT', script);
     const path = [script, loop, join(folder, 'bin')].join(':');
-    expect(asksForParent(line, { path })).toBe(false);
     expect(() => refuseForeignProgram(['/bin/sh', '-c', line.replace(/^(cat|ls|echo) /, '')])).not.toThrow();
     expect(commandMistake(line, 127, { path })).toBeUndefined();
   });
@@ -188,7 +171,6 @@ describe('a script', () => {
       throw new Error('ENOENT: no such file or directory, uv_cwd');
     });
     onTestFinished(() => gone.mockRestore());
-    expect(asks('sed s/a/b/')).toBe(false);
     expect(() => refuseForeignProgram(['/bin/sh', '-c', 'perl -pe s/a/b/'])).not.toThrow();
   });
 
@@ -198,21 +180,10 @@ describe('a script', () => {
     const end = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);
     try {
       writeSync(end, 'for the script');
-      expect(asks(`cat ${pipe}`)).toBe(false);
+      expect(commandMistake(`cat ${pipe}`, 127)).toBeUndefined();
       expect(readSync(end, Buffer.alloc(64))).toBe(14);
     } finally {
       closeSync(end);
     }
-  });
-
-  it('does not ask by what the line writes into a file, unless it runs that file', () => {
-    writeFileSync(script, 'getppid\n');
-    for (const line of ['date >> SCRIPT', 'date >SCRIPT 2>&1', 'date >| SCRIPT'])
-      expect(asks(line)).toBe(false);
-    for (const line of ['date > SCRIPT; SCRIPT', 'sh < SCRIPT', 'sh <>SCRIPT']) expect(asks(line)).toBe(true);
-  });
-
-  it('that is a compiled program does not count, though a shell holds the word', () => {
-    expect(asks('/bin/sh')).toBe(false);
   });
 });

@@ -1,9 +1,8 @@
 import { spawn } from 'node:child_process';
 import { chownSync, closeSync, constants, openSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
-import type { Writable } from 'node:stream';
-import { codeOf } from '../../system/errors.ts';
-import type { HandlerUser } from '../supervised.ts';
+import type { Readable, Writable } from 'node:stream';
+import { codeOf } from './errors.ts';
 
 /** Linux's flag for a descriptor that names a file without reading or writing it; Node does not export it. */
 const O_PATH = 0o10000000;
@@ -65,7 +64,10 @@ export class PipePool {
 }
 
 /** Who must be able to open a pipe by name. */
-export type PipeOwner = Pick<HandlerUser, 'uid' | 'gid'>;
+export interface PipeOwner {
+  readonly uid: number;
+  readonly gid: number;
+}
 
 /** Hands a pipe to a user, who could otherwise not open it by name (`/dev/stdin`); the agent keeps its own ends. */
 export function giveTo(pipe: Pipe, owner: PipeOwner): void {
@@ -117,7 +119,34 @@ export function openOutput(pipe: Pipe): OutputEnds {
   }
 }
 
-export function pathOf(pipe: Pipe): string {
+/** Reads the output of a program. The stream closes the descriptor. */
+export function outputStream({ reader }: OutputEnds): Readable {
+  return new Socket({ fd: reader, readable: true, writable: false });
+}
+
+/** Supplies `openOutputPair`. One shell makes several pipes, so the rest are kept for the next call. */
+const spare = new PipePool();
+
+/** Opens unused pipes for the stdout and stderr of one program. Returns undefined if the system cannot provide them. */
+export async function openOutputPair(): Promise<readonly OutputEnds[] | undefined> {
+  const outputs: OutputEnds[] = [];
+  try {
+    while (outputs.length < 2) {
+      const pipe = await spare.take();
+      try {
+        outputs.push(openOutput(pipe));
+      } finally {
+        discard(pipe);
+      }
+    }
+    return outputs;
+  } catch {
+    for (const { reader, writer } of outputs) for (const fd of [reader, writer]) closeSync(fd);
+    return undefined;
+  }
+}
+
+function pathOf(pipe: Pipe): string {
   return `/proc/self/fd/${pipe.fd}`;
 }
 
