@@ -27,6 +27,7 @@ import {
   BUILD_LOCK,
   BUILD_STAMP,
   buildNeeded,
+  COMPILER,
   linkCommands,
   main,
   ROOT,
@@ -85,8 +86,7 @@ async function build() {
     return;
   }
   const began = new Date();
-  const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
-  if (!existsSync(compiler)) throw new Error('The dependencies are not installed: run `npm ci` first.');
+  if (!existsSync(COMPILER)) throw new Error('The dependencies are not installed: run `npm ci` first.');
   sweep();
   const stage = join(ROOT, `${STAGE_PREFIX}${process.pid}`);
   try {
@@ -101,7 +101,7 @@ async function build() {
       '--pretty',
       'false',
     ];
-    const code = await run(process.execPath, [compiler, ...options]);
+    const code = await run(process.execPath, [COMPILER, ...options]);
     if (code !== 0) throw new Error('Nothing was built: the sources do not compile. dist/ is as it was.');
     const notices = await bundleAll(stage);
     writeFileSync(join(stage, 'LICENSES.txt'), notices);

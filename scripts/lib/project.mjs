@@ -22,6 +22,8 @@ export const AGENT = join(ROOT, 'dist/bin/agent.js');
 /** Written last by a build; its time is when that build began. */
 export const BUILD_STAMP = join(ROOT, '.build/built');
 
+export const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc');
+
 export const BUILD_LOCK = join(ROOT, '.build/lock');
 
 const LOCKFILE = join(ROOT, 'package-lock.json');
@@ -60,7 +62,7 @@ export function run(command, args, options = {}) {
 }
 
 function installNeeded() {
-  return modified(LOCKFILE) > modified(INSTALLED);
+  return !existsSync(COMPILER) || modified(LOCKFILE) > modified(INSTALLED);
 }
 
 /** Installs the dependencies unless they are there and as new as the lockfile. */
@@ -69,7 +71,11 @@ export async function installIfNeeded() {
   await withLock(BUILD_LOCK, async () => {
     if (!installNeeded()) return;
     process.stderr.write('Installing dependencies...\n');
-    const args = ['ci', '--include=dev', '--loglevel=error', '--no-progress', '--no-fund', '--no-audit'];
+    const quiet = ['--loglevel=error', '--no-progress', '--no-fund', '--no-audit'];
+    // An outer `npm install -g` or `npm pack --dry-run` passes its settings down in the environment.
+    const here = [`--prefix=${ROOT}`, '--global=false', '--location=project', '--dry-run=false'];
+    // No dependency needs its install script, and `prepare` would wait for the lock that this process holds.
+    const args = ['ci', '--include=dev', '--ignore-scripts', ...here, ...quiet];
     const npm = process.env.npm_execpath;
     const stdio = ['ignore', 'ignore', 'inherit'];
     const code = npm?.endsWith('.js')

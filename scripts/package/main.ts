@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { buildIfStale, main, ROOT } from '../lib/project.mjs';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
+import { progress } from './progress.ts';
 import { rpmName, writeRpm } from './rpm.ts';
 import { runtimeOf, singleProgram } from './single.ts';
 
@@ -25,6 +26,10 @@ await main(async () => {
       quick: { type: 'boolean', default: false },
     },
   });
+  // Progress goes to stderr, because stdout is the list of files.
+  const step = progress(6, (line) => process.stderr.write(line));
+  const slow = values.quick ? '' : '; compression takes a minute or more, --quick shortens it';
+  step('Checking that dist/ is current');
   await buildIfStale();
   const out = resolve(values.out);
   const runtime = runtimeOf(resolve(values.node ?? process.execPath));
@@ -42,6 +47,7 @@ await main(async () => {
   };
   try {
     mkdirSync(out, { recursive: true });
+    step('Building the single executable');
     const program = write('reeve', await singleProgram(runtime, work), 0o755);
     const licences = licencesOf(runtime);
     write('LICENSES.txt', licences);
@@ -50,19 +56,23 @@ await main(async () => {
     const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
     const release = { version, date, arch: runtime.arch, licences, program };
     const compression = values.quick ? 0 : 9;
+    step(`Building the Debian package${slow}`);
     await writeDebianPackage(program, release, root, join(out, name), compression);
     written.push(join(out, name));
     const rpm = rpmName(release);
-    if (rpm === undefined) process.stderr.write('No RPM: rpmbuild is not installed (rpm, or rpm-build).\n');
+    if (rpm === undefined) step('Skipping the RPM: rpmbuild is not installed (package rpm or rpm-build)');
     else {
+      step(`Building the RPM${slow}`);
       writeRpm(release, root, out, rpm, compression);
       written.push(join(out, rpm));
     }
+    step('Packing the npm tarball');
     const tarball = execFileSync('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', out], {
       cwd: ROOT,
       encoding: 'utf8',
     });
     written.push(join(out, tarball.trim()));
+    step('Writing the checksums');
     const sums = written.map(
       (path) => `${createHash('sha256').update(readFileSync(path)).digest('hex')}  ${basename(path)}\n`,
     );
