@@ -1,5 +1,5 @@
 import { compareTimes } from '../base/lamport-time.ts';
-import type { UserEvent } from './event.ts';
+import { exactTimeOf, type UserEvent } from './event.ts';
 
 /** Beyond this many held user events they are released early. Each may have a payload of several kilobytes. */
 export const MAX_HELD_USER_EVENTS = 1024;
@@ -18,11 +18,12 @@ export class HeldUserEvents {
 
   hold(event: UserEvent): void {
     const held = this.#byName.get(event.name);
-    const ltime = held?.[0]?.ltime;
-    if (held === undefined || ltime === undefined || event.ltime > ltime) {
+    const first = held?.[0];
+    const order = first === undefined ? 1 : compareEvents(event, first);
+    if (held === undefined || order > 0) {
       this.#size += 1 - (held?.length ?? 0);
       this.#byName.set(event.name, [event]);
-    } else if (event.ltime === ltime) {
+    } else if (order === 0) {
       this.#size += 1;
       held.push(event);
     }
@@ -41,6 +42,10 @@ export class HeldUserEvents {
     const events = [...this.#byName.values()].flat();
     this.#byName.clear();
     this.#size = 0;
-    return events.sort((a, b) => compareTimes(a.ltime, b.ltime));
+    return events.sort(compareEvents);
   }
+}
+
+function compareEvents(a: UserEvent, b: UserEvent): number {
+  return compareTimes(exactTimeOf(a), exactTimeOf(b));
 }

@@ -54,21 +54,35 @@ export interface MemberEvent {
   readonly members: readonly MemberInfo[];
 }
 
+/** The Lamport time of a user event or a query. Serf allows 64 bits, which is more than a number holds exactly. */
+export interface EventTime {
+  /** Rounded above 2^53 - 1, which no cluster reaches by counting. */
+  readonly ltime: number;
+  /** The exact time. Present only if `ltime` is above 2^53 - 1. */
+  readonly exactLtime?: bigint;
+}
+
+export function eventTime(time: LamportTime): EventTime {
+  return typeof time === 'number' ? { ltime: time } : { ltime: Number(time), exactLtime: time };
+}
+
+export function exactTimeOf({ ltime, exactLtime }: EventTime): LamportTime {
+  return exactLtime ?? ltime;
+}
+
 /** A broadcast message. `payload` null is Serf's nil. */
-export interface UserEvent {
+export interface UserEvent extends EventTime {
   readonly type: 'user';
-  readonly ltime: LamportTime;
   readonly name: string;
   readonly payload: Uint8Array | null;
   readonly coalesce: boolean;
 }
 
 /** A broadcast question. Answer it once, before the deadline, by `id`. */
-export interface QueryEvent {
+export interface QueryEvent extends EventTime {
   readonly type: 'query';
   /** Local handle, unique on this node. */
   readonly id: number;
-  readonly ltime: LamportTime;
   readonly name: string;
   readonly payload: Uint8Array | null;
   /** Name of the asker; empty when an old peer did not say. */

@@ -73,6 +73,12 @@ export interface Preview {
   readonly leftOut: readonly LeftOut[];
   /** As `diff -u` prints it; empty when the file is up to date. */
   readonly diff: string;
+  /**
+   * True if the target does not exist yet, or if its mode lets every user read it.
+   *
+   * @deprecated It no longer decides who receives `diff`; the RPC permissions do.
+   */
+  readonly isPublic: boolean;
 }
 
 /** The same with what would hold it back. */

@@ -66,8 +66,8 @@ export interface KeyReport {
   readonly messages: ReadonlyMap<string, string>;
   /** How many members have each key, by its base64. Only a listing has any. */
   readonly keys: ReadonlyMap<string, number>;
-  /** How many members encrypt with each key. Changes and RPC answers do not tell. */
-  readonly primaryKeys?: ReadonlyMap<string, number>;
+  /** How many members encrypt with each key. Empty for a change, and in every report from `RpcClient`. */
+  readonly primaryKeys: ReadonlyMap<string, number>;
   /** Why the operation failed; absent when every member confirmed it. */
   readonly error?: string;
 }

@@ -1,5 +1,10 @@
 import { Ring } from '../base/ring.ts';
 
+/** Declared as a method, so that a listener may name only the item types that its filter lets through. */
+interface DropListener<T> {
+  onDrop(item: T): void;
+}
+
 /** How much is buffered for a reader, and what happens to the rest. */
 export interface BufferOptions<T> {
   /** Items held for a slow reader, at least 1. */
@@ -7,7 +12,7 @@ export interface BufferOptions<T> {
   /** Which item is dropped when the buffer is full; the oldest by default. */
   readonly overflow?: 'drop-oldest' | 'drop-newest' | undefined;
   /** Called with each dropped item. Must not throw. */
-  onDrop?(item: T): void;
+  onDrop?: DropListener<T>['onDrop'] | undefined;
   /** Ends the subscription at once, discarding what is buffered. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -69,6 +74,16 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   close(failure?: Error): void {
     if (!this.#ended) this.#failure = failure;
     void this.#end(false, false);
+  }
+
+  /** @deprecated Use `offer`. */
+  push(item: T): void {
+    this.offer(item);
+  }
+
+  /** @deprecated Use `close`. */
+  end(failure?: Error): void {
+    this.close(failure);
   }
 
   next(): Promise<IteratorResult<T, undefined>> {

@@ -1,3 +1,4 @@
+import { constants } from 'node:fs';
 import { asBuffer } from '../base/bytes.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { LeftOut, Preview } from '../events/renders.ts';
@@ -42,6 +43,7 @@ export async function preview(input: PreviewInput): Promise<Preview> {
     members: members.length,
     leftOut: [...input.leftOut, ...leftOut],
     diff: unifiedDiff(path, known && shown(known.bytes), shown(bytes)),
+    isPublic: known === undefined || (known.stats.mode & constants.S_IROTH) !== 0,
   };
 }
 

@@ -230,6 +230,12 @@ export class Cluster {
     return this.#node.serf.peerHealth();
   }
 
+  /** @deprecated Use `peerHealth`, which returns these fields and more. */
+  company(): Pick<PeerHealth, 'heardAt' | 'suspects'> {
+    const { heardAt, suspects } = this.peerHealth();
+    return { heardAt, suspects };
+  }
+
   /** Asks a member for a sign of life; `answered` is called once, or never. It must not call this node. */
   ping(name: string, answered: () => void): void {
     this.#node.run((now, serf) => serf.ping(now, argument.text('name', name), answered));

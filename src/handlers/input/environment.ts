@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '../../events/event.ts';
+import { exactTimeOf } from '../../events/event.ts';
 import type { Environment } from '../../system/programs.ts';
 import type { HandlerSelf } from '../context.ts';
 import type { EnvironmentRule, HandlerUser } from '../supervised.ts';
@@ -70,11 +71,11 @@ export function* eventVariables(event: ClusterEvent): Generator<readonly [string
   switch (event.type) {
     case 'user':
       yield ['SERF_USER_EVENT', event.name];
-      yield ['SERF_USER_LTIME', String(event.ltime)];
+      yield ['SERF_USER_LTIME', String(exactTimeOf(event))];
       return;
     case 'query':
       yield ['SERF_QUERY_NAME', event.name];
-      yield ['SERF_QUERY_LTIME', String(event.ltime)];
+      yield ['SERF_QUERY_LTIME', String(exactTimeOf(event))];
       return;
     default:
   }

@@ -39,12 +39,12 @@ function memberJson(member: MemberInfo): MemberJson {
 export function eventJson(event: ClusterEvent): object {
   switch (event.type) {
     case 'user':
-      return { event: 'user', name: event.name, ltime: Number(event.ltime), ...payloadJson(event.payload) };
+      return { event: 'user', name: event.name, ltime: event.ltime, ...payloadJson(event.payload) };
     case 'query':
       return {
         event: 'query',
         name: event.name,
-        ltime: Number(event.ltime),
+        ltime: event.ltime,
         source: event.sourceNode,
         timeout_ms: Math.round(event.timeoutMs),
         ...payloadJson(event.payload),

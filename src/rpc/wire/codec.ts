@@ -4,6 +4,7 @@ import { Unpackr } from 'msgpackr/unpack';
 import { bytesOfText, ownPages } from '../../base/bytes.ts';
 import { messageOf, WireError } from '../../base/errors.ts';
 import type { UserEvent } from '../../events/event.ts';
+import { exactTimeOf } from '../../events/event.ts';
 import type { TextSpan } from '../../wire/scan.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
 
@@ -59,10 +60,11 @@ export function encodeFramePieces(header: WireStruct, body?: WireValue): readonl
 const SHORT_NAME = /^[ -~]{0,31}$/;
 
 /** The record of a user event. In a stream that is a tenth of an agent's work, so the usual one is written without msgpackr. */
-export function encodeUserRecord({ coalesce, ltime, name, payload }: UserEvent): Uint8Array {
+export function encodeUserRecord(event: UserEvent): Uint8Array {
+  const { coalesce, ltime, name, payload } = event;
   const size = payload?.length ?? 0;
-  if (typeof ltime !== 'number' || ltime > MAX_UINT32 || size > 0xff || !SHORT_NAME.test(name)) {
-    const [LTime, Name, Payload] = [wireInteger(ltime), wireText(name), wirePayload(payload)];
+  if (ltime > MAX_UINT32 || size > 0xff || !SHORT_NAME.test(name)) {
+    const [LTime, Name, Payload] = [wireInteger(exactTimeOf(event)), wireText(name), wirePayload(payload)];
     return encodeFrame({ Coalesce: coalesce, Event: 'user', LTime, Name, Payload });
   }
   const head =

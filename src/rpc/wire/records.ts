@@ -1,8 +1,14 @@
 import { NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
-import { type LamportTime, lamportTime } from '../../base/lamport-time.ts';
+import { lamportTime } from '../../base/lamport-time.ts';
 import type { Coordinate } from '../../coordinates/coordinate.ts';
-import { MEMBER_EVENT_TYPES, MEMBER_STATUSES, type MemberInfo } from '../../events/event.ts';
+import {
+  type EventTime,
+  eventTime,
+  MEMBER_EVENT_TYPES,
+  MEMBER_STATUSES,
+  type MemberInfo,
+} from '../../events/event.ts';
 import type { KeyReport, QueryReply } from '../../events/requests.ts';
 import { GAP_EVENT, type StreamedEvent, type WireStruct } from '../protocol.ts';
 import { wireText, wireTextMap } from './codec.ts';
@@ -28,8 +34,8 @@ import {
 /** A record of an event stream. */
 export function streamedEvent(fields: Fields): StreamedEvent {
   const type = textField(fields, 'Event');
-  const common = (): { ltime: LamportTime; name: string; payload: Uint8Array | null } => ({
-    ltime: lamportTime(uint64Field(fields, 'LTime')),
+  const common = (): EventTime & { name: string; payload: Uint8Array | null } => ({
+    ...eventTime(lamportTime(uint64Field(fields, 'LTime'))),
     name: textField(fields, 'Name'),
     payload: bytesField(fields, 'Payload'),
   });
@@ -72,6 +78,7 @@ export function keyReport(fields: Fields, error: string): KeyReport {
   const report = {
     messages: textMapField(fields, 'Messages'),
     keys,
+    primaryKeys: new Map<string, number>(),
     numNodes: counterField(fields, 'NumNodes'),
     numErr: counterField(fields, 'NumErr'),
     numResp: counterField(fields, 'NumResp'),

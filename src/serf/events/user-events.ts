@@ -2,6 +2,7 @@ import { bytesOfText, equalBytes, NO_BYTES } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
 import { type LamportTime, laterOf, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
+import { eventTime } from '../../events/event.ts';
 import { RecentTimes } from '../clocks/recent-times.ts';
 import { USER_EVENT_SIZE_MAX } from '../config.ts';
 import type { SerfContext } from '../context.ts';
@@ -97,7 +98,13 @@ export class UserEvents {
     if (!this.#remember(ltime, name, payload)) return false;
     counters.tell('serf.events');
     counters.metrics?.count(`serf.events.${name}`, 1);
-    this.#pipeline.accept(now, { type: 'user', ltime, name, payload, coalesce: message.coalesce });
+    this.#pipeline.accept(now, {
+      type: 'user',
+      ...eventTime(ltime),
+      name,
+      payload,
+      coalesce: message.coalesce,
+    });
     return true;
   }
 

@@ -2,6 +2,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Load } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
+import { eventTime } from '../../events/event.ts';
 import { RecentTimes } from '../clocks/recent-times.ts';
 import type { SerfContext } from '../context.ts';
 import type { EventPipeline } from '../events/pipeline.ts';
@@ -135,7 +136,15 @@ export class IncomingQueries {
     this.#context.deadlines.set(`query-expired:${id}`, deadline, () => this.#open.delete(id));
     if (this.#open.size > OPEN_QUERIES_LIMIT) this.#abandonOldest();
     const { ltime, name, payload, sourceNode } = message;
-    this.#pipeline.accept(now, { type: 'query', id, ltime, name, payload, sourceNode, timeoutMs });
+    this.#pipeline.accept(now, {
+      type: 'query',
+      id,
+      ...eventTime(ltime),
+      name,
+      payload,
+      sourceNode,
+      timeoutMs,
+    });
   }
 
   #abandonOldest(): void {

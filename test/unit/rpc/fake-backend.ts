@@ -49,6 +49,7 @@ export const NO_REPORT: KeyReport = {
   numNodes: 0,
   numErr: 0,
   numResp: 0,
+  primaryKeys: new Map(),
 };
 
 /** A backend whose answers a test scripts by assigning, and that notes what it was asked. */

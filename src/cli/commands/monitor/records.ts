@@ -2,6 +2,7 @@ import { hostPort, ipText } from '../../../base/address.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import type { LamportTime } from '../../../base/lamport-time.ts';
 import type { MemberInfo } from '../../../events/event.ts';
+import { type EventTime, exactTimeOf } from '../../../events/event.ts';
 import type { StreamedEvent } from '../../../rpc/protocol.ts';
 import { type Json, payloadJson } from '../../format.ts';
 import { memberJson } from '../members/table.ts';
@@ -22,14 +23,13 @@ export function eventJson(event: StreamedEvent): Json {
   }
 }
 
-interface Named {
-  readonly ltime: LamportTime;
+interface Named extends EventTime {
   readonly name: string;
   readonly payload: Uint8Array | null;
 }
 
 function namedJson({ ltime, name, payload }: Named): { readonly [key: string]: Json } {
-  return { ltime: Number(ltime), name, ...payloadJson(payload) };
+  return { ltime, name, ...payloadJson(payload) };
 }
 
 /** How the values of an event are written: for people, or as Serf does, for programs that parse them. */
@@ -74,9 +74,9 @@ function fields(event: StreamedEvent, values: Values): readonly (readonly [strin
   }
 }
 
-function named({ ltime, name, payload }: Named, values: Values): readonly (readonly [string, string])[] {
+function named({ name, payload, ...time }: Named, values: Values): readonly (readonly [string, string])[] {
   return [
-    ['LTime', values.number(ltime)],
+    ['LTime', values.number(exactTimeOf(time))],
     ['Name', values.text(name)],
     ['Payload', values.payload(payload)],
   ];

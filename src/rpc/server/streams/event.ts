@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '../../../events/event.ts';
+import { exactTimeOf } from '../../../events/event.ts';
 import { type EventFilter, matchesAny } from '../../../events/filter.ts';
 import type { RpcBackend } from '../../backend.ts';
 import { GAP_EVENT, type WireStruct } from '../../protocol.ts';
@@ -47,7 +48,7 @@ function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct | U
       return {
         Event: 'query',
         ID: pending.register(event.id, event.timeoutMs),
-        LTime: wireInteger(event.ltime),
+        LTime: wireInteger(exactTimeOf(event)),
         Name: wireText(event.name),
         Payload: wirePayload(event.payload),
       };
