@@ -26,7 +26,7 @@ export function planReload(started: ConfigValues, before: ConfigValues, after: C
   return {
     applied: changed.filter(isReloadable),
     needsRestart: changed.filter((key) => !isReloadable(key)),
-    unchanged: CONFIG_KEYS.filter((key) => !isChanged(key)),
+    unchanged: CONFIG_KEYS.filter((key) => !changed.includes(key)),
   };
 }
 

@@ -1,47 +1,63 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { decodeText } from './decode-text.ts';
 import { codeOf } from './errors.ts';
 
-/** How long the writer of a pipe may take; the agent does nothing else meanwhile. */
-const PIPE_PATIENCE_MS = 1_000;
-const PIPE_PAUSE_MS = 20;
+/** How long the writer of a pipe may stay silent. */
+const PIPE_TIMEOUT_MS = 1_000;
+const PIPE_POLL_MS = 20;
 
 const CHUNK_BYTES = 64 * 1024;
 
 /**
- * The text of a small file. It may be a pipe, as a shell makes it of `<(command)`; a pipe without a writer is
- * empty after a second, and never holds up the agent. Throws the system's error, an `EncodingError`, or an error
- * that names the limit.
+ * The decoded text of a small file. It may be a pipe, such as a shell's `<(command)`; a pipe without a writer reads as empty
+ * after a second. Throws the system's error, an `EncodingError`, or an error that names the limit.
  */
-export function readText(path: string, limitBytes: number, patienceMs = PIPE_PATIENCE_MS): string {
-  const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    const chunks: Buffer[] = [];
-    let size = 0;
-    for (
-      let chunk = readMore(file, true, patienceMs);
-      chunk.length > 0;
-      chunk = readMore(file, false, patienceMs)
-    ) {
-      size += chunk.length;
-      if (size > limitBytes) throw new Error(`larger than ${limitBytes} bytes`);
-      chunks.push(chunk);
-    }
-    return decodeText(Buffer.concat(chunks));
-  } finally {
-    closeSync(file);
+export function readText(path: string, limitBytes: number, timeoutMs = PIPE_TIMEOUT_MS): string {
+  const reading = read(path, limitBytes, timeoutMs);
+  for (;;) {
+    const step = reading.next();
+    if (step.done) return step.value;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_POLL_MS);
   }
 }
 
-/** The next bytes; none at the end. The first read of a pipe may come before anybody has opened it for writing. */
-function readMore(file: number, isFirst: boolean, patienceMs: number): Buffer {
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-  const isPipe = !fstatSync(file).isFile();
-  for (let waited = 0; ; waited += PIPE_PAUSE_MS) {
-    const count = readNow(file, buffer);
-    const mayCome = isPipe && (count === undefined || (count === 0 && isFirst));
-    if (!mayCome || waited >= patienceMs) return buffer.subarray(0, count ?? 0);
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_PAUSE_MS);
+/** Like `readText`, for a running agent: waiting for the writer of a pipe does not block the event loop. */
+export async function readTextAsync(path: string, limitBytes: number): Promise<string> {
+  const reading = read(path, limitBytes, PIPE_TIMEOUT_MS);
+  for (;;) {
+    const step = reading.next();
+    if (step.done) return step.value;
+    await setTimeout(PIPE_POLL_MS);
+  }
+}
+
+/** Yields whenever the caller must wait for the writer of a pipe. */
+function* read(path: string, limitBytes: number, timeoutMs: number): Generator<void, string> {
+  const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const isPipe = fstatSync(file).isFIFO();
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+    const chunks: Buffer[] = [];
+    let size = 0;
+    let waitedMs = 0;
+    for (;;) {
+      const count = readNow(file, buffer);
+      if (count !== undefined && count > 0) {
+        size += count;
+        if (size > limitBytes) throw new Error(`larger than ${limitBytes} bytes`);
+        chunks.push(Buffer.from(buffer.subarray(0, count)));
+        waitedMs = 0;
+        continue;
+      }
+      // The first read of a pipe may come before the writer has opened it.
+      const mayContinue = count === undefined || (isPipe && size === 0);
+      if (!mayContinue || waitedMs >= timeoutMs) return decodeText(Buffer.concat(chunks));
+      waitedMs += PIPE_POLL_MS;
+      yield;
+    }
+  } finally {
+    closeSync(file);
   }
 }
 

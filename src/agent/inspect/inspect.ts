@@ -7,7 +7,8 @@ import { type ReadConfiguration, readConfiguration } from '../config/load.ts';
 import { type Fault, inOrder } from '../config/read/fault.ts';
 import type { SourceFile } from '../config/read/file.ts';
 import type { GivenFlag } from '../config/read/flags.ts';
-import { lineAt, overlookedIn } from '../config/read/json.ts';
+import { lineFinder, overlookedIn } from '../config/read/json.ts';
+import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import { startFaults } from './start-faults.ts';
@@ -27,6 +28,7 @@ export async function inspectSources(
   const notes = [
     ...read.notes,
     ...files.flatMap(overlookedNotes),
+    ...overrideNotes(files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer))),
     ...(await templateNotes(settings?.renderers ?? [])),
   ];
   return { ...read, faults: byFile(faults, files), notes };
@@ -35,7 +37,8 @@ export async function inspectSources(
 /** What stands in a file and counts for nothing. */
 function overlookedNotes({ path, text, read }: SourceFile): readonly string[] {
   if (isYaml(path) || 'error' in read) return [];
-  return overlookedIn(text).map((found) => `${path}:${lineAt(text, found.offset)}: ${found.text}`);
+  const lineAt = lineFinder(text);
+  return overlookedIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
 }
 
 /** Renderers whose template cannot be used: the agent starts, and their files are not written. */

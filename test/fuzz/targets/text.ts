@@ -83,7 +83,7 @@ export const TEXT_TARGETS: readonly Target[] = [
       const ours = refusable(() => parseWholeJson(source)) !== undefined;
       let theirs = true;
       try {
-        JSON.parse(source.replace(/^\ufeff/, ''));
+        JSON.parse(source);
       } catch {
         theirs = false;
       }

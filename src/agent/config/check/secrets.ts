@@ -1,7 +1,7 @@
 import { type Stats, statSync } from 'node:fs';
 import { CodedError } from '../../../base/errors.ts';
 import { EncodingError } from '../../../system/decode-text.ts';
-import { readText } from '../../../system/read-text.ts';
+import { readTextAsync } from '../../../system/read-text.ts';
 import { fileErrorText } from '../read/file.ts';
 import type { MergedConfig } from '../read/merge.ts';
 import { CONFIG_KEYS, specOf } from '../table/table.ts';
@@ -19,7 +19,7 @@ const OPEN_TO_ALL = 0o006;
  * @param key the configuration key that names the file, for messages
  * @throws CodedError `ERR_SECRET_FILE`; the text never holds the content
  */
-export function readSecretFile(key: string, path: string): string {
+export async function readSecretFile(key: string, path: string): Promise<string> {
   const fail = (why: string, cause?: unknown): CodedError =>
     new CodedError('ERR_SECRET_FILE', `Invalid ${key}: ${why}`, { cause });
   let text: string;
@@ -28,7 +28,7 @@ export function readSecretFile(key: string, path: string): string {
     if (stats.size > LARGEST_SECRET_BYTES) throw fail(`${path} is larger than ${LARGEST_SECRET_BYTES} bytes`);
     const fault = stats.isFile() ? openToAll(path, stats) : undefined;
     if (fault !== undefined) throw fail(fault);
-    text = readText(path, LARGEST_SECRET_BYTES).trim();
+    text = (await readTextAsync(path, LARGEST_SECRET_BYTES)).trim();
   } catch (error) {
     if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
     throw fail(fileErrorText(path, error), error);

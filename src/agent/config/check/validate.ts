@@ -2,6 +2,7 @@ import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { parseHandlerSpec } from '../../../handlers/spec.ts';
 import { PROFILES, type ProfileName } from '../../../swim/config.ts';
+import { mapSteps, runInSlices } from '../../../system/time-slices.ts';
 import { parseCidr } from '../address.ts';
 import type { ConfigHost } from '../host.ts';
 import type { Fault } from '../read/fault.ts';
@@ -50,9 +51,7 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   const notes: string[] = [];
   const checks = new Checks(merged);
   for (const key of CONFIG_KEYS) checks.run([key], undefined, () => badNumber(key, merged));
-  const handlers = checks.run(['event_handlers'], [], () =>
-    merged.values.event_handlers.map(parseHandlerSpec),
-  );
+  const handlers = await checks.map('event_handlers', merged.values.event_handlers, parseHandlerSpec);
   checks.run(['interface'], undefined, () => checkInterface(merged.values.interface, host));
   checks.run(['mdns.interface', 'mdns.disable_ipv4', 'mdns.disable_ipv6'], undefined, () =>
     checkMdns(merged.values, host),
@@ -63,14 +62,16 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   if (values.rejoin_after_leave && snapshotPath === '') {
     notes.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   }
-  const sources = { host, timeoutMs: values.handler_timeout, secretNames: SECRET_NAMES };
+  const sources = { host: cachedUsers(host), timeoutMs: values.handler_timeout, secretNames: SECRET_NAMES };
   const ownChecks = checks.run(['checks', 'tags'], [], () => checkedChecks(values, tags, sources));
   const otherTags = new Map([...tags, ...tagsOfChecks(ownChecks)]);
   const settings: AgentSettings = {
     config: { ...merged, values },
     nodeName: values.node_name === '' ? host.hostName() : values.node_name,
     handlers,
-    supervised: checks.run(['handlers'], [], () => supervisedSpecs(values.handlers, sources)),
+    supervised: (
+      await checks.map('handlers', values.handlers, (one) => supervisedSpecs(new Map([one]), sources))
+    ).flat(),
     duties: checks.run(['duties'], [], () => checkedDuties(values, otherTags, sources)),
     checks: ownChecks,
     renderers: checks.run(['renderers'], [], () => rendererSpecs(values.renderers)),
@@ -80,14 +81,14 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
     logFormat: checks.run(['log_format'], 'text', () => parseLogFormat(values.log_format)),
     bind: await checks.wait(['bind', 'interface'], UNBOUND, bindAddress(values, host, notes)),
     advertise: await checks.wait(['advertise'], undefined, advertisedAddress(values, host)),
-    encryptKey: checks.run(['encrypt_key', 'encrypt_key_file'], undefined, () => encryptionKey(values)),
+    encryptKey: await checks.wait(['encrypt_key', 'encrypt_key_file'], undefined, encryptionKey(values)),
     profile: checks.run(['profile'], 'lan', () => parseProfile(values.profile)),
     label: checks.run(['label'], '', () => parseLabel(values.label)),
-    cidrsAllowed: checks.run(['cidrs_allowed'], [], () => values.cidrs_allowed.map(parseCidr)),
-    rpcAuth: checks.run(['rpc_auth', 'rpc_auth_file'], '', () => rpcKey(values)),
+    cidrsAllowed: await checks.map('cidrs_allowed', values.cidrs_allowed, parseCidr),
+    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values)),
     rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
     rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
-    http: checks.run(['http_addr', 'http_token_file'], undefined, () => httpSettings(values)),
+    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpSettings(values)),
     syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
     statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),
     statsite: checks.run(['statsite_addr'], undefined, () =>
@@ -98,9 +99,20 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
     ...sharedSecretNotes(merged),
     ...openPortNotes(values, settings.rpcAuth),
     ...openGossipNotes(settings),
-    ...programNotes(settings),
   );
-  return checks.refusal(notes) ?? { settings, notes };
+  const allNotes = [...notes, ...(await runInSlices(programNotes(settings)))];
+  return checks.refusal(allNotes) ?? { settings, notes: allNotes };
+}
+
+/** Each lookup runs `getent` synchronously, and hundreds of checks may name the same user. */
+function cachedUsers(host: ConfigHost): SpecSources['host'] {
+  const users = new Map<string, ReturnType<ConfigHost['user']>>();
+  return {
+    user: (name) => {
+      if (!users.has(name)) users.set(name, host.user(name));
+      return users.get(name);
+    },
+  };
 }
 
 /** Checks, with tags that nobody else sets. */
@@ -153,6 +165,11 @@ class Checks {
         throw error;
       }),
     );
+  }
+
+  /** Converts the entries of a list or map, which may be thousands, without blocking the event loop. */
+  map<T, U>(key: ConfigKey, items: Iterable<T>, convert: (item: T) => U): Promise<readonly U[]> {
+    return this.wait([key], [], runInSlices(mapSteps(items, convert)));
   }
 
   refusal(notes: readonly string[]): CheckResult | undefined {

@@ -130,8 +130,8 @@ async function explained<T>(prefix: string, work: Promise<T>): Promise<T> {
 }
 
 /** The length of the key is judged where it is used. */
-export function encryptionKey(values: ConfigValues): Uint8Array | undefined {
-  const text = secretOf('encrypt_key', values.encrypt_key, values.encrypt_key_file);
+export async function encryptionKey(values: ConfigValues): Promise<Uint8Array | undefined> {
+  const text = await secretOf('encrypt_key', values.encrypt_key, values.encrypt_key_file);
   if (text === '') return undefined;
   try {
     return decodeBase64(text);
@@ -141,7 +141,7 @@ export function encryptionKey(values: ConfigValues): Uint8Array | undefined {
 }
 
 /** The key RPC clients must present; empty for none. */
-export function rpcKey(values: ConfigValues): string {
+export function rpcKey(values: ConfigValues): Promise<string> {
   return secretOf('rpc_auth', values.rpc_auth, values.rpc_auth_file);
 }
 
@@ -195,9 +195,9 @@ export function openGossipNotes({
   ];
 }
 
-function secretOf(key: 'encrypt_key' | 'rpc_auth', text: string, file: string): string {
+async function secretOf(key: 'encrypt_key' | 'rpc_auth', text: string, file: string): Promise<string> {
   if (file === '') return text;
-  if (text === '') return readSecretFile(`${key}_file`, file);
+  if (text === '') return await readSecretFile(`${key}_file`, file);
   throw new CodedError(
     'ERR_CONFIG_EXCLUSIVE',
     `'${key}' and '${key}_file' exclude each other: give one of them`,

@@ -1,14 +1,20 @@
 import { CodedError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
+import { mapSteps, runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { CONFIG_KEYS, type ConfigKey, findKey, valueTypeOf } from '../table/table.ts';
-import { excerpt, type Fault, inOrder, type Place, placeAt, placeText } from './fault.ts';
+import { excerpt, type Fault, inOrder, type Place, placeFinder, placeText } from './fault.ts';
 import { type JsonEntry, JsonError, type JsonNode } from './json.ts';
 import type { ConfigLayer, ConfigValue, LayerEntry, Refusal } from './merge.ts';
 import { JSON_SYNTAX, type Syntax } from './syntax.ts';
-import { decodeValue, entriesOf, goKind, isAbsent, type Mistake } from './value.ts';
-
-/** Mistakes of one file that are shown; where everything is wrong, more help nobody. */
-const MOST_FAULTS = 50;
+import {
+  decodeBlocks,
+  decodeValue,
+  entriesOf,
+  goKind,
+  isAbsent,
+  MAX_MISTAKES,
+  type Mistake,
+} from './value.ts';
 
 /** What a syntax error most often comes from. */
 const HINTS: readonly (readonly [end: string, hint: string])[] = [
@@ -36,21 +42,27 @@ export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
  * (`ERR_CONFIG_DECODE`) has Serf's text, with the place and the nearest known key added.
  */
 export function readConfig(path: string, text: string, syntax: Syntax = JSON_SYNTAX): ReadConfig {
+  return runAtOnce(readConfigSteps(path, text, syntax));
+}
+
+/** `readConfig` as an interruptible computation. */
+export function* readConfigSteps(path: string, text: string, syntax: Syntax): Steps<ReadConfig> {
   const file = new FileReader(path, text, syntax);
-  const root = file.root();
+  const root = yield* file.root();
   if ('error' in root) return root;
-  const entries = new Map<ConfigKey, LayerEntry>();
+  const entries = new Map<ConfigKey, { readonly value: ConfigValue; readonly at: number }>();
   for (const found of file.entries(root.entries)) {
+    yield;
     const key = findKey(found.key);
     if (key === undefined) {
       if (found.key !== SCHEMA_KEY) file.unknown(found);
       continue;
     }
-    const value = file.value(key, found.value);
+    const value = yield* file.value(key, found.value);
     // Of a key that is stated twice in one file the later counts, as in Go.
-    if (value !== undefined) entries.set(key, { key, value, origin: file.origin(found) });
+    if (value !== undefined) entries.set(key, { value, at: found.at });
   }
-  const layer = [...entries.values()];
+  const layer = yield* mapSteps(entries, ([key, { value, at }]) => ({ key, value, origin: file.origin(at) }));
   const refusal = file.refusal();
   return refusal === undefined ? { layer } : { ...refusal, partial: layer };
 }
@@ -66,6 +78,7 @@ class FileReader {
   readonly #path: string;
   readonly #text: string;
   readonly #syntax: Syntax;
+  readonly #place: (offset: number) => Place;
   readonly #lines: Line[] = [];
   /** Serf reads durations when everything else is right, and stops at the first bad one. */
   #badDuration: string | undefined;
@@ -76,13 +89,14 @@ class FileReader {
     this.#path = path;
     this.#text = text;
     this.#syntax = syntax;
+    this.#place = placeFinder(path, text);
   }
 
   /** The members of the file's object. */
-  root(): { readonly entries: readonly JsonEntry[] } | Refusal {
+  *root(): Steps<{ readonly entries: readonly JsonEntry[] } | Refusal> {
     let root: JsonNode;
     try {
-      root = this.#syntax.parse(this.#text);
+      root = yield* this.#syntax.parse(this.#text);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
       return this.#refused(error.reason, this.#place(error.offset), { code: 'ERR_JSON', cause: error });
@@ -109,28 +123,28 @@ class FileReader {
   }
 
   /** Undefined when the node states nothing, or nothing right. */
-  value(key: ConfigKey, node: JsonNode): ConfigValue | undefined {
+  *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
     const spec = valueTypeOf(key);
     if (isAbsent(spec, node)) return undefined;
     const mistakes: Mistake[] = [];
-    const value = decodeValue(key, spec, node, mistakes);
+    const value =
+      spec.type === 'blocks'
+        ? yield* decodeBlocks(key, spec.blocks, node, mistakes)
+        : decodeValue(key, spec, node, mistakes);
     // Serf has no blocks, so there its words would only be harder to read.
     this.#mistaken(key, spec.type === 'blocks' ? mistakes.map(({ go: _, ...plain }) => plain) : mistakes);
     return mistakes.length === 0 ? value : undefined;
   }
 
-  origin(entry: JsonEntry): LayerEntry['origin'] {
-    const place = this.#place(entry.at);
+  origin(at: number): LayerEntry['origin'] {
+    const place = this.#place(at);
     return { source: 'file', at: `${this.#path}:${place.line}`, place };
   }
 
   unknown(entry: JsonEntry): void {
+    if (!this.#hasRoom()) return;
     const guess = nearest(entry.key.toLowerCase(), CONFIG_KEYS);
     const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
-    if (!this.#hasRoom()) {
-      this.#unknown.push({ name: entry.key, hint: '' });
-      return;
-    }
     const place = this.#place(entry.at);
     const text = `unknown key '${entry.key}'`;
     this.#unknown.push({
@@ -169,11 +183,7 @@ class FileReader {
   }
 
   #hasRoom(): boolean {
-    return this.#faults.length < MOST_FAULTS;
-  }
-
-  #place(offset: number): Place {
-    return placeAt(this.#path, this.#text, offset);
+    return this.#faults.length < MAX_MISTAKES;
   }
 
   #refused(
@@ -181,8 +191,7 @@ class FileReader {
     place: Place,
     { code, text, cause }: { readonly code: string; readonly text?: string; readonly cause?: unknown },
   ): Refusal {
-    const shown =
-      this.#text.trim() === '' ? [] : ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
+    const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
     const message = [`${reason} (${placeText(place)})`, ...shown].join('\n');
     const hint = HINTS.find(([end]) => reason.endsWith(end))?.[1];
     return { error: this.#error(message, cause), faults: [{ code, text: text ?? reason, hint, place }] };

@@ -1,4 +1,4 @@
-import { lineAt } from './json.ts';
+import { lineFinder } from './json.ts';
 import { isYaml } from './syntax.ts';
 
 /** What is wrong with a configuration, and where, so that it can be shown to whoever wrote it. */
@@ -37,16 +37,29 @@ const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^\s,:[\]{}]+|[\s\S]|$/uy;
 
 /** The place of the token at `offset` in the text of a file. */
 export function placeAt(path: string, text: string, offset: number): Place {
-  const at = Math.min(offset, text.length);
-  const lineStart = at === 0 ? 0 : text.lastIndexOf('\n', at - 1) + 1;
-  TOKEN.lastIndex = at;
-  const token = TOKEN.exec(text)?.[0].trim() ?? '';
-  return {
-    path,
-    line: lineAt(text, at),
-    column: [...text.slice(lineStart, at)].length + 1,
-    length: Math.max(1, [...token].length),
+  return placeFinder(path, text)(offset);
+}
+
+/** Like `placeAt`, for many offsets in one file. */
+export function placeFinder(path: string, text: string): (offset: number) => Place {
+  const lineAt = lineFinder(text);
+  return (offset) => {
+    const at = Math.min(offset, text.length);
+    const lineStart = at === 0 ? 0 : text.lastIndexOf('\n', at - 1) + 1;
+    TOKEN.lastIndex = at;
+    const token = TOKEN.exec(text)?.[0].trim() ?? '';
+    return {
+      path,
+      line: lineAt(at),
+      column: codePoints(text.slice(lineStart, at)) + 1,
+      length: Math.max(1, codePoints(token)),
+    };
   };
+}
+
+/** Counts without building an array, because a minified file is one line of up to a megabyte. */
+function codePoints(text: string): number {
+  return text.replace(/[\ud800-\udbff]/g, '').length;
 }
 
 /** `serf.json:3:5`. */
@@ -59,15 +72,15 @@ const LINES_BEFORE = 2;
 /** Characters of a line that are shown; a longer one is cut around the place. */
 const LINE_CHARS = 100;
 
-/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. */
-const SECRET = /("[^"\n]*(?:encrypt|key|auth|secret|token|passw)[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
+/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. The lookahead keeps matching linear. */
+const SECRET = /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
 /** The same in YAML: up to the end of the line, and all lines that stand further in. */
 const YAML_SECRET =
-  /^([ \t-]*)(["']?[\w.-]*(?:encrypt|key|auth|secret|token|passw)[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
+  /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
 
 /** A few lines of a file with a pointer under what is meant, each line with its number. */
 export function excerpt(text: string, place: Place, width = LINE_CHARS): readonly string[] {
-  const lines = masked(text, isYaml(place.path)).split(/\r?\n/);
+  const lines = masked(text, isYaml(place.path)).split(/\r?\n/, place.line);
   const first = Math.max(1, place.line - LINES_BEFORE);
   const digits = String(place.line).length;
   const shift = shiftFor(place, width);
@@ -87,12 +100,9 @@ function shiftFor(place: Place, width: number): number {
 
 /** A tab counts as one character in columns, so it is shown as one; a control could rewrite the terminal. */
 function cut(line: string, shift: number, width: number): string {
-  const plain = line.replace(/\p{Cc}/gu, (char) => (char === '\t' ? ' ' : '·'));
-  const chars = [...plain];
-  const end =
-    chars.length > shift + width
-      ? `${chars.slice(shift, shift + width - 1).join('')}…`
-      : chars.slice(shift).join('');
+  const visible = new RegExp(`^.{0,${shift}}(.{0,${width + 1}})`, 'su').exec(line)?.[1] ?? '';
+  const chars = [...visible.replace(/\p{Cc}/gu, (char) => (char === '\t' ? ' ' : '·'))];
+  const end = chars.length > width ? `${chars.slice(0, width - 1).join('')}…` : chars.join('');
   return shift === 0 ? end : `…${[...end].slice(1).join('')}`;
 }
 
@@ -107,5 +117,5 @@ function masked(text: string, yaml: boolean): string {
 }
 
 function stars(text: string): string {
-  return text.replace(/\S/gu, '*');
+  return text.replace(/\S+/g, (word) => '*'.repeat(codePoints(word)));
 }

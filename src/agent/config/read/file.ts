@@ -3,14 +3,15 @@ import { join } from 'node:path';
 import { CodedError } from '../../../base/errors.ts';
 import { EncodingError } from '../../../system/decode-text.ts';
 import { systemText } from '../../../system/errors.ts';
-import { isSidecarFile, readText } from '../../../system/read-text.ts';
-import { type ReadConfig, readConfig } from './decode.ts';
+import { isSidecarFile, readTextAsync } from '../../../system/read-text.ts';
+import { runInSlices, yieldToEventLoop } from '../../../system/time-slices.ts';
+import { type ReadConfig, readConfigSteps } from './decode.ts';
 import type { Refusal } from './merge.ts';
-import { CONFIG_ENDINGS, syntaxOf } from './syntax.ts';
+import { hasConfigExtension, syntaxOf } from './syntax.ts';
 import { refuseOtherWriters } from './writers.ts';
 
 /** A configuration is a page or two; more is some other file named by mistake. */
-const LARGEST_FILE_BYTES = 1 << 20;
+const MAX_FILE_BYTES = 1 << 20;
 
 /** One source as it was read. */
 export interface SourceFile {
@@ -26,20 +27,24 @@ export interface SourceFile {
  * are passed over. What cannot be read or decoded is told in its place.
  */
 export async function readSources(paths: readonly string[]): Promise<readonly SourceFile[]> {
-  const sources = paths.map(async (path) => {
+  const sources: SourceFile[] = [];
+  for (const path of paths) {
     try {
-      return await Promise.all(filesOf(path).map(readSource));
+      for (const file of filesOf(path)) {
+        await yieldToEventLoop();
+        sources.push(await readSource(file));
+      }
     } catch (error) {
-      return [{ path, text: '', read: refused(error) }];
+      sources.push({ path, text: '', read: refused(error) });
     }
-  });
-  return (await Promise.all(sources)).flat();
+  }
+  return sources;
 }
 
 async function readSource(path: string): Promise<SourceFile> {
   try {
-    const text = readConfigText(path);
-    return { path, text, read: readConfig(path, text, await syntaxOf(path)) };
+    const text = await readConfigText(path);
+    return { path, text, read: await runInSlices(readConfigSteps(path, text, await syntaxOf(path))) };
   } catch (error) {
     return { path, text: '', read: refused(error) };
   }
@@ -56,22 +61,25 @@ export function filesOf(path: string): readonly string[] {
   try {
     if (!statSync(path).isDirectory()) return [path];
     refuseOtherWriters(path);
-    const isConfig = (name: string): boolean =>
-      !isSidecarFile(name) && CONFIG_ENDINGS.some((ending) => name.endsWith(ending));
-    const names = readdirSync(path).filter(isConfig);
-    return names
-      .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
-      .map((name) => join(path, name))
+    return readdirSync(path)
+      .filter((name) => hasConfigExtension(name) && !isSidecarFile(name))
+      .map((name) => Buffer.from(name))
+      .sort(Buffer.compare)
+      .map((name) => join(path, name.toString()))
       .filter((file) => statSync(file).isFile());
   } catch (error) {
     throw unreadable(path, error);
   }
 }
 
-function readConfigText(path: string): string {
+async function readConfigText(path: string): Promise<string> {
   try {
     refuseOtherWriters(path);
-    return readText(path, LARGEST_FILE_BYTES);
+    const text = await readTextAsync(path, MAX_FILE_BYTES);
+    if (text !== '' || !statSync(path).isFIFO()) return text;
+    // Treating it as an empty file would make a reload drop the whole configuration.
+    const why = 'the pipe is empty: its writer failed, or it has already been read; use a regular file';
+    throw new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${why}`);
   } catch (error) {
     throw unreadable(path, error);
   }

@@ -37,17 +37,19 @@ const COMMENTS = /(?:[ \t\r\n]+|\/\/[^\n]*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 /** Where a string ends; whether it is a good one is left to JSON.parse. */
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
-const WORDS = { true: true, false: false, null: null } as const;
+const WORDS = Object.entries({ true: true, false: false, null: null });
+/** A string whose value is the text between its quotes. */
+const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
 
 /**
  * Reads the first JSON value of `text`; what follows it is ignored, as Serf does. Unlike there, comments may stand between
- * its parts, and a comma after the last of a list or an object, so that any line can be commented out.
+ * its parts, and a comma after the last of a list or an object, so that any line can be commented out. A text with only
+ * whitespace and comments is `null`, as in YAML.
  *
  * @throws JsonError `ERR_JSON` in Go's words with line and column
  */
 export function parseJson(text: string): JsonNode {
-  const reader = new JsonReader(text, true);
-  return reader.value(0, 'looking for beginning of value');
+  return new JsonReader(text, true).root();
 }
 
 /** Something in a text that a reader passes over without a word. */
@@ -59,7 +61,7 @@ export interface Overlooked {
 /** What `parseJson` passes over, as Serf does: keys that stand twice in an object, and whatever follows the value. */
 export function overlookedIn(text: string): readonly Overlooked[] {
   const reader = new JsonReader(text, true);
-  const found = [...repeatedKeys(reader.value(0, 'looking for beginning of value'))];
+  const found = [...repeatedKeys(reader.root())];
   const { rest } = reader;
   if (rest < text.length) found.push({ offset: rest, text: 'this and what follows is not read' });
   return found;
@@ -84,49 +86,59 @@ function* repeatedKeys(node: JsonNode): Generator<Overlooked> {
 export function parseWholeJson(text: string): JsonNode {
   if (text.trim() === '') throw new CodedError('ERR_JSON', 'unexpected end of JSON input');
   const reader = new JsonReader(text, false);
-  const node = reader.value(0, 'looking for beginning of value');
+  const node = reader.root();
   reader.end();
   return node;
 }
 
 /** The line, counted from 1, that holds `offset`. */
 export function lineAt(text: string, offset: number): number {
+  return lineFinder(text)(offset);
+}
+
+/** Like `lineAt`, for many offsets in one text: each search continues from the previous result. */
+export function lineFinder(text: string): (offset: number) => number {
+  let at = 0;
   let line = 1;
-  for (let at = text.indexOf('\n'); at >= 0 && at < offset; at = text.indexOf('\n', at + 1)) line += 1;
-  return line;
+  return (offset) => {
+    for (; at < offset; at += 1) if (text[at] === '\n') line += 1;
+    for (; at > offset; at -= 1) if (text[at - 1] === '\n') line -= 1;
+    return line;
+  };
 }
 
 class JsonReader {
   readonly #text: string;
   readonly #isLoose: boolean;
-  /** A byte order mark is no part of the text. */
-  #at: number;
+  #at = 0;
 
   /** `isLoose` allows comments and a last comma. */
   constructor(text: string, isLoose: boolean) {
     this.#text = text;
     this.#isLoose = isLoose;
-    this.#at = text.startsWith('\ufeff') ? 1 : 0;
   }
 
-  value(depth: number, expectation: string): JsonNode {
+  root(): JsonNode {
+    return this.rest === this.#text.length ? { kind: 'null', at: 0 } : this.#value(0);
+  }
+
+  #value(depth: number): JsonNode {
     this.#skip();
     const at = this.#at;
     const char = this.#text[at];
-    if (char === undefined) throw this.#ended(depth);
     if (char === '"') return { kind: 'string', at, value: this.#string() };
     if (char === '{' || char === '[') {
       if (depth >= DEPTH_LIMIT) throw this.#wrong('exceeded max depth');
       this.#at += 1;
       return char === '{' ? this.#object(at, depth) : this.#array(at, depth);
     }
-    for (const [word, value] of Object.entries(WORDS)) {
+    for (const [word, value] of WORDS) {
       if (!this.#text.startsWith(word, at)) continue;
       this.#at += word.length;
       return value === null ? { kind: 'null', at } : { kind: 'bool', at, value };
     }
     const digits = this.#match(NUMBER);
-    if (digits === '') throw this.#unexpected(expectation);
+    if (digits === '') throw this.#unexpected('looking for beginning of value');
     return { kind: 'number', at, value: Number(digits) };
   }
 
@@ -151,7 +163,7 @@ class JsonReader {
       if (this.#text[keyAt] !== '"') throw this.#unexpected('looking for beginning of object key string');
       const key = this.#string();
       if (!this.#take(':')) throw this.#unexpected('after object key');
-      entries.push({ key, at: keyAt, value: this.value(depth + 1, 'looking for beginning of value') });
+      entries.push({ key, at: keyAt, value: this.#value(depth + 1) });
       if (this.#take('}')) return { kind: 'object', at, entries };
       if (!this.#take(',')) throw this.#unexpected('after object key:value pair');
       if (this.#isLoose && this.#take('}')) return { kind: 'object', at, entries };
@@ -162,7 +174,7 @@ class JsonReader {
     const items: JsonNode[] = [];
     if (this.#take(']')) return { kind: 'array', at, items };
     for (;;) {
-      items.push(this.value(depth + 1, 'looking for beginning of value'));
+      items.push(this.#value(depth + 1));
       if (this.#take(']')) return { kind: 'array', at, items };
       if (!this.#take(',')) throw this.#unexpected('after array element');
       if (this.#isLoose && this.#take(']')) return { kind: 'array', at, items };
@@ -170,6 +182,8 @@ class JsonReader {
   }
 
   #string(): string {
+    const plain = this.#match(PLAIN_STRING);
+    if (plain !== '') return plain.slice(1, -1);
     const raw = this.#match(STRING);
     try {
       return JSON.parse(raw) as string;
@@ -188,24 +202,22 @@ class JsonReader {
   }
 
   #skip(): void {
+    const char = this.#text.charAt(this.#at);
+    if (char > ' ' && char !== '/') return;
     this.#match(this.#isLoose ? COMMENTS : BLANK);
   }
 
   #match(pattern: RegExp): string {
-    pattern.lastIndex = this.#at;
-    const found = pattern.exec(this.#text)?.[0] ?? '';
-    this.#at += found.length;
-    return found;
+    const start = this.#at;
+    pattern.lastIndex = start;
+    if (pattern.test(this.#text)) this.#at = pattern.lastIndex;
+    return this.#text.slice(start, this.#at);
   }
 
   #unexpected(expectation: string): JsonError {
     const char = String.fromCodePoint(this.#text.codePointAt(this.#at) ?? 0);
-    if (this.#at >= this.#text.length) return this.#ended(1);
+    if (this.#at >= this.#text.length) return this.#wrong('unexpected EOF');
     return this.#wrong(`invalid character ${char === "'" ? `'\\''` : `'${char}'`} ${expectation}`);
-  }
-
-  #ended(depth: number): JsonError {
-    return depth === 0 ? new JsonError('EOF', this.#at, '') : this.#wrong('unexpected EOF');
   }
 
   #wrong(text: string): JsonError {

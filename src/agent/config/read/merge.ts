@@ -22,15 +22,30 @@ export function defaultValues(): ConfigValues {
 export function mergeLayers(layers: readonly ConfigLayer[]): MergedConfig {
   const values: Record<string, ConfigValue> = { ...defaultValues() };
   const origins = new Map<ConfigKey, readonly Origin[]>(CONFIG_KEYS.map((key) => [key, [DEFAULT_ORIGIN]]));
-  for (const { key, value, origin } of layers.flat()) {
-    const { merge } = specOf(key);
-    if (!counts(merge, value)) continue;
+  for (const [key, entries] of entriesByKey(layers)) {
+    const { merge, default: preset } = specOf(key);
     const collects = merge === 'append' || merge === 'merge';
-    values[key] = collects ? collect(values[key] as ConfigValue, value) : value;
-    const earlier = (origins.get(key) ?? []).filter((known) => known.source !== 'default');
-    origins.set(key, collects ? [...earlier, origin] : [origin]);
+    const used = collects ? entries : entries.slice(-1);
+    const stated = used.map(({ value }) => value);
+    values[key] = collects ? collect([preset, ...stated]) : (stated[0] as ConfigValue);
+    origins.set(
+      key,
+      used.map(({ origin }) => origin),
+    );
   }
   return { values: values as unknown as ConfigValues, origins };
+}
+
+/** The entries that take part in each key's value, lowest precedence first. */
+export function entriesByKey(layers: readonly ConfigLayer[]): ReadonlyMap<ConfigKey, readonly LayerEntry[]> {
+  const byKey = new Map<ConfigKey, LayerEntry[]>();
+  for (const entry of layers.flat()) {
+    if (!counts(specOf(entry.key).merge, entry.value)) continue;
+    const entries = byKey.get(entry.key) ?? [];
+    entries.push(entry);
+    byKey.set(entry.key, entries);
+  }
+  return byKey;
 }
 
 /** Whether a value that was given takes part, or is the zero that this rule overlooks. */
@@ -55,10 +70,14 @@ function counts(rule: MergeRule, value: ConfigValue): boolean {
   }
 }
 
-function collect(earlier: ConfigValue, later: ConfigValue): ConfigValue {
-  if (earlier instanceof Map && later instanceof Map) return new Map([...earlier, ...later]);
-  assert(Array.isArray(earlier) && Array.isArray(later), 'only lists and maps collect');
-  return [...earlier, ...later];
+function collect(parts: readonly ConfigValue[]): ConfigValue {
+  if (parts.every((part) => Array.isArray(part))) return ([] as string[]).concat(...parts);
+  const merged = new Map();
+  for (const part of parts) {
+    assert(part instanceof Map, 'only lists and maps collect');
+    for (const [name, value] of part) merged.set(name, value);
+  }
+  return merged;
 }
 
 /** Where a value came from, for people: a file and line, a flag, or an environment variable. */

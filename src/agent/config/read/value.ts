@@ -3,6 +3,7 @@ import { formatDuration, parseDuration } from '../../../base/duration.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { NAME } from '../../../base/text.ts';
+import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import {
   type Block,
   type BlockFields,
@@ -27,6 +28,9 @@ export interface Mistake {
   readonly go?: string;
   readonly hint?: string;
 }
+
+/** Errors that are reported for one file. Decoding stops there, because an error costs far more than a value. */
+export const MAX_MISTAKES = 50;
 
 function mistake(at: number, text: string): Mistake {
   return { code: 'ERR_CONFIG_DECODE', at, text };
@@ -85,7 +89,7 @@ export function decodeValue(
     case 'block':
       return decodeBlock(where, spec.fields, node, mistakes);
     case 'blocks':
-      return decodeBlocks(where, spec.blocks, node, mistakes);
+      return runAtOnce(decodeBlocks(where, spec.blocks, node, mistakes));
     default:
       return unreachable(spec);
   }
@@ -143,32 +147,33 @@ function decodeMap(
 /** Inside a list or an object of texts `null` is an empty one, as in Go. */
 function textOf(where: string, node: JsonNode, mistakes: Mistake[]): string {
   if (node.kind === 'string') return node.value;
-  if (node.kind !== 'null') mistakes.push(wrongType(where, 'string', 'a text', node));
+  if (node.kind !== 'null' && mistakes.length < MAX_MISTAKES)
+    mistakes.push(wrongType(where, 'string', 'a text', node));
   return '';
 }
 
 /** Named things: each a block of its own. */
-function decodeBlocks(
+export function* decodeBlocks(
   where: string,
   { noun, fields, check }: BlocksFacts,
   node: JsonNode,
   mistakes: Mistake[],
-): ReadonlyMap<string, Block> | undefined {
+): Steps<ReadonlyMap<string, Block> | undefined> {
   const entries = entriesOf(where, 'an object', node, mistakes);
-  return (
-    entries &&
-    new Map(
-      entries.map(({ at, key, value }) => {
-        const name = `${where}.${key}`;
-        if (!NAME.test(key)) mistakes.push(mistake(at, badName(name, noun)));
-        const before = mistakes.length;
-        const block = decodeBlock(name, fields, value, mistakes) ?? new Map<string, BlockValue>();
-        const fault = mistakes.length === before ? check?.(block) : undefined;
-        if (fault !== undefined) mistakes.push(mistake(at, `'${name}': ${fault}`));
-        return [key, block] as const;
-      }),
-    )
-  );
+  if (entries === undefined) return undefined;
+  const blocks = new Map<string, Block>();
+  for (const { at, key, value } of entries) {
+    if (mistakes.length >= MAX_MISTAKES) break;
+    const name = `${where}.${key}`;
+    if (!NAME.test(key)) mistakes.push(mistake(at, badName(name, noun)));
+    const before = mistakes.length;
+    const block = decodeBlock(name, fields, value, mistakes) ?? new Map<string, BlockValue>();
+    const fault = mistakes.length === before ? check?.(block) : undefined;
+    if (fault !== undefined) mistakes.push(mistake(at, `'${name}': ${fault}`));
+    blocks.set(key, block);
+    yield;
+  }
+  return blocks;
 }
 
 function badName(where: string, noun: string): string {
@@ -186,6 +191,7 @@ function decodeBlock(
   if (entries === undefined) return undefined;
   const block = new Map<string, BlockValue>();
   for (const entry of entries) {
+    if (mistakes.length >= MAX_MISTAKES) break;
     const name = entry.key.toLowerCase();
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
     if (field === undefined) {

@@ -4,6 +4,7 @@ import { CodedError } from '../../../base/errors.ts';
 import type { SupervisedSpec } from '../../../handlers/supervised.ts';
 import { isOpenToWriters, writableByOthers } from '../../../system/place.ts';
 import { foreignWriters } from '../../../system/scripts/script-files.ts';
+import { mapSteps, type Steps } from '../../../system/time-slices.ts';
 import type { AgentSettings } from '../settings.ts';
 
 /**
@@ -34,24 +35,30 @@ export function refuseOtherWriters(path: string): void {
 }
 
 /** Warnings about programs of root's agent that others can change. */
-export function programNotes(
+export function* programNotes(
   settings: Pick<AgentSettings, 'handlers' | 'supervised' | 'checks' | 'renderers'>,
-): readonly string[] {
+): Steps<readonly string[]> {
   const { handlers, supervised, checks, renderers } = settings;
   const programs: readonly Program[] = [
     ...handlers.map(({ kind, command }) => ({
       what: `event handler '${command}'`,
       command: kind === 'module' ? [resolve(command)] : ['sh', '-c', command],
     })),
-    ...supervised.map((spec) => ({ ...spec, what: `handler '${spec.name}'` })),
+    ...supervised.map(({ name, command, directory, user }) => ({
+      what: `handler '${name}'`,
+      command,
+      directory,
+      user,
+    })),
     ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
     ...renderers.flatMap(({ name, commands }) =>
       Object.values(commands).map((command) => ({ what: `renderer '${name}'`, command: command ?? [] })),
     ),
   ];
-  return programs.flatMap(({ what, command, directory, user }) =>
+  const notes = yield* mapSteps(programs, ({ what, command, directory, user }) =>
     foreignWriters(command, directory, user?.uid).map((text) => `Warning: ${what}: ${text}`),
   );
+  return notes.flat();
 }
 
 type Program = Pick<SupervisedSpec, 'command'> &

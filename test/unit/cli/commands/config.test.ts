@@ -6,7 +6,7 @@ import { run } from '../fake-context.ts';
 
 const directory = folderOfFile();
 
-function file(name: string, content: string): string {
+function file(name: string, content: string | Buffer): string {
   const path = join(directory, name);
   writeFileSync(path, content);
   chmodSync(path, 0o600);
@@ -26,6 +26,45 @@ describe('config check', () => {
       code: 0,
       stdout: 'ok: an agent would start with 4 keys from 1 file, 1 from flags\n',
       stderr: '',
+    });
+  });
+
+  it('warns when a file overrides a value from another file, without showing the values', async () => {
+    const first = file(
+      'first.yaml',
+      'rpc_auth: one\ntags: { role: web, dc: a }\nretry_join: [a]\nprofile: wan',
+    );
+    const second = file(
+      'second.json',
+      '{"tags": {"role": "db", "dc": "a"},\n"rpc_auth": "two", "retry_join": ["b"], "profile": "wan"}',
+    );
+    const { code, stdout } = await run(['config', 'check', '-json', '-bind=127.0.0.1', first, second]);
+    expect(code).toBe(0);
+    expect(JSON.parse(stdout).warnings).toEqual([
+      `${second}:2: 'rpc_auth' overrides the value from ${first}:1`,
+      `${second}:1: 'tags.role' overrides the value from ${first}:2`,
+    ]);
+  });
+
+  describe.each([
+    ['-config-file', 'saved.json', '{ "node_name": "web1" }'],
+    ['-config-file', 'saved.yaml', 'node_name: web1'],
+    ['-keyring-file', 'saved.keyring', `["${KEY}"]`],
+    ['-encrypt-key-file', 'saved.key', KEY],
+    ['-tags-file', 'saved.tags', '{ "role": "web" }'],
+  ])('with %s %s', (flag, name, text) => {
+    const check = (bytes: Buffer) =>
+      run(['config', 'check', '-bind=127.0.0.1', `${flag}=${file(name, bytes)}`]);
+
+    it('accepts UTF-16, as PowerShell writes it', async () => {
+      expect(await check(Buffer.from(`\ufeff${text}\r\n`, 'utf16le'))).toMatchObject({ code: 0, stderr: '' });
+    });
+
+    it('rejects Latin-1, and names the file, the line and the encoding', async () => {
+      const { code, stderr } = await check(Buffer.from(`${text}\n# Zürich`, 'latin1'));
+      expect(code).toBe(1);
+      expect(stderr).toContain(name);
+      expect(stderr).toContain('line 2 is not valid UTF-8: it is probably Windows-1252 or Latin-1');
     });
   });
 

@@ -21,32 +21,32 @@ function tokenFile(mode: number): string {
 }
 
 describe('the HTTP server', () => {
-  it.each(['', 'none'])('is off with %j', (address) => {
-    expect(settings(address)).toBeUndefined();
+  it.each(['', 'none'])('is off with %j', async (address) => {
+    expect(await settings(address)).toBeUndefined();
   });
 
   it.each(['127.0.0.1:7470', '127.9.9.9:7470', '[::1]:7470', 'localhost:7470'])(
     'needs no token at %s',
-    (address) => {
-      expect(settings(address)).toMatchObject({ port: 7470, token: '' });
+    async (address) => {
+      expect(await settings(address)).toMatchObject({ port: 7470, token: '' });
     },
   );
 
   it.each(['0.0.0.0:7470', ':7470', '10.0.0.1:7470', '[::]:7470', 'db1:7470', '127.0.0.1.example:7470'])(
     'needs one at %s, where other hosts reach it',
-    (address) => {
-      expect(() => settings(address)).toThrow(
+    async (address) => {
+      await expect(settings(address)).rejects.toThrow(
         /needs? a token: .* http_token_file; or listen on 127\.0\.0\.1:7470$/,
       );
-      expect(settings(address, tokenFile(0o600))).toMatchObject({ port: 7470, token: 's3cret' });
+      expect(await settings(address, tokenFile(0o600))).toMatchObject({ port: 7470, token: 's3cret' });
     },
   );
 
-  it('takes no token that every user can read', () => {
-    expect(() => settings('0.0.0.0:7470', tokenFile(0o644))).toThrow('Invalid http_token_file: ');
+  it('takes no token that every user can read', async () => {
+    await expect(settings('0.0.0.0:7470', tokenFile(0o644))).rejects.toThrow('Invalid http_token_file: ');
   });
 
-  it.each(['7470', '127.0.0.1', '127.0.0.1:x', '::1:7470'])('is not at %s', (address) => {
-    expect(() => settings(address)).toThrow('write it like 127.0.0.1:7470');
+  it.each(['7470', '127.0.0.1', '127.0.0.1:x', '::1:7470'])('is not at %s', async (address) => {
+    await expect(settings(address)).rejects.toThrow('write it like 127.0.0.1:7470');
   });
 });

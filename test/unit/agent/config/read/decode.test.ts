@@ -52,8 +52,8 @@ describe('a configuration file', () => {
     ]);
   });
 
-  it('may start with a byte order mark, and what follows the object is ignored', () => {
-    expect(decode('\ufeff{"bind":"b"} trailing')).toHaveLength(1);
+  it('ignores what follows the object', () => {
+    expect(decode('{"bind":"b"} trailing')).toHaveLength(1);
   });
 
   it('may have comments, and a comma after the last of a list or an object', () => {
@@ -136,7 +136,6 @@ describe('a configuration file', () => {
 
   it.each([
     ['[1]', "'' expected a map, got 'slice' (c.json:1:1)\n\n    1 | [1]\n      | ^"],
-    ['', 'EOF (c.json:1:1)'],
     ['{"a":', 'unexpected EOF (c.json:1:6)\n\n    1 | {"a":\n      |      ^'],
     [
       '{x}',

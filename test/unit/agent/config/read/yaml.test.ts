@@ -5,6 +5,8 @@ import { syntaxOf } from '../../../../../src/agent/config/read/syntax.ts';
 
 const YAML = await syntaxOf('c.yaml');
 
+const TOO_MANY_ALIASES = 'aliases expand to more than 100000 values or 4 MiB of text; use fewer aliases';
+
 function read(text: string) {
   const found = readConfig('c.yaml', text, YAML);
   return 'layer' in found ? found : { ...found, error: found.error.message };
@@ -100,6 +102,7 @@ handlers:
     ];
     const texts = [
       laughs.join('\n'),
+      `retry_join: [&a ${'x'.repeat(60_000)}, ${'*a,'.repeat(20_000)}]`,
       'a: &a [*a]',
       '? '.repeat(9999),
       '- '.repeat(9999),
@@ -107,10 +110,56 @@ handlers:
       '\n'.repeat(1 << 20),
     ];
     expect(texts.map((text) => faults(text)[0]?.replace(/^\S+ /, ''))).toEqual([
-      'aliases repeat too much',
-      ...Array(4).fill('exceeded max depth'),
+      TOO_MANY_ALIASES,
+      TOO_MANY_ALIASES,
+      '*a refers to a value that contains it',
+      ...Array(3).fill('exceeded max depth'),
       'a YAML file may have 128 KiB; a larger one can be JSON',
     ]);
+  });
+});
+
+describe('YAML anchors', () => {
+  function firstValue(text: string): unknown {
+    const found = read(text);
+    return 'layer' in found ? found.layer[0]?.value : found.error;
+  }
+
+  const mapOf = (entries: object) => new Map(Object.entries(entries));
+
+  it('merge with <<, where own keys take precedence, then earlier mappings', () => {
+    const text = `handlers:
+  a: &a { run: a, timeout: 1s }
+  b: &b { <<: *a, run: b, directory: /b }
+  c: { timeout: 3s, <<: [*a, *b] }`;
+    expect(firstValue(text)).toEqual(
+      mapOf({
+        a: mapOf({ run: 'a', timeout: 1_000 }),
+        b: mapOf({ run: 'b', timeout: 1_000, directory: '/b' }),
+        c: mapOf({ run: 'a', timeout: 3_000, directory: '/b' }),
+      }),
+    );
+  });
+
+  it('merge under a YAML 1.1 directive, but not through a quoted key', () => {
+    expect(firstValue('%YAML 1.1\n---\ntags: { <<: { a: b } }')).toEqual(mapOf({ a: 'b' }));
+    expect(firstValue('tags: { "<<": a }')).toEqual(mapOf({ '<<': 'a' }));
+  });
+
+  it('reject a merge key whose value is not a mapping', () => {
+    expect(faults('tags: { <<: base }')).toEqual([
+      "1:13 the merge key '<<' takes a mapping or a list of mappings, as in '<<: *base'",
+    ]);
+  });
+
+  it('resolve to the latest definition before the alias', () => {
+    const text = `handlers:
+  a: &a { run: &run first }
+  b: { run: &run second }
+  c: *a
+  d: { run: *run }`;
+    const [first, second] = [mapOf({ run: 'first' }), mapOf({ run: 'second' })];
+    expect(firstValue(text)).toEqual(mapOf({ a: first, b: second, c: first, d: second }));
   });
 });
 

@@ -1,0 +1,29 @@
+import { isDeepStrictEqual } from 'node:util';
+import { specOf } from '../table/table.ts';
+import { type ConfigLayer, entriesByKey, type Origin } from './merge.ts';
+
+/**
+ * Describes each value that a later file replaces with a different one. Tags, handlers and other named entries are compared by
+ * name. The notes omit the values, which may be secrets.
+ */
+export function overrideNotes(files: readonly ConfigLayer[]): readonly string[] {
+  const notes: string[] = [];
+  for (const [key, entries] of entriesByKey(files)) {
+    if (specOf(key).merge === 'append') continue;
+    const current = new Map<string, { readonly value: unknown; readonly origin: Origin }>();
+    for (const { value: stated, origin } of entries) {
+      const settings: readonly (readonly [string, unknown])[] =
+        stated instanceof Map
+          ? [...stated].map(([name, value]) => [`${key}.${name}`, value])
+          : [[key, stated]];
+      for (const [name, value] of settings) {
+        const earlier = current.get(name);
+        if (earlier !== undefined && !isDeepStrictEqual(earlier.value, value)) {
+          notes.push(`${origin.at}: '${name}' overrides the value from ${earlier.origin.at}`);
+        }
+        current.set(name, { value, origin });
+      }
+    }
+  }
+  return notes;
+}

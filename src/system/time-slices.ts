@@ -1,0 +1,45 @@
+import { setImmediate } from 'node:timers/promises';
+
+/** Cooperative scheduling for long computations, so that gossip continues while they run. */
+
+/** A computation that yields wherever it may be interrupted. */
+export type Steps<T> = Generator<void, T, void>;
+
+const SLICE_MS = 10;
+
+/** Lets timers and sockets be served. One `setImmediate` can return before either, depending on the current phase. */
+export async function yieldToEventLoop(): Promise<void> {
+  await setImmediate();
+  await setImmediate();
+}
+
+/** Runs a computation, and yields to the event loop after each time slice. */
+export async function runInSlices<T>(steps: Steps<T>): Promise<T> {
+  let sliceEnd = performance.now() + SLICE_MS;
+  for (;;) {
+    const step = steps.next();
+    if (performance.now() >= sliceEnd) {
+      await yieldToEventLoop();
+      sliceEnd = performance.now() + SLICE_MS;
+    }
+    if (step.done) return step.value;
+  }
+}
+
+/** Runs a computation without interruption. */
+export function runAtOnce<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** Like `Array.prototype.map`, with a step for each item. */
+export function* mapSteps<T, U>(items: Iterable<T>, convert: (item: T) => U): Steps<U[]> {
+  const results: U[] = [];
+  for (const item of items) {
+    results.push(convert(item));
+    yield;
+  }
+  return results;
+}
