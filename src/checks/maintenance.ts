@@ -1,8 +1,7 @@
 import { messageOf } from '../base/errors.ts';
-import { jsonIn } from '../base/text.ts';
 import { type MaintRecord, type MaintRequest, plainReason } from '../events/maint.ts';
 import { MAINT_TAG } from '../events/service.ts';
-import { readFile, removeIfThere, replaceFile } from '../system/files.ts';
+import { StateFile } from '../system/state-file.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 
 /** The clock may be set, so the end is looked for again and again. */
@@ -162,9 +161,11 @@ export class Maintenance {
     const { path, warn } = this.#parts;
     if (path === '') return;
     try {
-      if (this.#kept === undefined) removeIfThere(path);
-      else replaceFile(path, `${JSON.stringify(this.#kept)}\n`, 0o600);
+      const file = new StateFile(path, warn);
+      const kept = this.#kept;
       this.#trouble = '';
+      if (kept === undefined) file.remove();
+      else if (file.write(() => [kept]) === undefined) this.#trouble = `a newer release wrote '${path}'`;
     } catch (error) {
       this.#trouble = messageOf(error);
       warn(`The maintenance of this node cannot be kept over a restart: ${this.#trouble}`);
@@ -175,9 +176,9 @@ export class Maintenance {
     const { path, warn } = this.#parts;
     if (path === '') return undefined;
     try {
-      const found = readFile(path);
+      const found = new StateFile(path, warn).read();
       if (found === undefined) return undefined;
-      const kept = jsonIn(found.bytes.toString('utf8'));
+      const [kept] = found.values;
       if (isKept(kept)) return kept;
       throw new Error('it is no record of a maintenance');
     } catch (error) {

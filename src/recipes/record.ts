@@ -5,6 +5,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { textMap } from '../base/text.ts';
 import { decodeText } from '../system/decode-text.ts';
 import { isSidecarFile } from '../system/read-text.ts';
+import { STATE_VERSION, versionOf } from '../system/state-file.ts';
 import type { Choice } from './options.ts';
 
 /** The record of what `recipe add` wrote: which recipe, what was chosen, and how the files looked. */
@@ -35,6 +36,7 @@ export function recordPath(directory: string, name: string): string {
 /** The text of a record. */
 export function recordText({ recipe, choice, target, files }: Installed): string {
   const record = {
+    version: STATE_VERSION,
     recipe,
     set: Object.fromEntries(choice.values),
     ...(choice.tags && { tags: Object.fromEntries(choice.tags) }),
@@ -54,6 +56,11 @@ export function readRecord(directory: string, name: string): Installed | undefin
   if (!existsSync(path)) return undefined;
   try {
     const root = JSON.parse(decodeText(readFileSync(path))) as Readonly<Record<string, unknown>>;
+    if (versionOf(root) > STATE_VERSION) {
+      throw new Error(
+        `a newer release wrote it (format version ${versionOf(root)}), so upgrade reeve to use it`,
+      );
+    }
     const { recipe, target = '', tags } = root;
     if (typeof recipe !== 'string' || typeof target !== 'string') throw new Error("it has no 'recipe'");
     const map = (key: string): ReadonlyMap<string, string> =>

@@ -1,14 +1,10 @@
 import type { FileHandle } from 'node:fs/promises';
 import { messageOf } from '../base/errors.ts';
-import { jsonIn } from '../base/text.ts';
-import { openToAppend, readFile, replaceFile } from './files.ts';
+import { openToAppend } from './files.ts';
+import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts';
 
-/** Only the agent's user reads it: records may hold what handlers printed. */
-const MODE = 0o600;
 /** Grown by this much beyond what is worth keeping, the file is written anew. */
 const MIN_SLACK_BYTES = 1 << 20;
-/** A file larger than this is not one of ours. */
-const MAX_FILE_BYTES = 64 << 20;
 /** What may wait for a slow disk; beyond it lines are left out, and the file is written anew when the disk is back. */
 const MAX_PENDING_BYTES = 4 << 20;
 
@@ -40,6 +36,7 @@ export interface RecordFileOptions<T> {
  */
 export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
   readonly #options: RecordFileOptions<T>;
+  readonly #state: StateFile;
   #file: FileHandle | undefined;
   #pending = '';
   #all: () => readonly T[] = () => [];
@@ -53,26 +50,27 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
 
   constructor(options: RecordFileOptions<T>) {
     this.#options = options;
+    this.#state = new StateFile(options.path, options.warn, 'lines');
   }
 
   load(): readonly T[] {
     const { path, what, isRecord, warn } = this.#options;
-    let text: string;
+    let found: ReturnType<StateFile['read']>;
     try {
-      const found = readFile(path, MAX_FILE_BYTES);
-      if (found === undefined) return [];
-      text = found.bytes.toString('utf8');
+      found = this.#state.read();
     } catch (error) {
       warn(`The ${what} cannot be read, it starts anew: ${messageOf(error)}`);
+    }
+    if (found === undefined) {
+      // The first write must not append: only a rewrite checks whether the file has a newer version.
       this.#stale = true;
       return [];
     }
+    const { text, values } = found;
     this.#sizeBytes = Buffer.byteLength(text);
     const records = new Map<number, T>();
     let lost = 0;
-    for (const line of text.split('\n')) {
-      if (line === '') continue;
-      const record = jsonIn(line);
+    for (const record of values) {
       if (isRecord(record)) records.set(record.id, record);
       else lost += 1;
     }
@@ -89,7 +87,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     this.#all = all;
     if (this.#closed) return Promise.resolve();
     if (this.#failing && performance.now() < this.#retryAt) return Promise.resolve();
-    const line = `${JSON.stringify(record)}\n`;
+    const line = versionedLine(record);
     if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#stale = true;
     else this.#pending += line;
     this.#writing ??= this.#write();
@@ -134,7 +132,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   }
 
   #needsRewrite(text: string): boolean {
-    const limit = Math.min(MIN_SLACK_BYTES + 2 * this.#keptBytes, MAX_FILE_BYTES);
+    const limit = Math.min(MIN_SLACK_BYTES + 2 * this.#keptBytes, MAX_STATE_FILE_BYTES);
     return this.#stale || this.#sizeBytes + text.length > limit;
   }
 
@@ -147,14 +145,11 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
 
   /** Whole or not at all, and on the disk before it takes the old one's place. */
   async #rewrite(): Promise<void> {
-    const text = this.#all()
-      .map((record) => `${JSON.stringify(record)}\n`)
-      .join('');
-    replaceFile(this.#options.path, text, MODE);
+    const size = this.#state.write(this.#all);
     await this.#file?.close().catch(() => {});
     this.#file = undefined;
-    this.#sizeBytes = Buffer.byteLength(text);
+    this.#sizeBytes = size ?? 0;
     this.#keptBytes = this.#sizeBytes;
-    this.#stale = false;
+    this.#stale = size === undefined;
   }
 }

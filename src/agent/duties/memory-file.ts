@@ -1,34 +1,30 @@
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { jsonIn } from '../../base/text.ts';
 import type { DutyMemory } from '../../duties/duties.ts';
 import { seenLatelyIn } from '../../policy/cluster-memory.ts';
-import { readFile, replaceFile } from '../../system/files.ts';
+import { StateFile } from '../../system/state-file.ts';
 
 /** In the state directory. */
 const FILE = 'duties.json';
-/** More than a cluster of 100,000 members takes. */
-const LARGEST_BYTES = 64 << 20;
 
 /** What the next start should know of duties. Trouble with the file is told once, and stops nothing. */
 export class DutyMemoryFile {
-  readonly #path: string;
+  readonly #file: StateFile | undefined;
   readonly #now: () => Date;
   readonly #warn: (text: string) => void;
   #isInTrouble = false;
 
   /** @param directory the state directory; empty for none */
   constructor(directory: string, now: () => Date, warn: (text: string) => void) {
-    this.#path = directory === '' ? '' : join(directory, FILE);
+    this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
     this.#now = now;
     this.#warn = warn;
   }
 
   read(): DutyMemory | undefined {
-    if (this.#path === '') return undefined;
     try {
-      const found = readFile(this.#path, LARGEST_BYTES);
-      return found && memoryOf(jsonIn(found.bytes.toString('utf8')), this.#now().getTime());
+      const found = this.#file?.read();
+      return found && memoryOf(found.values[0], this.#now().getTime());
     } catch (error) {
       this.#trouble(error);
       return undefined;
@@ -36,10 +32,9 @@ export class DutyMemoryFile {
   }
 
   write({ held, seen }: DutyMemory): void {
-    if (this.#path === '') return;
     const content = { at: this.#now().getTime(), held: Object.fromEntries(held), seen };
     try {
-      replaceFile(this.#path, `${JSON.stringify(content)}\n`);
+      this.#file?.write(() => [content]);
       this.#isInTrouble = false;
     } catch (error) {
       this.#trouble(error);
@@ -49,7 +44,7 @@ export class DutyMemoryFile {
   #trouble(error: unknown): void {
     if (this.#isInTrouble) return;
     this.#isInTrouble = true;
-    this.#warn(`${this.#path}: ${messageOf(error)}; after a restart this node gives its duties away`);
+    this.#warn(`${this.#file?.path}: ${messageOf(error)}; after a restart this node gives its duties away`);
   }
 }
 

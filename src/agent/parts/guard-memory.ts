@@ -2,12 +2,10 @@ import { dirname, join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { seenLatelyIn } from '../../policy/cluster-memory.ts';
 import type { KeptMemory, MemoryStore } from '../../policy/governance.ts';
-import { makePrivateDirectory, readFile, replaceFile } from '../../system/files.ts';
+import { makePrivateDirectory } from '../../system/files.ts';
+import { StateFile } from '../../system/state-file.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
-
-/** A file larger than any that is written here: 100,000 names of 128 bytes, twice. */
-const LARGEST_BYTES = 64 << 20;
 
 /** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
 export class GuardMemory implements MemoryStore {
@@ -24,8 +22,8 @@ export class GuardMemory implements MemoryStore {
     const path = this.#path(name);
     if (path === undefined) return undefined;
     try {
-      const found = readFile(path, LARGEST_BYTES);
-      return found && memoryOf(JSON.parse(found.bytes.toString('utf8')), this.#now());
+      const found = this.#file(path).read();
+      return found && memoryOf(found.values[0], this.#now());
     } catch (error) {
       this.#warn(path, error);
       return undefined;
@@ -39,11 +37,15 @@ export class GuardMemory implements MemoryStore {
     const at = this.#now();
     try {
       makePrivateDirectory(dirname(path));
-      replaceFile(path, `${JSON.stringify({ at, applied, seen, foreign })}\n`);
+      this.#file(path).write(() => [{ at, applied, seen, foreign }]);
       this.#warned = false;
     } catch (error) {
       this.#warn(path, error);
     }
+  }
+
+  #file(path: string): StateFile {
+    return new StateFile(path, (text) => this.#context.log.write('WARN', 'agent', oneLine(text)));
   }
 
   #path(name: string): string | undefined {
@@ -67,7 +69,7 @@ export class GuardMemory implements MemoryStore {
 
 /** A memory from JSON; a clock that was set back makes nothing younger than it was. Throws for anything else. */
 function memoryOf(found: unknown, now: number): KeptMemory {
-  const { at, applied, seen, foreign } = found as Readonly<Record<string, unknown>>;
+  const { at, applied, seen, foreign } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen))
     throw new Error('no memory of guards');
   const agoMs = Math.max(0, now - at);

@@ -3,6 +3,7 @@ import type { HealthProblem, HealthRecord } from '../../events/health.ts';
 import type { MaintRecord } from '../../events/maint.ts';
 import { type HandlerRecord, shownHandler } from '../../events/runs.ts';
 import { listed } from '../../history/words.ts';
+import { describeNewerFile, newerStateFiles } from '../../system/state-file.ts';
 import type { AgentContext } from '../context.ts';
 import { strangersFound } from '../search/strangers.ts';
 import { hasNobodyToJoin } from './cluster.ts';
@@ -43,6 +44,7 @@ export function healthOf(sources: HealthSources): HealthRecord {
     ...fileProblems(sources),
     ...handlerProblems(sources),
     ...snapshotProblems(sources),
+    ...stateProblems(),
     ...settingProblems(sources),
   ];
   const isCritical = problems.some(({ severity }) => severity === 'critical');
@@ -189,6 +191,14 @@ function settingProblems({ needsRestart }: HealthSources): readonly HealthProble
   return [
     { what: 'settings', severity: 'warning', text, next: "restart this agent: 'systemctl restart reeve'" },
   ];
+}
+
+function stateProblems(): readonly HealthProblem[] {
+  return newerStateFiles().map((file) => ({
+    what: 'state',
+    severity: 'warning',
+    ...describeNewerFile(file),
+  }));
 }
 
 function snapshotProblems({ cluster }: HealthSources): readonly HealthProblem[] {

@@ -1,7 +1,6 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { jsonIn } from '../../base/text.ts';
 import { Checks, type Probed } from '../../checks/checks.ts';
 import { httpProbe, OUTPUT_BYTES, tcpProbe } from '../../checks/probes/network.ts';
 import { unitProbe } from '../../checks/probes/unit.ts';
@@ -9,8 +8,8 @@ import type { CheckSpec } from '../../checks/spec.ts';
 import type { CheckRecord } from '../../events/checks.ts';
 import { VERDICTS, type Verdict } from '../../events/service.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
-import { readFile, replaceFile } from '../../system/files.ts';
 import { exitText } from '../../system/programs.ts';
+import { StateFile } from '../../system/state-file.ts';
 import { SYSTEM_CLOCK } from '../../system/timers.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
@@ -27,7 +26,7 @@ type Context = Pick<AgentContext, 'world' | 'log' | 'history'>;
 export class AgentChecks {
   readonly #checks: Checks;
   readonly #context: Context;
-  readonly #path: string;
+  readonly #file: StateFile | undefined;
   readonly #verdicts = new Map<string, Verdict>();
   #settings: AgentSettings;
   #handlers: HandlerRunner | undefined;
@@ -36,7 +35,8 @@ export class AgentChecks {
     const { state_dir: directory } = settings.config.values;
     this.#settings = settings;
     this.#context = context;
-    this.#path = directory === '' ? '' : join(directory, FILE);
+    const warn = (text: string): void => context.log.write('WARN', 'agent', oneLine(text));
+    this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
     const before = this.#read();
     this.#checks = new Checks(
       {
@@ -136,12 +136,11 @@ export class AgentChecks {
   }
 
   #save(): void {
-    if (this.#path === '') return;
     try {
       const at = this.#context.world.now().getTime();
       const names = this.#settings.checks.map(({ spec }) => spec.name);
       const verdicts = Object.fromEntries([...this.#verdicts].filter(([name]) => names.includes(name)));
-      replaceFile(this.#path, `${JSON.stringify({ at, verdicts })}\n`, 0o600);
+      this.#file?.write(() => [{ at, verdicts }]);
     } catch (error) {
       this.#context.log.write('WARN', 'agent', oneLine(`What checks say is not kept: ${messageOf(error)}`));
     }
@@ -150,9 +149,8 @@ export class AgentChecks {
   /** Nothing from before the host was started: its services were started anew as well. */
   #read(): ReadonlyMap<string, Verdict> {
     const none = new Map<string, Verdict>();
-    if (this.#path === '') return none;
     try {
-      const found = jsonIn(readFile(this.#path)?.bytes.toString('utf8') ?? '');
+      const found = this.#file?.read()?.values[0];
       const { at, verdicts } = (found ?? {}) as Readonly<Record<string, unknown>>;
       const bootedAt = this.#context.world.now().getTime() - uptime() * 1_000;
       if (typeof at !== 'number' || at < bootedAt) return none;

@@ -144,6 +144,12 @@ function decode(path: string, { bytes }: FileState): Journal {
   const middle = Number(beforeLength);
   const whole = middle + Number(afterLength) === body.length && digestOf(body) === digest;
   if (magic === MAGIC && whole) return { before: body.subarray(0, middle), after: body.subarray(middle) };
+  if (magic !== MAGIC && /^reeve-journal-\d+$/.test(magic ?? '')) {
+    throw new CodedError(
+      'ERR_RENDER_JOURNAL',
+      `${path} has the newer format '${magic}', so the interrupted write cannot be repaired and nothing is rendered. Upgrade reeve again, or check the target file and remove the journal`,
+    );
+  }
   throw new CodedError(
     'ERR_RENDER_JOURNAL',
     `${path} is no journal of ours: look at the file it belongs to, then remove it`,

@@ -1,0 +1,127 @@
+import { type Stats, statSync } from 'node:fs';
+import { jsonIn } from '../base/text.ts';
+import { isSameFile, readFile, removeIfThere, replaceFile } from './files.ts';
+
+/**
+ * The format version of reeve's own state files. It is the field `version` of a JSON file, and of every line of a JSON Lines
+ * file. Releases that predate it ignore an unknown field, whereas a header line would be an error after a rollback.
+ * Raise it only for a change that the previous release would misread.
+ */
+export const STATE_VERSION = 1;
+
+/** More than the largest state file of a cluster with 100,000 members. */
+export const MAX_STATE_FILE_BYTES = 64 << 20;
+
+/** Only the agent's user may read state: it can contain the output of handlers. */
+const STATE_FILE_MODE = 0o600;
+
+/** A state file that a newer release wrote. */
+export interface NewerFile {
+  readonly path: string;
+  readonly version: number;
+}
+
+/** The newer files that this process has found, by path. `stats` saves reading an unchanged file again before each write. */
+const newerFiles = new Map<string, NewerFile & { readonly stats: Stats }>();
+
+/** The state files that this process does not use because of their version. */
+export function newerStateFiles(): readonly NewerFile[] {
+  return [...newerFiles.values()].filter(({ path }) => statsOf(path) !== undefined);
+}
+
+/** The problem and its consequence, and the fix, for the log and for `health`. */
+export function describeNewerFile({ path, version }: NewerFile): { text: string; next: string } {
+  return {
+    text: `state file '${path}' has format version ${version}, but this release supports only version ${STATE_VERSION}; the agent leaves the file untouched and does not keep this state across restarts`,
+    next: 'upgrade reeve again, or move the file away and restart the agent to discard that state',
+  };
+}
+
+/** The format version of a JSON value. A missing version means the current format. */
+export function versionOf(json: unknown): number {
+  const version = Number((json as { readonly version?: unknown } | null | undefined)?.version);
+  return Number.isNaN(version) ? STATE_VERSION : version;
+}
+
+/** One line of JSON with the current format version. */
+export function versionedLine(content: object): string {
+  return `${JSON.stringify({ version: STATE_VERSION, ...content })}\n`;
+}
+
+/** A state file that holds one JSON value, or one per line. It is never used or changed if a newer release wrote it. */
+export class StateFile {
+  readonly path: string;
+  readonly #warn: (text: string) => void;
+  readonly #layout: 'json' | 'lines';
+
+  /** @param warn called once for a file with a newer version */
+  constructor(path: string, warn: (text: string) => void, layout: 'json' | 'lines' = 'json') {
+    this.path = path;
+    this.#warn = warn;
+    this.#layout = layout;
+  }
+
+  /**
+   * The file's text and its values without their version; text that is not JSON gives the value undefined. Returns undefined
+   * if the file is missing or newer. Throws as `readFile` does.
+   */
+  read(): { readonly text: string; readonly values: readonly unknown[] } | undefined {
+    const { path } = this;
+    const found = readFile(path, MAX_STATE_FILE_BYTES);
+    const wasNewer = newerFiles.delete(path);
+    if (found === undefined) return undefined;
+    const text = found.bytes.toString('utf8');
+    const parts = this.#layout === 'json' ? [text] : text.split('\n').filter((line) => line !== '');
+    const values = parts.map((part) => jsonIn(part));
+    const version = values.reduce<number>((highest, value) => Math.max(highest, versionOf(value)), 0);
+    if (version <= STATE_VERSION) return { text, values: values.map(withoutVersion) };
+    newerFiles.set(path, { path, version, stats: found.stats });
+    const { text: problem, next } = describeNewerFile({ path, version });
+    if (!wasNewer) this.#warn(`The ${problem}. To fix this, ${next}`);
+    return undefined;
+  }
+
+  /** Checks the file as it is now: it may have been unreadable at startup, or restored from a backup since. */
+  isNewer(): boolean {
+    const known = newerFiles.get(this.path)?.stats;
+    const now = known && statsOf(this.path);
+    if (isSameFile(known, now) && known?.ctimeMs === now?.ctimeMs) return true;
+    try {
+      this.read();
+    } catch {
+      // The last finding stands. If the file is not known to be newer, the write that follows repairs it or reports the error.
+    }
+    return newerFiles.has(this.path);
+  }
+
+  /**
+   * Replaces the file atomically with these values. Throws as `replaceFile` does.
+   *
+   * @returns the size in bytes, or undefined if the file is newer and was left untouched
+   */
+  write(values: () => readonly object[]): number | undefined {
+    if (this.isNewer()) return undefined;
+    const bytes = Buffer.from(values().map(versionedLine).join(''));
+    replaceFile(this.path, bytes, STATE_FILE_MODE);
+    return bytes.length;
+  }
+
+  /** Removes the file unless it is newer. */
+  remove(): void {
+    if (!this.isNewer()) removeIfThere(this.path);
+  }
+}
+
+function withoutVersion(json: unknown): unknown {
+  if (typeof json !== 'object' || json === null || !('version' in json)) return json;
+  const { version: _version, ...content } = json;
+  return content;
+}
+
+function statsOf(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch {
+    return undefined;
+  }
+}
