@@ -15,7 +15,16 @@ function render(template: Buffer, members: Buffer) {
   };
   const hosts = { template: file('t.liquid', template), target: join(folder, 'hosts') };
   const config = file('c.json', JSON.stringify({ renderers: { hosts } }));
-  return run(['render', 'hosts', '-dry-run', '-members', file('m.json', members), '-config-file', config]);
+  return run([
+    'render',
+    'hosts',
+    '-dry-run',
+    '-diff',
+    '-members',
+    file('m.json', members),
+    '-config-file',
+    config,
+  ]);
 }
 
 it.each(['utf8', 'utf16le'] as const)(
@@ -23,8 +32,8 @@ it.each(['utf8', 'utf16le'] as const)(
   async (encoding) => {
     const saved = (text: string) => Buffer.from(`\ufeff${text}`, encoding);
     expect(await render(saved(TEMPLATE), saved(MEMBERS))).toMatchObject({
-      code: 0,
-      stdout: '10.0.0.1 web1 # Zürich\n',
+      code: 2,
+      stdout: expect.stringContaining('\n+10.0.0.1 web1 # Zürich\n'),
     });
   },
 );
