@@ -60,10 +60,11 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
       found = this.#state.read();
     } catch (error) {
       warn(`The ${what} cannot be read, it starts anew: ${messageOf(error)}`);
+      this.#stale = true;
     }
     if (found === undefined) {
-      // The first write must not append: only a rewrite checks whether the file has a newer version.
-      this.#stale = true;
+      // Nothing may be appended to a newer file. A stale file is rewritten instead, and a rewrite checks the version.
+      this.#stale ||= this.#state.isNewer();
       return [];
     }
     const { text, values } = found;
