@@ -33,7 +33,7 @@ export interface WhyFacts {
 /** The same, and what everybody needs of it. */
 export interface Case extends WhyFacts {
   readonly member: KnownMember | undefined;
-  /** Everything about the member, and what it said of others; oldest first. */
+  /** The entries about the member, oldest first. */
   readonly story: readonly HistoryEntry[];
 }
 

@@ -59,9 +59,11 @@ function causeOf(
   others: readonly KnownMember[],
   trait: string | undefined,
 ): Cause {
+  // What its port answers now outranks what was seen earlier.
+  if (facts.port === 'refused') return 'process';
   if (speaking(facts, entry).length > 0) return 'one-way';
   if (facts.port === 'accepts') return 'apart';
-  if (facts.port === 'refused' || wasRefused(facts, entry)) return 'process';
+  if (facts.port !== 'silent' && wasRefused(facts, entry)) return 'process';
   const alive = facts.members.filter(({ name, status }) => status === 'alive' && name !== facts.self);
   if (others.length >= MANY && others.length >= alive.length) return 'this-side';
   if (others.length >= MANY || trait !== undefined) return 'together';
@@ -85,15 +87,15 @@ function answering(facts: Case, entry: HistoryEntry): readonly string[] {
 /** Agents like ours suspect a member first, unless its host refuses connections to the agent's port. */
 function isProcessGone(facts: Case, entry: HistoryEntry): boolean {
   if (entry.proof === 'process-gone') return true;
+  // This node may also have missed the suspicion, so a port that does not refuse connections now disproves the inference.
+  if (facts.port === 'silent' || facts.port === 'accepts') return false;
   return entry.proof === 'told' && entry.tookMs === undefined && doubtsBefore(facts, entry).length === 0;
 }
 
-function doubtsBefore({ node, story }: Case, entry: HistoryEntry): readonly HistoryEntry[] {
+function doubtsBefore({ story }: Case, entry: HistoryEntry): readonly HistoryEntry[] {
   const from = timeOf(entry) - (entry.tookMs ?? DOUBT_MS) - 1_000;
   const isDoubt = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
-  const found = story.filter(
-    (one) => isDoubt(one) && one.node === node && one.id < entry.id && timeOf(one) >= from,
-  );
+  const found = story.filter((one) => isDoubt(one) && one.id < entry.id && timeOf(one) >= from);
   // Earlier ones were answered.
   return found.slice(
     Math.max(
@@ -154,10 +156,8 @@ function ending(facts: Case, entry: HistoryEntry): string {
 }
 
 /** It sends, though it is held for dead. */
-function speaking({ node, story, now }: Case, entry: HistoryEntry): readonly string[] {
-  const last = story.findLast(
-    ({ type, id, ...one }) => type === 'speaks' && one.node === node && id > entry.id,
-  );
+function speaking({ story, now }: Case, entry: HistoryEntry): readonly string[] {
+  const last = story.findLast(({ type, id }) => type === 'speaks' && id > entry.id);
   return last === undefined ? [] : [`Its packets still arrived here at ${clock(last.at, now)}.`];
 }
 

@@ -32,7 +32,10 @@ export function explainLeft(facts: Case, { address }: KnownMember): Explanation 
       next,
     };
   }
-  const failed = facts.story.findLast(({ type, id }) => type === 'failed' && id < entry.id);
+  const last = facts.story.findLast(
+    ({ type, id }) => ['join', 'leave', 'failed'].includes(type) && id < entry.id,
+  );
+  const failed = last?.type === 'failed' ? last : undefined;
   const before = failed && `Before that it was failed, since ${clock(failed.at, now)}: ${failed.text ?? ''}.`;
   const isLate = entry.proof === 'told';
   return {
@@ -61,8 +64,7 @@ export function explainLeaving({ node }: Case): Explanation {
 
 /** A name that no member has now. */
 export function explainUnknown({ node, story, members, now }: Case): Explanation {
-  const about = story.filter((entry) => entry.node === node);
-  const last = about.at(-1);
+  const last = story.at(-1);
   if (last === undefined) {
     const like = nearest(
       node,
@@ -74,7 +76,7 @@ export function explainUnknown({ node, story, members, now }: Case): Explanation
       next: ['reeve members lists all names'],
     };
   }
-  const end = about.findLast(({ type }) => type === 'failed' || type === 'leave');
+  const end = story.findLast(({ type }) => type === 'failed' || type === 'leave');
   return {
     verdict: `${node} is no member now: ${lastWord(last, now)}.`,
     sentences:

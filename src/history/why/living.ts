@@ -52,8 +52,7 @@ export function explainLiving(facts: Case, member: KnownMember): Explanation {
 
 /** A doubt that is not settled yet. */
 function suspectedNow({ node, self, story, now }: Case, { address }: KnownMember): Found {
-  const about = story.filter((entry) => entry.node === node);
-  const last = about.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
+  const last = story.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
   if (last?.type !== 'suspect') return NOTHING;
   const since = span(now.getTime() - timeOf(last));
   return {
@@ -137,7 +136,7 @@ function ownDoubts(facts: Case, { address }: KnownMember): Found {
 /** It was failed, and is back. */
 function returns({ node, self, story, now }: Case, { address }: KnownMember): Found {
   const from = now.getTime() - DAY_MS;
-  const about = story.filter((entry) => entry.node === node && timeOf(entry) >= from);
+  const about = story.filter((entry) => timeOf(entry) >= from);
   const failures = about.filter(({ type }) => type === 'failed');
   const last = failures.at(-1);
   const back = about.find(({ type, id }) => type === 'join' && id > (last?.id ?? Number.POSITIVE_INFINITY));

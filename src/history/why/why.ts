@@ -13,7 +13,9 @@ const CONFLICT_MS = 10 * 60_000;
 export function explain(facts: WhyFacts): Explanation {
   const { node, members, history, problems } = facts;
   const member = members.find(({ name }) => name === node);
-  const found = withConflict({ ...facts, member, story: history.entries({ node: (name) => name === node }) });
+  // The filter also matches what this member reported about others.
+  const story = history.entries({ node: (name) => name === node }).filter((entry) => entry.node === node);
+  const found = withConflict({ ...facts, member, story });
   const [problem, ...others] = problems;
   if (problem === undefined) return found;
   return {

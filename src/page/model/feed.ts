@@ -26,6 +26,10 @@ export function happeningsOf(entries: readonly HistoryEntry[], most: number): Ha
     if (last !== undefined && belongs(entry, at, last)) {
       if (!last.subjects.includes(subject)) last.subjects.push(subject);
       last.oldest = at;
+      // One reporter must not be named for what several reported.
+      if (entry.by !== last.happening.entry.by) {
+        last.happening = { ...last.happening, entry: withoutReporter(last.happening.entry) };
+      }
       continue;
     }
     if (found.length === most) break;
@@ -35,10 +39,16 @@ export function happeningsOf(entries: readonly HistoryEntry[], most: number): Ha
   return found.map(({ happening }) => happening);
 }
 
+function withoutReporter({ by: _by, ...entry }: HistoryEntry): HistoryEntry {
+  return entry;
+}
+
 function belongs(entry: HistoryEntry, at: number, last: { happening: Happening; oldest: number }): boolean {
   const { type, entry: newest } = last.happening;
   if (entry.type !== type || last.oldest - at > BURST_MS || entry.ok !== newest.ok) return false;
-  if (type === 'update' && phraseOf(entry) !== phraseOf(newest)) return false;
+  if (phraseOf(withoutReporter(entry)) !== phraseOf(withoutReporter(newest))) return false;
+  // An entry without a subject only counts the entries that were dropped in a flood.
+  if (subjectOf(entry) === '' || last.happening.subjects.includes('')) return false;
   // Who told of a member does not matter here; who sent an event does.
   return entry.name === undefined || entry.by === newest.by;
 }

@@ -103,6 +103,15 @@ function aliveText(members: readonly MemberRecord[], alive: number, failed: numb
   return `${countOf(alive, 'member')} alive, none failed`;
 }
 
+/** By the outcome of a successful render. */
+const RENDER_PHRASES = new Map<string | undefined, string>([
+  ['created', 'wrote its file'],
+  ['replaced', 'wrote its file'],
+  ['in-place', 'wrote its file'],
+  ['unchanged', 'found its file up to date'],
+  ['confirmed', 'found its file up to date and finished an interrupted reload'],
+]);
+
 /** What happened, after the name of whom or what it happened to. `text`: what the agent adds. */
 export function phraseOf(entry: HistoryEntry): string {
   const { type, by, text = '', ok, exit, changed = [] } = entry;
@@ -114,7 +123,7 @@ export function phraseOf(entry: HistoryEntry): string {
     case 'join':
       return 'joined';
     case 'leave':
-      return 'left';
+      return entry.proof === 'force-leave' ? 'is marked as left by force-leave' : 'left';
     case 'failed':
       return 'failed';
     case 'reap':
@@ -136,7 +145,7 @@ export function phraseOf(entry: HistoryEntry): string {
     case 'handler':
     case 'renderer':
       if (ok === false) return `failed${exit === undefined ? '' : `: ${exit}`}`;
-      return type === 'handler' ? 'ran' : 'wrote its file';
+      return type === 'handler' ? 'ran' : (RENDER_PHRASES.get(exit) ?? 'ran');
     case 'hold':
       return `is held: ${text.replace(/^(?:handler|renderer): /, '')}`;
     case 'release':
@@ -151,6 +160,11 @@ export function phraseOf(entry: HistoryEntry): string {
     case 'maint':
       return `maintenance ${text}`;
   }
+}
+
+/** The entries about a member. The agent also returns what that member reported about others. */
+export function entriesAbout(name: string, entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
 }
 
 /** Whom or what an entry is about. */

@@ -47,16 +47,19 @@ export function Files(): JSX.Element {
 }
 
 function fileLine(record: RendererForReaders): Line {
-  const { name, target, members, last } = record;
+  const { name, target, members, holds, last } = record;
+  // A successful render may have left the file untouched. While a guard holds, `members` is not what the file lists.
+  const count = holds.length > 0 ? '' : `${countOf(members, 'member')}, `;
   const when =
-    last === null ? 'not written yet' : last.ok ? `written ${timeOf(Date.parse(last.at), now.value)}` : '';
-  const text = last?.ok === true ? `${countOf(members, 'member')}, ${when}` : when;
+    last?.ok === true ? `${count}up to date at ${timeOf(Date.parse(last.at), now.value)}` : 'failed';
+  const text = last === null ? 'not rendered since the agent started' : when;
   return { key: `renderer ${name}`, name: target, ...stateOf(record, 'file', text) };
 }
 
 function handlerLine(record: HandlerForReaders): Line {
-  const { name, last } = record;
-  const text = last === null ? 'has not run yet' : `ran ${timeOf(Date.parse(last.at), now.value)}`;
+  const { name, state, last } = record;
+  const idle = state === 'running' ? 'running' : 'has not run yet';
+  const text = last === null ? idle : `ran ${timeOf(Date.parse(last.at), now.value)}`;
   return { key: `handler ${name}`, name, ...stateOf(record, 'event', text) };
 }
 
@@ -68,7 +71,7 @@ function stateOf(
 ): Pick<Line, 'shape' | 'text' | 'reasons'> {
   if (holds.length > 0) return { shape: 'held', text: `held; ${text}`, reasons: holds };
   if (last?.ok !== false) return { shape, text, reasons: [] };
-  const reason = `Failed ${timeOf(Date.parse(last.at), now.value)}. On the host, \`reeve ${shape === 'file' ? 'render' : 'handlers'}\` says why ${name} did.`;
+  const reason = `Failed ${timeOf(Date.parse(last.at), now.value)}. On the host, \`reeve ${shape === 'file' ? 'render -list' : 'handlers'}\` says why ${name} did.`;
   return {
     shape: 'failed',
     text: state === 'retrying' ? 'failed, tries again' : 'failed',

@@ -6,7 +6,7 @@ import { read } from '../data/api.ts';
 import { chronicle, members, now, query, selected } from '../data/state.ts';
 import { unfitnessOf } from '../model/fitness.ts';
 import { withTag } from '../model/search.ts';
-import { exactTimeOf, phraseOf, rttOf, timeOf } from '../model/words.ts';
+import { entriesAbout, exactTimeOf, phraseOf, rttOf, timeOf } from '../model/words.ts';
 import { Prose } from './prose.tsx';
 import { Sign } from './sign.tsx';
 
@@ -148,7 +148,8 @@ function Facts({ member }: { member: MemberRecord }): JSX.Element {
 
 const LINES_MAX = 40;
 
-function Past({ answer: { history } }: { answer: MemberDetail }): JSX.Element | null {
+function Past({ answer }: { answer: MemberDetail }): JSX.Element | null {
+  const history = entriesAbout(answer.member.name, answer.history);
   if (history.length === 0) return null;
   return (
     <>
@@ -181,9 +182,10 @@ const HEADS: Partial<Record<HistoryEntry['type'], string>> = {
 };
 
 function Seen({ entry }: { entry: HistoryEntry }): JSX.Element {
-  const { type, text } = entry;
+  const { type, name, text } = entry;
   const head = HEADS[type];
-  if (type === 'leave' && text !== undefined) return <span>{text}</span>;
+  if ((type === 'leave' || type === 'accused') && text !== undefined) return <span>{text}</span>;
+  if (name !== undefined) return <span>{`${type} ${name}: ${text ?? ''}`}</span>;
   if (head === undefined) return <span>{phraseOf(entry)}</span>;
   return (
     <span>

@@ -62,6 +62,25 @@ describe('why a member is failed', () => {
     expect(apart.next[0]).toMatch(/^On 127\.0\.0\.6: reeve health/);
   });
 
+  it('does not claim that the host is up when its port no longer answers', () => {
+    const { at } = having(({ world, at }) => {
+      world.kill(at('db1').address);
+      world.run(30_000);
+    });
+    for (const name of ['web1', 'web2']) {
+      expect(at(name).why('db1', [], 'silent').verdict).toContain('nothing on its host answers');
+    }
+  });
+
+  it('does not attribute a failure to the member that reported it', () => {
+    const history = new Journal({ entries: 100, ageMs: 60_000 });
+    history.add({ type: 'failed', node: 'db1', by: 'web2', proof: 'told' });
+    history.add({ type: 'leave', node: 'web2', proof: 'force-leave' });
+    const members = [{ name: 'web2', status: 'left', address: '10.0.0.2:7946', tags: new Map() }] as const;
+    const found = explain({ node: 'web2', self: 'web1', now: new Date(), members, history, problems: [] });
+    expect(found.sentences).toEqual(['Nobody tries to reach it any longer.']);
+  });
+
   it('puts a name into a command so that a shell takes it for a name', () => {
     const evil = 'x; reboot';
     const { world, at } = witnesses(['web1', 'web2', evil]);

@@ -5,6 +5,7 @@ import { HISTORY_TYPES, type HistoryEntry } from '../../../src/events/history.ts
 import { happeningsOf } from '../../../src/page/model/feed.ts';
 import {
   briefTimeOf,
+  entriesAbout,
   headlineOf,
   listOf,
   phraseOf,
@@ -129,6 +130,32 @@ describe('the list of events', () => {
     });
     const news = [says(1, 'a', 'disk'), says(2, 'b', 'disk'), says(3, 'c', 'kernel')];
     expect(lines(news)).toEqual(['update c', 'update b a']);
+  });
+
+  it('reports a write only for renderers that wrote their file', () => {
+    const runs = ['replaced', 'unchanged'].map((exit, id): HistoryEntry => {
+      return { id, at: new Date(0).toISOString(), type: 'renderer', name: `r${id}`, ok: true, exit };
+    });
+    expect(happeningsOf(runs, 9).map((line) => `${line.subjects.join()} ${phraseOf(line.entry)}`)).toEqual([
+      'r1 found its file up to date',
+      'r0 wrote its file',
+    ]);
+  });
+
+  it('names no reporter for suspicions that came from several', () => {
+    const doubts = [
+      { ...entry(1, 'suspect', 'a', 0), by: 'x' },
+      { ...entry(2, 'suspect', 'b', 0), by: 'y' },
+    ];
+    expect(happeningsOf(doubts, 9).map((line) => phraseOf(line.entry))).toEqual(['is suspected']);
+  });
+
+  it('lists a failure under the failed member and not under its witness', () => {
+    const history = [entry(1, 'join', 'a', 0), { ...entry(2, 'failed', 'b', 1), by: 'a' }];
+    expect(['a', 'b'].map((name) => entriesAbout(name, history).map(({ type }) => type))).toEqual([
+      ['join'],
+      ['failed'],
+    ]);
   });
 
   it('ends where it is full', () => {
