@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { RunHistory } from '../../handlers/record/history.ts';
 import { runFile } from '../../handlers/record/history-file.ts';
 import { HandlerRunner } from '../../handlers/runner.ts';
+import { withoutRefusalPrefix } from '../../serf/queries/answer.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
@@ -30,7 +31,13 @@ export function startHandlers(context: AgentContext): HandlerRunner {
     context: {
       self: () => cluster.localMember(),
       facts: () => steadyFacts(context),
-      respond: (queryId, payload) => cluster.respond(queryId, payload),
+      respond: (queryId, payload) => {
+        try {
+          cluster.respond(queryId, payload);
+        } catch (error) {
+          throw withoutRefusalPrefix(error);
+        }
+      },
       // Output of handlers is shown as it is; whatever else may hold words of peers stays on its line.
       log: (level, text) => log.write(level, 'agent', level === 'DEBUG' ? text : oneLine(text)),
       metrics,

@@ -5,6 +5,7 @@ import { jsonIn } from '../../base/text.ts';
 import { Maintenance } from '../../checks/maintenance.ts';
 import type { ClusterEvent, QueryEvent } from '../../events/event.ts';
 import { MAINT_QUERY, type MaintAnswer, type MaintRequest } from '../../events/maint.ts';
+import { withoutRefusalPrefix } from '../../serf/queries/answer.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
@@ -67,7 +68,11 @@ export async function answerMaint(
   try {
     cluster.respond(id, bytesOfText(JSON.stringify(answer)));
   } catch (error) {
-    log.write('WARN', 'agent', oneLine(`No answer to ${sourceNode}: ${messageOf(error)}`));
+    log.write(
+      'WARN',
+      'agent',
+      oneLine(`No answer to ${sourceNode}: ${messageOf(withoutRefusalPrefix(error))}`),
+    );
   }
 }
 

@@ -193,7 +193,15 @@ export function isLethal({ filters, name, payload }: QueryMessage): boolean {
   return KEY_QUERIES.includes(name) && (payload === null || payload.length === 0);
 }
 
-/** Serf puts these words before every failure to answer, key query or not (serf.md 10.5). */
+/** Serf puts these words before every failure to answer, key query or not (serf.md 10.5). RPC clients and programs get them too. */
+const REFUSAL_PREFIX = 'failed to respond to key query: ';
+
 function refuse(code: string, why: string): never {
-  throw new CodedError(code, `failed to respond to key query: ${why}`);
+  throw new CodedError(code, REFUSAL_PREFIX + why);
+}
+
+/** An error of `respond` for the log, without the words that call every query a key query. */
+export function withoutRefusalPrefix(error: unknown): unknown {
+  if (!(error instanceof CodedError) || !error.message.startsWith(REFUSAL_PREFIX)) return error;
+  return new CodedError(error.code, error.message.slice(REFUSAL_PREFIX.length), { cause: error });
 }

@@ -13,6 +13,7 @@ import {
   STATUS_NUMBERS,
 } from '../messages.ts';
 import type { IncomingQueries } from './answer.ts';
+import { withoutRefusalPrefix } from './answer.ts';
 import { INTERNAL_PREFIX, InternalQuery, LISTABLE_KEYS } from './params.ts';
 
 /** Bytes of an answer one listed key takes at least; bounds how many a listing may hold. */
@@ -202,7 +203,7 @@ export class InternalQueries {
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const message = `Failed to respond to ${kind} query`;
-      this.#context.log('ERR', message, `${message}: ${error.message}`);
+      this.#context.log('ERR', message, `${message}: ${messageOf(withoutRefusalPrefix(error))}`);
     }
   }
 }
