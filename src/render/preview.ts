@@ -3,9 +3,10 @@ import { asBuffer } from '../base/bytes.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { LeftOut, Preview } from '../events/renders.ts';
 import { unifiedDiff } from './diff.ts';
-import { compose } from './file/compose.ts';
+import { composeInSteps } from './file/compose.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import type { RendererSpec } from './spec.ts';
+import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 
 export interface PreviewInput {
@@ -29,7 +30,7 @@ export async function preview(input: PreviewInput): Promise<Preview> {
     known: readTarget(target),
   }));
   // Nothing is written, so even an empty result is fine.
-  const { bytes, leftOut } = compose({
+  const steps = composeInSteps({
     spec,
     template,
     self,
@@ -37,6 +38,7 @@ export async function preview(input: PreviewInput): Promise<Preview> {
     present: known?.bytes,
     emptyApproved: true,
   });
+  const { bytes, leftOut } = await runInSlices(steps);
   return {
     target: path,
     same: known?.bytes.equals(bytes) === true,

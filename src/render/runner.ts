@@ -13,6 +13,7 @@ import { SYSTEM_CLOCK, startTimer } from '../system/timers.ts';
 import { AttemptNote } from './attempt-note.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
+import { withSiblings } from './file/siblings.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import { TargetWatch } from './file/watch.ts';
 import { isBeingWritten } from './file/writers.ts';
@@ -20,6 +21,7 @@ import { preview } from './preview.ts';
 import { attemptOf, reportOf } from './report.ts';
 import { RendererReporter } from './reporter.ts';
 import type { RendererSpec } from './spec.ts';
+import { nextTurn, runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 import { type Rendered, render } from './transaction.ts';
 
@@ -41,7 +43,9 @@ export interface PreparedRenderer {
  */
 export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRenderer> {
   // Loaded where there is a renderer: an agent without one starts faster.
-  const { compileTemplate, LONGEST_TEMPLATE } = await import('./template/template.ts');
+  const { compileInSteps, LONGEST_TEMPLATE } = await import('./template/template.ts');
+  // A reload prepares all renderers at once.
+  await nextTurn();
   let text: string;
   try {
     // A link of another user's could lead to a secret of root's, and the target be read by everybody.
@@ -57,7 +61,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
     );
   }
   try {
-    return { spec, template: compileTemplate(spec.template, text) };
+    return { spec, template: await runInSlices(compileInSteps(spec.template, text)) };
   } catch (error) {
     throw new CodedError('ERR_TEMPLATE', `Invalid renderer '${spec.name}': ${messageOf(error)}`, {
       cause: error,
@@ -97,7 +101,7 @@ export class RendererRunner implements Governed {
     this.#prepared = prepared;
     this.#context = context;
     this.#reporter = new RendererReporter(() => this.spec, context.log);
-    this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen);
+    this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen, context.ownWrites);
     const memory = context.memory?.recall(this.spec.name);
     this.#foreign = memory?.foreign;
     this.#loop = new GovernorLoop(this, context, SYSTEM_CLOCK, memory);
@@ -179,7 +183,8 @@ export class RendererRunner implements Governed {
     // Takes the members as they are now. If they have changed, the file is also rendered in due time.
     this.poke();
     const { members, leftOut } = this.#loop.governor.status.view;
-    return await preview({ spec: this.spec, template, self: this.#context.self(), members, leftOut });
+    const spec = withSiblings(this.spec, this.#context.specs());
+    return await preview({ spec, template, self: this.#context.self(), members, leftOut });
   }
 
   /**
@@ -215,7 +220,8 @@ export class RendererRunner implements Governed {
   }
 
   async #render(action: Action): Promise<boolean> {
-    const { spec, template } = this.#prepared;
+    const { template } = this.#prepared;
+    const spec = withSiblings(this.spec, this.#context.specs());
     const { env, log, recorder } = this.#context;
     const at = this.#context.date();
     const note = new AttemptNote(recorder, { name: spec.name, action, at });

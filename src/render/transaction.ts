@@ -4,7 +4,7 @@ import type { MemberInfo } from '../events/event.ts';
 import type { CommandRecord, LeftOut } from '../events/renders.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
 import { runCommand } from './file/command.ts';
-import { compose } from './file/compose.ts';
+import { composeInSteps } from './file/compose.ts';
 import { asContinued, type Overwritten } from './file/continued.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { withLock } from './file/lock.ts';
@@ -19,6 +19,7 @@ import {
   withTarget,
 } from './file/target.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
+import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 
 /** How often a render starts again because others write the file at the same time. */
@@ -32,6 +33,8 @@ export interface OtherWriters {
   quiet(): Promise<string | undefined>;
   /** Whether one of them may have the file open, and go on writing where he was. */
   mayBeContinued(): Promise<boolean>;
+  /** Records a version that this agent wrote, so that its renderers do not take it for another program's. */
+  wrote(stats: Stats): void;
 }
 
 /** One render, from the view to a verified file. */
@@ -122,7 +125,7 @@ class Run {
     if (!isInterrupted(target) && !isOurs(target.pending)) {
       const known = readTarget(target);
       this.#stats = known?.stats;
-      if (known?.bytes.equals(this.#compose(this.#asMeant(known))) === true)
+      if (known?.bytes.equals(await this.#compose(this.#asMeant(known))) === true)
         return this.#rendered('unchanged');
     }
     requireHelpers(target);
@@ -154,7 +157,7 @@ class Run {
     const known = readTarget(target);
     this.#stats = known?.stats;
     const present = this.#asMeant(known);
-    const bytes = this.#compose(present);
+    const bytes = await this.#compose(present);
     if (known?.bytes.equals(bytes) === true) {
       if (!isOurs(target.pending)) return 'unchanged';
       this.notes.push('an earlier run ended before the file was reloaded and verified: that is done now');
@@ -173,9 +176,14 @@ class Run {
       known?.bytes.equals(this.#overwritten?.ours ?? NOTHING) === true ? this.#overwritten?.theirs : present;
     this.#overwritten =
       kind === 'in-place' && this.#isShared && theirs !== undefined ? { theirs, ours: bytes } : undefined;
-    this.#stats = statSync(target.file, { throwIfNoEntry: false });
+    this.#noteWrite(target);
     if (hasMore) await this.#afterSwap(target, bytes);
     return kind;
+  }
+
+  #noteWrite(target: Target): void {
+    this.#stats = statSync(target.file, { throwIfNoEntry: false });
+    if (this.#stats !== undefined) this.#transaction.others?.wrote(this.#stats);
   }
 
   #staysSameFile(): boolean {
@@ -189,8 +197,9 @@ class Run {
     return asContinued(known.bytes, this.#overwritten, block) ?? known.bytes;
   }
 
-  #compose(present: Uint8Array | undefined): Buffer {
-    const { bytes, leftOut, foreignLines } = compose({ ...this.#transaction, present });
+  async #compose(present: Uint8Array | undefined): Promise<Buffer> {
+    const steps = composeInSteps({ ...this.#transaction, present });
+    const { bytes, leftOut, foreignLines } = await runInSlices(steps, this.#transaction.signal);
     this.#leftOut = leftOut;
     this.#foreignLines = foreignLines;
     return bytes;
@@ -214,8 +223,10 @@ class Run {
         );
       }
       const { block } = this.#transaction.spec;
-      if (block === undefined || !putBackBlock(target, written, block))
+      if (block === undefined || !putBackBlock(target, written, block)) {
         putBack(target, this.#staysSameFile());
+        this.#noteWrite(target);
+      }
       const again = await this.#command('reload', target);
       forgetOld(target);
       const after = again === undefined || again.ok ? '' : `; reloading that failed too: ${described(again)}`;

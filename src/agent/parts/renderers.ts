@@ -5,6 +5,7 @@ import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../event
 import type { RunHistory } from '../../handlers/record/history.ts';
 import type { AttemptRecorder } from '../../render/attempt-note.ts';
 import type { RenderContext } from '../../render/context.ts';
+import { OwnWrites } from '../../render/file/siblings.ts';
 import { summaryOf } from '../../render/report.ts';
 import { type PreparedRenderer, prepareRenderer, RendererRunner } from '../../render/runner.ts';
 import type { RendererSpec } from '../../render/spec.ts';
@@ -197,6 +198,8 @@ function renderContext(context: AgentContext, history: RunHistory): RenderContex
       const directory = settings().config.values.state_dir;
       return directory === '' ? undefined : join(directory, 'render', name);
     },
+    specs: () => settings().renderers,
+    ownWrites: new OwnWrites(),
     env: commandEnvironment(world.env),
     recorder: attemptRecorder(history),
     metrics,

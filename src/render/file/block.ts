@@ -6,6 +6,8 @@ export interface BlockSpec {
   readonly begin: string;
   /** The whole line below. */
   readonly end: string;
+  /** The blocks that other renderers of this agent manage in the same file. */
+  readonly siblings?: readonly BlockSpec[];
 }
 
 /** A file split at its block. Each character stands for one byte, so that the lines of others stay exactly as they are. */
@@ -14,70 +16,85 @@ export interface SplitFile {
   /** What stands between the markers; undefined when the file has none yet. */
   readonly inside: string | undefined;
   readonly after: string;
+  /** The marker lines as the file has them, with their indentation and line ends. */
+  readonly markers?: readonly [begin: string, end: string];
 }
 
+const UTF8_BOM = '\xef\xbb\xbf';
+
+/** An error lists at most this many lines for each marker. */
+const MAX_REPORTED_LINES = 10;
+
 /**
- * Splits a file at its markers. Blanks after a marker are ignored.
+ * Splits a file at its markers. Whitespace around a marker, and a byte order mark before it, are ignored.
  *
  * @param path for messages
- * @throws CodedError `ERR_RENDER_BLOCK` when a marker is missing, stands there twice or in the wrong order
+ * @throws CodedError `ERR_RENDER_BLOCK` when a marker is missing, repeated or out of order, or the file is UTF-16
  */
 export function splitAtBlock(path: string, text: string, { begin, end }: BlockSpec): SplitFile {
-  const begins: Line[] = [];
-  const ends: Line[] = [];
-  for (const line of linesOf(text)) {
-    const shown = line.text.trimEnd();
-    if (shown === begin) begins.push(line);
-    else if (shown === end) ends.push(line);
+  if (text.startsWith('\xff\xfe') || text.startsWith('\xfe\xff')) {
+    throw new CodedError(
+      'ERR_RENDER_BLOCK',
+      `${path}: the file is UTF-16 and a block would corrupt it, so it is not written; save it as UTF-8`,
+    );
   }
+  const begins = markerLines(text, begin);
+  const ends = markerLines(text, end);
   const [first] = begins;
   const [last] = ends;
   if (first === undefined && last === undefined) {
     // The block begins on a new line even if the last line of the file has no newline.
-    const before = text === '' || text.endsWith('\n') ? text : `${text}\n`;
-    return { before, inside: undefined, after: '' };
+    const isEnded = text === '' || text === UTF8_BOM || text.endsWith('\n');
+    return { before: isEnded ? text : text + lineEndOf(text), inside: undefined, after: '' };
   }
   const fault = faultOf(begins, ends);
-  if (fault !== undefined) {
-    const where = [...begins, ...ends].map(({ number }) => number).sort((a, b) => a - b);
+  if (fault !== undefined || first === undefined || last === undefined) {
+    const where = [...begins, ...ends].map(({ at }) => lineNumber(text, at)).sort((a, b) => a - b);
     throw new CodedError(
       'ERR_RENDER_BLOCK',
       `${path}: ${fault} (line ${where.join(', ')}); '${begin}' and '${end}' must each stand there once, in this order: mend the file by hand`,
     );
   }
   return {
-    before: text.slice(0, first?.at ?? 0),
-    inside: text.slice(first?.next ?? 0, last?.at ?? 0),
-    after: text.slice(last?.next ?? 0),
+    before: text.slice(0, first.at),
+    inside: text.slice(first.next, last.at),
+    after: text.slice(last.next),
+    markers: [text.slice(first.at, first.next), text.slice(last.at, last.next)],
   };
 }
 
-/** The file with `inside` between its markers; lines outside keep every byte. */
-export function joinBlock({ before, after }: SplitFile, inside: string, { begin, end }: BlockSpec): string {
-  const body = inside === '' || inside.endsWith('\n') ? inside : `${inside}\n`;
-  return `${before}${begin}\n${body}${end}\n${after}`;
+/** The file with `inside` between its markers. Existing markers and the lines outside keep every byte; CRLF files stay CRLF. */
+export function joinBlock({ before, after, markers }: SplitFile, inside: string, block: BlockSpec): string {
+  const lineEnd = lineEndOf(markers?.[0] ?? before);
+  const ended = (text: string): string => (text === '' || text.endsWith('\n') ? text : text + lineEnd);
+  const [begin, end] = markers ?? [utf8(block.begin), utf8(block.end)];
+  const body = lineEnd === '\n' ? inside : inside.replace(/\r?\n/g, lineEnd);
+  return before + ended(begin) + ended(body) + ended(end) + after;
 }
 
-/** A line of the content that is a marker: the next render could not find the block. */
-export function markerInside(inside: string, { begin, end }: BlockSpec): string | undefined {
-  for (const { text } of linesOf(inside)) {
-    const shown = text.trimEnd();
-    if (shown === begin || shown === end) return shown;
+/** A marker of this block or a sibling that is a line of `inside`. The next render could not find that block. */
+export function markerInside(inside: string, block: BlockSpec): string | undefined {
+  const markers = [block, ...(block.siblings ?? [])].flatMap(({ begin, end }) => [begin, end]);
+  // The content never starts the file, so a byte order mark has no special meaning in it.
+  return markers.find((marker) => markerLines(`\n${inside}`, marker).length > 0);
+}
+
+/** How many lines that are not blank belong to other programs: those outside the block and outside its siblings. */
+export function linesOutside({ before, after }: SplitFile, siblings: readonly BlockSpec[] = []): number {
+  let text = withoutBom(before + after);
+  for (const { begin, end } of siblings) {
+    const [[first], [last]] = [markerLines(text, begin), markerLines(text, end)];
+    if (first && last && first.at < last.at) text = text.slice(0, first.at) + text.slice(last.next);
   }
-  return undefined;
-}
-
-/** How many lines outside the block are not blank. */
-export function linesOutside({ before, after }: SplitFile): number {
-  return [before, after]
-    .join('\n')
-    .split('\n')
-    .filter((line) => line.trim() !== '').length;
+  const line = /\S[^\n]*/g;
+  let count = 0;
+  while (line.test(text)) count += 1;
+  return count;
 }
 
 /** Each word outside the block in lower case, without comments. Lists of blocked hosts have hundreds of thousands. */
 export function* foreignWords({ before, after }: SplitFile, comment: string): Generator<string> {
-  const text = before + after;
+  const text = withoutBom(before + after);
   const parts = comment === '' ? [text] : text.split(comment);
   const read = parts.map((part, index) => (index === 0 ? part : part.slice(endOfLine(part)))).join('');
   for (const [word] of read.toLowerCase().matchAll(/\S+/g)) yield word;
@@ -95,20 +112,44 @@ function faultOf(begins: readonly Line[], ends: readonly Line[]): string | undef
   return (begins[0]?.at ?? 0) < (ends[0]?.at ?? 0) ? undefined : 'the block ends before it begins';
 }
 
+/** The offsets of a line and of the next line. */
 interface Line {
-  readonly text: string;
-  /** Where it begins, where the next one does, and its number from 1. */
   readonly at: number;
   readonly next: number;
-  readonly number: number;
 }
 
-function* linesOf(text: string): Generator<Line> {
-  let number = 1;
-  for (let at = 0; at < text.length; number += 1) {
-    const end = text.indexOf('\n', at);
-    const next = end < 0 ? text.length : end + 1;
-    yield { text: text.slice(at, end < 0 ? text.length : end), at, next, number };
-    at = next;
+/** The first lines that hold only this marker. A marker that is not ASCII is recognised in UTF-8 and in Latin-1. */
+function markerLines(text: string, marker: string): readonly Line[] {
+  const start = text.length - withoutBom(text).length;
+  const lines: Line[] = [];
+  for (const wanted of new Set([utf8(marker.trim()), marker.trim()])) {
+    for (let found = text.indexOf(wanted); found >= 0 && lines.length < MAX_REPORTED_LINES; ) {
+      const at = Math.max(start, text.lastIndexOf('\n', found) + 1);
+      const next = text.indexOf('\n', found) + 1 || text.length;
+      const around = text.slice(at, found) + text.slice(found + wanted.length, next);
+      if (around.trim() === '') lines.push({ at, next });
+      found = text.indexOf(wanted, next);
+    }
   }
+  return lines;
+}
+
+function lineNumber(text: string, offset: number): number {
+  let number = 1;
+  for (let at = text.indexOf('\n'); at >= 0 && at < offset; at = text.indexOf('\n', at + 1)) number += 1;
+  return number;
+}
+
+/** CRLF if every line of `text` ends that way. */
+function lineEndOf(text: string): string {
+  return text.includes('\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n';
+}
+
+function withoutBom(text: string): string {
+  return text.startsWith(UTF8_BOM) ? text.slice(UTF8_BOM.length) : text;
+}
+
+/** The UTF-8 bytes of a string, one character for each. */
+function utf8(text: string): string {
+  return Buffer.from(text).toString('latin1');
 }

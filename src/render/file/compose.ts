@@ -3,6 +3,8 @@ import { CodedError } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { LeftOut } from '../../events/renders.ts';
 import type { RendererSpec } from '../spec.ts';
+import { runAtOnce, type Steps } from '../steps.ts';
+import { BadValueError } from '../template/bad-value.ts';
 import { fieldOf } from '../template/grammar.ts';
 import type { Template } from '../template/template.ts';
 import { templateValues } from '../template/values.ts';
@@ -14,6 +16,7 @@ import {
   markerInside,
   splitAtBlock,
 } from './block.ts';
+import { withoutOddMembers } from './odd-members.ts';
 
 /** What the content of a file is made from. */
 export interface ComposeInput {
@@ -29,7 +32,7 @@ export interface ComposeInput {
 
 export interface Composed {
   readonly bytes: Buffer;
-  /** Members left out because their name is taken, or is a marker. */
+  /** Members left out because their name is taken, or their values break the render. */
   readonly leftOut: readonly LeftOut[];
   /** Lines outside the block. */
   readonly foreignLines: number;
@@ -41,48 +44,49 @@ export interface Composed {
  * @throws CodedError `ERR_TEMPLATE`, `ERR_RENDER_BLOCK`, or `ERR_RENDER_EMPTY` when nothing would replace something
  */
 export function compose(input: ComposeInput): Composed {
+  return runAtOnce(composeInSteps(input));
+}
+
+/** The same as `compose`, in steps. */
+export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   const { spec, template, self, present } = input;
   const { block, vars } = spec;
+  const render = (members: readonly MemberInfo[]): Steps<string> =>
+    template.renderInSteps(templateValues({ self, members, vars }));
   if (block === undefined) {
-    const { members, leftOut } = unique(input.members, spec.unique, NO_WORDS, spec.domain);
-    const text = template.render(templateValues({ self, members, vars }));
+    const listed = unique(input.members, spec.unique, NO_WORDS, spec.domain);
+    const { text, leftOut } = yield* withoutOddMembers(listed.members, render);
+    yield;
     refuseNothing(input, text, present === undefined ? '' : textOfBytes(present));
-    return { bytes: asBuffer(bytesOfText(text)), leftOut, foreignLines: 0 };
+    return { bytes: asBuffer(bytesOfText(text)), leftOut: [...listed.leftOut, ...leftOut], foreignLines: 0 };
   }
   const split = splitAtBlock(spec.target, latin1(present), block);
   const taken = block.unique === undefined ? NO_WORDS : foreignWords(split, block.comment);
   const listed = unique(input.members, block.unique ?? spec.unique, taken, block.domain ?? spec.domain);
-  const { inside, leftOut } = withoutMarkers(block, listed.members, (members) =>
-    latin1(bytesOfText(template.render(templateValues({ self, members, vars })))),
+  const { text, leftOut } = yield* withoutOddMembers(listed.members, (members) =>
+    blockContent(block, render(members)),
   );
-  refuseNothing(input, inside, split.inside ?? '');
-  const bytes = Buffer.from(joinBlock(split, inside, block), 'latin1');
-  return { bytes, leftOut: [...listed.leftOut, ...leftOut], foreignLines: linesOutside(split) };
+  yield;
+  refuseNothing(input, text, split.inside ?? '');
+  return {
+    bytes: Buffer.from(joinBlock(split, text, block), 'latin1'),
+    leftOut: [...listed.leftOut, ...leftOut],
+    foreignLines: linesOutside(split, block.siblings),
+  };
 }
 
 /**
- * The content of a block. Leaves out members that make a line which is a marker: their names may come from anybody.
+ * The rendered text as the content of a block, one character for each byte.
  *
- * @throws CodedError `ERR_RENDER_BLOCK` when the template makes such a line in any case
+ * @throws BadValueError `ERR_RENDER_BLOCK` when one of its lines is a marker
  */
-function withoutMarkers(
-  block: BlockSpec,
-  members: readonly MemberInfo[],
-  make: (members: readonly MemberInfo[]) => string,
-): { inside: string; leftOut: readonly LeftOut[] } {
-  const all = make(members);
-  if (markerInside(all, block) === undefined) return { inside: all, leftOut: [] };
-  const faulty = new Set(members.filter((member) => markerInside(make([member]), block) !== undefined));
-  const inside = make(members.filter((member) => !faulty.has(member)));
+function* blockContent(block: BlockSpec, render: Steps<string>): Steps<string> {
+  const inside = latin1(bytesOfText(yield* render));
   const marker = markerInside(inside, block);
-  if (marker !== undefined) {
-    throw new CodedError(
-      'ERR_RENDER_BLOCK',
-      `the template makes a line that is a marker of the block: ${marker}`,
-    );
-  }
-  const why = 'it makes a line that is a marker of the block';
-  return { inside, leftOut: [...faulty].map(({ name }) => ({ name, why })) };
+  if (marker === undefined) return inside;
+  const problem = 'makes a line that is a marker of the block';
+  const error = new CodedError('ERR_RENDER_BLOCK', `the template ${problem}: ${marker}`);
+  throw new BadValueError(error, `it ${problem}`);
 }
 
 const NO_WORDS: readonly string[] = [];
@@ -156,9 +160,9 @@ export function foreignLines(
   const text = latin1(present);
   if (block === undefined) return 0;
   try {
-    return linesOutside(splitAtBlock(target, text, block));
+    return linesOutside(splitAtBlock(target, text, block), block.siblings);
   } catch {
-    return linesOutside({ before: text, inside: '', after: '' });
+    return linesOutside({ before: text, inside: '', after: '' }, block.siblings);
   }
 }
 

@@ -1,4 +1,4 @@
-import { accessSync, constants, lstatSync } from 'node:fs';
+import { accessSync, constants, lstatSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
@@ -128,6 +128,16 @@ export function isChangedSince({ file }: Target, before: FileState | undefined):
   if (now === undefined || before === undefined) return now !== before?.stats;
   const { stats } = before;
   return !isSameFile(now, stats) || now.size !== stats.size || now.mtimeMs !== stats.mtimeMs;
+}
+
+/** Names a file, whatever its content. */
+export function fileOf({ dev, ino }: Stats): string {
+  return `${dev} ${ino}`;
+}
+
+/** Names one version of a file. */
+export function identityOf(stats: Stats): string {
+  return `${fileOf(stats)} ${stats.size} ${stats.mtimeMs}`;
 }
 
 export function isThere(at: string): boolean {

@@ -5,7 +5,8 @@ import { pause, within } from '../../system/timers.ts';
 import type { RendererSpec } from '../spec.ts';
 import { foreignLines } from './compose.ts';
 import { Settling } from './settling.ts';
-import { readTarget, withTarget } from './target.ts';
+import { OwnWrites } from './siblings.ts';
+import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
 import type { isBeingWritten } from './writers.ts';
 
 /** Notices when others write the same file: a package's script, a DHCP client, a person with an editor. */
@@ -25,6 +26,7 @@ type Watched = Pick<RendererSpec, 'target' | 'block'>;
 export class TargetWatch {
   readonly #onChange: () => void;
   readonly #isBeingWritten: typeof isBeingWritten;
+  readonly #ownWrites: OwnWrites;
   readonly #listener = (now: Stats, before: Stats): void => {
     // For a missing file Node.js calls this at once, although nothing has changed.
     const identity = identityOf(now);
@@ -44,7 +46,8 @@ export class TargetWatch {
   #ending = new AbortController();
 
   /** @param isOpen whether somebody has a file open for writing */
-  constructor(onChange: () => void, isOpen: typeof isBeingWritten) {
+  constructor(onChange: () => void, isOpen: typeof isBeingWritten, ownWrites = new OwnWrites()) {
+    this.#ownWrites = ownWrites;
     this.#onChange = onChange;
     this.#isBeingWritten = isOpen;
   }
@@ -75,6 +78,11 @@ export class TargetWatch {
     this.#leftFile = stats === undefined ? '' : fileOf(stats);
     this.#lines = lines;
     this.#settling = new Settling(lines);
+  }
+
+  /** This renderer has just written the file. */
+  wrote(stats: Stats): void {
+    this.#ownWrites.add(stats);
   }
 
   /**
@@ -110,6 +118,7 @@ export class TargetWatch {
       const found = await withTarget(target, undefined, readTarget);
       const identity = found === undefined ? '' : identityOf(found.stats);
       if (identity === this.#left && (found !== undefined || this.#lines === 0)) return;
+      if (found !== undefined && this.#ownWrites.has(found.stats)) return;
       const ageMs = ageOf(found);
       const now = performance.now();
       this.#changedAt = now - ageMs;
@@ -130,12 +139,4 @@ export class TargetWatch {
 /** The time of the last change of any kind: programs set the other one as they like. A clock that was set back makes it new. */
 function ageOf(found: FileState | undefined): Millis {
   return found === undefined ? 0 : Math.max(0, Date.now() - found.stats.ctimeMs);
-}
-
-function fileOf({ dev, ino }: Stats): string {
-  return `${dev} ${ino}`;
-}
-
-function identityOf(stats: Stats): string {
-  return `${fileOf(stats)} ${stats.size} ${stats.mtimeMs}`;
 }

@@ -1,6 +1,11 @@
-import { Liquid, type Template as LiquidTemplate } from 'liquidjs';
+import { Liquid, LiquidError, type Template as LiquidTemplate, UndefinedVariableError } from 'liquidjs';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import { runAtOnce, type Steps } from '../steps.ts';
+import { BadValueError } from './bad-value.ts';
+import { evaluate } from './evaluate.ts';
 import { FILTERS } from './filters.ts';
+import { findUnknownName } from './names.ts';
+import { parse } from './parse.ts';
 import type { TemplateValues } from './values.ts';
 
 /** Longest template, in characters; a page of configuration is a thousandth of it. */
@@ -9,8 +14,12 @@ export const LONGEST_TEMPLATE = 1 << 20;
 /** Longest text a template may make, in characters. */
 const LONGEST_OUTPUT = 16 << 20;
 
-/** The longest time that one template may take: the agent's only thread renders it. */
-const RENDER_LIMIT_MS = 2_000;
+/** The CPU time that a render may use, and the extra time for a template of the maximum length. */
+const MAX_RENDER_MS = 2_000;
+const MAX_EXTRA_RENDER_MS = 4_000;
+
+/** Error messages quote the tag, which can be as long as the template. */
+const MAX_MESSAGE_LENGTH = 400;
 
 /** The memory that one render may use, as the library counts it (about bytes). */
 const MEMORY_LIMIT = 16 << 20;
@@ -50,6 +59,8 @@ export interface Template {
    * @throws CodedError `ERR_TEMPLATE` with line and column
    */
   render(values: TemplateValues): string;
+  /** The same as `render`, in steps. */
+  renderInSteps(values: TemplateValues): Steps<string>;
 }
 
 /**
@@ -60,21 +71,27 @@ export interface Template {
  * @throws CodedError `ERR_TEMPLATE` with line and column
  */
 export function compileTemplate(name: string, text: string): Template {
+  return runAtOnce(compileInSteps(name, text));
+}
+
+/** The same as `compileTemplate`, in steps. */
+export function* compileInSteps(name: string, text: string): Steps<Template> {
   if (text.length > LONGEST_TEMPLATE) {
     throw new CodedError('ERR_TEMPLATE', `${name}: longer than ${LONGEST_TEMPLATE} characters`);
   }
   refuseFilteredLoops(name, text);
   const engine = newEngine();
-  const parsed = explained<LiquidTemplate[]>(name, () => engine.parse(withoutTagLines(text)));
-  refuseUnknownNames(name, engine, parsed);
-  return {
-    render: (values) => {
-      const output: unknown = explained(name, () => engine.renderSync(parsed, values));
-      const result = String(output);
-      if (result.length <= LONGEST_OUTPUT) return result;
-      throw new CodedError('ERR_TEMPLATE', `${name}: makes more than ${LONGEST_OUTPUT} characters`);
-    },
-  };
+  const parsed = yield* explained(name, parse(engine, yield* withoutTagLines(text)));
+  yield* refuseUnknownNames(name, parsed);
+  const maxMs = MAX_RENDER_MS + (MAX_EXTRA_RENDER_MS * text.length) / LONGEST_TEMPLATE;
+  function* renderInSteps(values: TemplateValues): Steps<string> {
+    const output = String(
+      yield* explained(name, evaluate(engine._render(parsed, values, { sync: true }), maxMs)),
+    );
+    if (output.length <= LONGEST_OUTPUT) return output;
+    throw valueError(new CodedError('ERR_TEMPLATE', `${name}: makes more than ${LONGEST_OUTPUT} characters`));
+  }
+  return { renderInSteps, render: (values) => runAtOnce(renderInSteps(values)) };
 }
 
 function newEngine(): Liquid {
@@ -87,8 +104,6 @@ function newEngine(): Liquid {
     greedy: false,
     // With this empty table of templates it never looks for a file.
     templates: {},
-    parseLimit: LONGEST_TEMPLATE,
-    renderLimit: RENDER_LIMIT_MS,
     memoryLimit: MEMORY_LIMIT,
   });
   for (const tag of Object.keys(engine.tags)) if (!TAGS.includes(tag)) delete engine.tags[tag];
@@ -111,28 +126,54 @@ function refuseFilteredLoops(name: string, text: string): void {
 }
 
 /** `if`, `assign` and `default` take a name that does not exist for nothing: a typo there would empty the file. */
-function refuseUnknownNames(name: string, engine: Liquid, parsed: LiquidTemplate[]): void {
-  const { globals, locals } = engine.analyzeSync(parsed);
-  for (const [root, [first]] of Object.entries(globals)) {
-    if (VALUES.includes(root) || Object.hasOwn(locals, root)) continue;
-    const { row, col } = first?.location ?? {};
-    throw new CodedError('ERR_TEMPLATE', `${name}: undefined variable: ${root}, line:${row}, col:${col}`);
-  }
+function* refuseUnknownNames(name: string, parsed: readonly LiquidTemplate[]): Steps<void> {
+  const unknown = yield* findUnknownName(parsed, VALUES);
+  if (unknown === undefined) return;
+  const [line, column] = unknown.token.getPosition();
+  const problem = shortened(`undefined variable: ${unknown.name}, line:${line}, col:${column}`);
+  throw new CodedError('ERR_TEMPLATE', `${name}: ${problem}`);
 }
+
+/** A line with one tag and nothing else. Only LF starts a line here: with the `m` flag, many CRs would make this quadratic. */
+const TAG_LINE = /(?<![^\n])[ \t]*\{%(?!-)((?:(?!%\})[^\n])*?)-?%\}[ \t]*(?=\r?(?:\n|$))/g;
 
 /** Removes the whole line of a tag that is alone on it. */
-function withoutTagLines(text: string): string {
-  return text.replace(/^[ \t]*\{%(?!-)((?:(?!%\})[^\n])*?)-?%\}[ \t]*(?=\r?$)/gm, (line, inside: string) =>
-    /^\s*(?:raw|endraw)\b/.test(inside) ? line : `{%-${inside}-%}`,
-  );
+function* withoutTagLines(text: string): Steps<string> {
+  const parts: string[] = [];
+  let copied = 0;
+  for (const { 0: line, 1: inside = '', index } of text.matchAll(TAG_LINE)) {
+    yield;
+    if (/^\s*(?:raw|endraw)\b/.test(inside)) continue;
+    parts.push(text.slice(copied, index), `{%-${inside}-%}`);
+    copied = index + line.length;
+  }
+  return parts.join('') + text.slice(copied);
 }
 
-function explained<T>(name: string, work: () => T): T {
+function* explained<T>(name: string, work: Steps<T>): Steps<T> {
   try {
-    return work();
-  } catch (error) {
+    return yield* work;
+  } catch (cause) {
     // The first line names what and where; the library adds an excerpt of the template below.
-    const text = messageOf(error).split('\n')[0];
-    throw new CodedError('ERR_TEMPLATE', `${name}: ${text}`, { cause: error });
+    const [text = ''] = messageOf(cause).split('\n', 1);
+    const error = new CodedError('ERR_TEMPLATE', `${name}: ${shortened(text)}`, { cause });
+    throw dependsOnValues(cause) ? valueError(error) : error;
   }
+}
+
+/** True for a filter that rejects its input, or a failed lookup such as `vars[m.tags.dc]`. False for a misspelled name. */
+function dependsOnValues(error: unknown): boolean {
+  if (!LiquidError.is(error)) return false;
+  if (error instanceof UndefinedVariableError) return /\[\s*[a-z_]/i.test(error.token.getText());
+  return error.name === 'RenderError' && !(error.originalError instanceof CodedError);
+}
+
+function valueError(error: CodedError): BadValueError {
+  return new BadValueError(error, `the template fails on its values: ${error.message}`);
+}
+
+/** Keeps the start and the end, which has the line and column. */
+function shortened(text: string): string {
+  const half = MAX_MESSAGE_LENGTH / 2;
+  return text.length <= MAX_MESSAGE_LENGTH ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
 }

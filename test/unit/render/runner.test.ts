@@ -5,14 +5,19 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import type { KeptMemory } from '../../../src/policy/governance.ts';
 import type { RenderContext } from '../../../src/render/context.ts';
+import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
+import type { RendererSpec } from '../../../src/render/spec.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { until } from '../../support/until.ts';
 import { commands, HOSTS_TEMPLATE, host, put, scratch, sh, spec, text } from './samples.ts';
 
 const files = scratch();
 const runners: RendererRunner[] = [];
+const specs: RendererSpec[] = [];
+const ownWrites = new OwnWrites();
 afterEach(async () => {
+  specs.length = 0;
   vi.useRealTimers();
   await Promise.all(runners.splice(0).map((runner) => runner.stop(1_000)));
 });
@@ -36,6 +41,8 @@ async function rig(more: Parameters<typeof spec>[1] = {}, template = HOSTS_TEMPL
     log: (level, line) => logs.push(`${level} ${line}`),
     date: () => new Date(0),
     spare: () => undefined,
+    specs: () => specs,
+    ownWrites,
     env: { PATH: process.env['PATH'] ?? '' },
     metrics: {
       count: () => undefined,
@@ -51,6 +58,7 @@ async function rig(more: Parameters<typeof spec>[1] = {}, template = HOSTS_TEMPL
   const prepared = await prepareRenderer(spec(target, { template: files.path('t'), ...more }));
   const runner = new RendererRunner(prepared, context, async () => false);
   runners.push(runner);
+  specs.push(prepared.spec);
   return { runner, cluster, logs, target, prepared, gauges, kept };
 }
 
@@ -73,6 +81,29 @@ describe('a renderer in an agent', () => {
     }
     expect(next.logs.join()).toContain('everything outside the block is gone');
     expect(text(next.target)).toBe('');
+  });
+
+  it('does not wait for a sibling that wrote the same file, or report its lines as lost', async () => {
+    const start = async (name: string) => {
+      const block = { begin: `# BEGIN ${name}`, end: `# END ${name}`, comment: '#', unique: undefined };
+      return await rig({ name, block });
+    };
+    const both = [await start('web'), await start('api')];
+    // The clock stands still, so a renderer that waited for another writer would never finish.
+    vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+    for (const { runner, cluster } of both) {
+      cluster.members = [host('a', 2), host('b', 3), host('c', 4)];
+      await runner.start();
+      await until(() => outcomes(runner).length === 1);
+    }
+    for (const { runner, cluster } of both) {
+      cluster.members = [host('a', 2)];
+      expect(await runner.renderNow()).toMatchObject({ outcome: 'replaced' });
+    }
+    expect(text(files.path('f'))).toBe(
+      '# BEGIN web\n10.0.0.2 a\n# END web\n# BEGIN api\n10.0.0.2 a\n# END api\n',
+    );
+    expect(both.flatMap(({ logs }) => logs).filter((line) => line.startsWith('WARN'))).toEqual([]);
   });
 
   it('renders at its start and when members change, and tells both', async () => {

@@ -243,7 +243,11 @@ describe('a managed block', () => {
   it('is not written while somebody else writes the file', async () => {
     const target = files.path('f');
     put(target, '');
-    const others = { quiet: async () => 'everything is gone', mayBeContinued: async () => false };
+    const others = {
+      quiet: async () => 'everything is gone',
+      wrote: () => undefined,
+      mayBeContinued: async () => false,
+    };
     const result = await run(spec(target, { block }), [A], undefined, { others });
     expect('error' in result && [result.error.code, result.error.message]).toEqual([
       'ERR_RENDER_FOREIGN',
@@ -256,7 +260,7 @@ describe('a managed block', () => {
     const target = files.path('f');
     const theirs = openSync(target, 'w');
     const say = (line: string) => writeSync(theirs, line);
-    const others = { quiet: async () => undefined, mayBeContinued: async () => true };
+    const others = { quiet: async () => undefined, wrote: () => undefined, mayBeContinued: async () => true };
     const write = async (members: readonly MemberInfo[], before?: RenderResult) => {
       const overwritten = before && 'overwritten' in before ? before.overwritten : undefined;
       return await run(spec(target, { block }), members, undefined, { others, overwritten });

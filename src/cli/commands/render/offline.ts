@@ -20,12 +20,14 @@ export interface OfflineRequest {
 
 /** @throws CodedError with what is wrong with a file */
 export async function previewOffline(request: OfflineRequest): Promise<PreviewRecord> {
-  const [{ prepareRenderer }, { preview }, { nobody, readMembers }, { select }] = await Promise.all([
-    import('../../../render/runner.ts'),
-    import('../../../render/preview.ts'),
-    import('../../../render/template/listed-members.ts'),
-    import('../../../policy/view.ts'),
-  ]);
+  const [{ prepareRenderer }, { preview }, { withSiblings }, { nobody, readMembers }, { select }] =
+    await Promise.all([
+      import('../../../render/runner.ts'),
+      import('../../../render/preview.ts'),
+      import('../../../render/file/siblings.ts'),
+      import('../../../render/template/listed-members.ts'),
+      import('../../../policy/view.ts'),
+    ]);
   const { settings } = await loadConfig(flagsForPaths(request.sources), request.env, systemHost);
   const spec = settings.renderers.find(({ name }) => name === request.name);
   if (spec === undefined) {
@@ -33,7 +35,7 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
     const hint = known === '' ? 'it has none; give it with -config-file' : `it has ${known}`;
     throw new CodedError('ERR_RENDERER_UNKNOWN', `the configuration has no renderer of this name: ${hint}`);
   }
-  const prepared = await prepareRenderer(spec);
+  const prepared = await prepareRenderer(withSiblings(spec, settings.renderers));
   const all = readMembers(request.members);
   const selfName = request.self === '' ? settings.nodeName : request.self;
   const self = all.find(({ name }) => name === selfName) ?? nobody(selfName);

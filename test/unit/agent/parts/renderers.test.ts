@@ -5,6 +5,7 @@ import { attemptRecorder } from '../../../../src/agent/parts/renderers.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { RunHistory } from '../../../../src/handlers/record/history.ts';
 import { runFile } from '../../../../src/handlers/record/history-file.ts';
+import { OwnWrites } from '../../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../../src/render/runner.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { clusterFacts } from '../../../support/member.ts';
@@ -41,6 +42,8 @@ async function start(history: RunHistory, more: Parameters<typeof spec>[1] = {})
       isStaying: () => true,
       log: () => undefined,
       date: () => new Date(),
+      specs: () => [],
+      ownWrites: new OwnWrites(),
       spare: () => undefined,
       env: { PATH: process.env['PATH'] ?? '' },
       recorder: attemptRecorder(history),

@@ -3,6 +3,7 @@ import {
   type BlockSpec,
   foreignWords,
   joinBlock,
+  linesOutside,
   markerInside,
   splitAtBlock,
 } from '../../../../src/render/file/block.ts';
@@ -16,16 +17,21 @@ describe('a managed block', () => {
     ['is added after a line without an end', 'a', 'a\n# BEGIN x\nnew\n# END x\n'],
     ['is all of an empty file', '', '# BEGIN x\nnew\n# END x\n'],
     ['is replaced where it is', 'a\n# BEGIN x\nold\n# END x\nb\n', 'a\n# BEGIN x\nnew\n# END x\nb\n'],
+    ['keeps spaces after its markers', '# BEGIN x \nold\n# END x\t\nb', '# BEGIN x \nnew\n# END x\t\nb'],
+    ['keeps indented markers', 'a\n  # BEGIN x\n  old\n\t# END x\n', 'a\n  # BEGIN x\nnew\n\t# END x\n'],
+    ['uses CRLF after a CRLF marker', '# BEGIN x\r\nold\r\n# END x\r\n', '# BEGIN x\r\nnew\r\n# END x\r\n'],
+    ['is added with CRLF to a CRLF file', 'a\r\nb', 'a\r\nb\r\n# BEGIN x\r\nnew\r\n# END x\r\n'],
     [
-      'is found with blanks behind its markers',
-      '# BEGIN x \nold\n# END x\r\nb',
-      '# BEGIN x\nnew\n# END x\nb',
+      'is found after a BOM',
+      '\xef\xbb\xbf# BEGIN x\nold\n# END x\n',
+      '\xef\xbb\xbf# BEGIN x\nnew\n# END x\n',
     ],
+    ['is added to a file with only a BOM', '\xef\xbb\xbf', '\xef\xbb\xbf# BEGIN x\nnew\n# END x\n'],
     ['is found without a last line end', '# BEGIN x\n# END x', '# BEGIN x\nnew\n# END x\n'],
     [
       'is not mistaken for lines that look alike',
-      '# BEGIN xy\n # BEGIN x\n',
-      '# BEGIN xy\n # BEGIN x\n# BEGIN x\nnew\n# END x\n',
+      '# BEGIN xy\n## BEGIN x\n',
+      '# BEGIN xy\n## BEGIN x\n# BEGIN x\nnew\n# END x\n',
     ],
     [
       'leaves every other byte alone',
@@ -46,6 +52,23 @@ describe('a managed block', () => {
   ])('is refused when it is there %s', (_title, text, expected) => {
     expect(() => splitAtBlock('/etc/f', text, SPEC)).toThrow(expected);
     expect(() => splitAtBlock('/etc/f', text, SPEC)).toThrow(/^\/etc\/f: .* mend the file by hand$/);
+  });
+
+  it('writes markers that are not ASCII as UTF-8 and finds them again', () => {
+    const spec = { begin: '# → voilà', end: '# ← voilà' };
+    const once = joinBlock(splitAtBlock('f', '', spec), 'a', spec);
+    expect(Buffer.from(once, 'latin1').toString()).toBe('# → voilà\na\n# ← voilà\n');
+    expect(splitAtBlock('f', once, spec).inside).toBe('a\n');
+  });
+
+  it('refuses a UTF-16 file', () => {
+    expect(() => splitAtBlock('f', '\xff\xfea\0\n\0', SPEC)).toThrow('f: the file is UTF-16');
+  });
+
+  it("does not count a sibling's block as lines of other programs", () => {
+    const split = splitAtBlock('f', 'a\n\n# BEGIN y\nb\n# END y\n# BEGIN x\nc\n# END x\n d\n', SPEC);
+    expect(linesOutside(split)).toBe(5);
+    expect(linesOutside(split, [{ begin: '# BEGIN y', end: '# END y' }])).toBe(2);
   });
 
   it('finds its own markers in new content', () => {

@@ -1,0 +1,60 @@
+import type { MemberInfo } from '../../events/event.ts';
+import type { LeftOut } from '../../events/renders.ts';
+import type { Steps } from '../steps.ts';
+import { BadValueError } from '../template/bad-value.ts';
+
+/** Names and tags come from other hosts, so a member whose values break a render must not block the file for the others. */
+
+/** The search for such members gives up after this many renders. */
+const MAX_TRIAL_RENDERS = 1_024;
+
+type Render = (members: readonly MemberInfo[]) => Steps<string>;
+
+/**
+ * Renders `members`, without those that cause a `BadValueError` when rendered alone. The error is the template's own, and is
+ * thrown, if it also occurs without members or with every member.
+ */
+export function* withoutOddMembers(
+  members: readonly MemberInfo[],
+  render: Render,
+): Steps<{ text: string; leftOut: readonly LeftOut[] }> {
+  try {
+    return { text: yield* render(members), leftOut: [] };
+  } catch (error) {
+    if (!(error instanceof BadValueError) || (yield* failureOf([], render)) instanceof BadValueError)
+      throw error;
+    const odd = new Map<MemberInfo, string>();
+    const groups = [members];
+    for (let trials = 0, group = groups.pop(); group !== undefined; trials += 1, group = groups.pop()) {
+      if (trials === MAX_TRIAL_RENDERS) throw error;
+      const failure = yield* failureOf(group, render);
+      const [first] = group;
+      if (failure === undefined || first === undefined) continue;
+      const half = group.length >> 1;
+      if (half > 0) groups.push(group.slice(half), group.slice(0, half));
+      else if (failure instanceof BadValueError) odd.set(first, failure.why);
+      // A template that reads `members[1]` fails for any single member, so the member is repeated to fill the list.
+      else {
+        const again = yield* failureOf(
+          members.map(() => first),
+          render,
+        );
+        if (again instanceof BadValueError) odd.set(first, again.why);
+      }
+    }
+    if (odd.size === 0 || odd.size === members.length) throw error;
+    const text = yield* render(members.filter((member) => !odd.has(member)));
+    return { text, leftOut: [...odd].map(([{ name }, why]) => ({ name, why })) };
+  }
+}
+
+/** The error of a render, or undefined if it succeeds. */
+function* failureOf(members: readonly MemberInfo[], render: Render): Steps<unknown> {
+  yield;
+  try {
+    yield* render(members);
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}

@@ -1,0 +1,37 @@
+import { realpathSync, type Stats } from 'node:fs';
+import { keepNewest } from '../../base/newest.ts';
+import { seen } from '../../system/open-files.ts';
+import type { RendererSpec } from '../spec.ts';
+import { fileOf, identityOf } from './target.ts';
+
+/** Siblings are renderers of one agent that each manage a block in the same file. */
+
+/** Every replacement makes a new file, so older records are dropped. */
+const MAX_REMEMBERED_FILES = 1_024;
+
+/** The spec with the blocks of its siblings among `all`. Symlinks may give the shared file several paths. */
+export function withSiblings(spec: RendererSpec, all: readonly RendererSpec[]): RendererSpec {
+  if (spec.block === undefined) return spec;
+  const file = realPath(spec.target);
+  const siblings = all.flatMap(({ name, target, block }) =>
+    block !== undefined && name !== spec.name && realPath(target) === file ? [block] : [],
+  );
+  return { ...spec, block: { ...spec.block, siblings } };
+}
+
+/** The file versions that an agent's renderers wrote. They are complete, so no renderer has to wait for more. */
+export class OwnWrites {
+  readonly #identities = new Map<string, string>();
+
+  add(stats: Stats): void {
+    keepNewest(this.#identities, fileOf(stats), identityOf(stats), MAX_REMEMBERED_FILES);
+  }
+
+  has(stats: Stats): boolean {
+    return this.#identities.get(fileOf(stats)) === identityOf(stats);
+  }
+}
+
+function realPath(path: string): string {
+  return seen(() => realpathSync(path), path);
+}

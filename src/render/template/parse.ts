@@ -1,0 +1,189 @@
+import {
+  type CaseTag,
+  type Liquid,
+  LiquidTag,
+  ParseError,
+  Parser,
+  TagToken,
+  type Template,
+  Tokenizer,
+  type TopLevelToken,
+  TypeGuards,
+} from 'liquidjs';
+import type { Steps } from '../steps.ts';
+
+/**
+ * Runs the liquidjs parser in small steps and in linear time. `Liquid.parse` cannot be paused, and it takes each token off the
+ * front of an array, which is quadratic. Here the innermost blocks are parsed first, so each call into the library is short.
+ */
+
+/** Looking up a variable costs one step for each enclosing loop. */
+export const MAX_NESTING = 5_000;
+
+/** Each `liquid` tag scans its content again. */
+const MAX_LIQUID_NESTING = 8;
+
+/** An expression is parsed in one step. Quoted strings are cheap and do not count. */
+const MAX_EXPRESSION_LENGTH = 64 << 10;
+
+/** The `elsif` and `when` branches that are parsed in one step. */
+const BRANCHES_PER_STEP = 500;
+
+/** Tags that are closed by `end` plus their name. */
+const BLOCKS = ['capture', 'case', 'comment', 'for', 'if', 'raw', 'unless'];
+
+/** Blocks whose content is not parsed. */
+const VERBATIM = ['comment', 'raw'];
+
+type Parsed = ReturnType<Parser['parseToken']>;
+
+interface OpenBlock {
+  readonly tag: TagToken;
+  /** The tokens directly inside. A nested block is represented by its opening tag. */
+  readonly tokens: TopLevelToken[];
+}
+
+/** The same result as `engine.parse(text)`. */
+export function* parse(engine: Liquid, text: string): Steps<Template[]> {
+  const tokenizer = new Tokenizer(text, engine.options.operators);
+  const tokens: TopLevelToken[] = [];
+  while (!tokenizer.end()) {
+    tokens.push(tokenizer.readTopLevelToken(engine.options));
+    yield;
+  }
+  // The library applies `{%-` and `-%}` only in `readTopLevelTokens`.
+  return yield* new BottomUpParser(engine).parseAll(new Replay(tokens).readTopLevelTokens(engine.options), 0);
+}
+
+/** Returns tokens that have already been read. */
+class Replay extends Tokenizer {
+  readonly #tokens: readonly TopLevelToken[];
+
+  constructor(tokens: readonly TopLevelToken[]) {
+    super('', undefined, undefined, [0, tokens.length]);
+    this.#tokens = tokens;
+  }
+
+  override readTopLevelToken(): TopLevelToken {
+    return this.#tokens[this.p++] as TopLevelToken;
+  }
+}
+
+class BottomUpParser extends Parser {
+  readonly #engine: Liquid;
+  /** Parsed children, until the enclosing block asks for them. */
+  readonly #parsed = new Map<TopLevelToken, Parsed>();
+
+  constructor(engine: Liquid) {
+    super(engine);
+    this.#engine = engine;
+  }
+
+  override parseToken(token: TopLevelToken, rest: TopLevelToken[]): Parsed {
+    return this.#parsed.get(token) ?? super.parseToken(token, rest);
+  }
+
+  /** @param depth how many `liquid` tags enclose these tokens */
+  *parseAll(tokens: readonly TopLevelToken[], depth: number): Steps<Template[]> {
+    const templates: Template[] = [];
+    const open: OpenBlock[] = [];
+    const add = (token: TopLevelToken, template: Parsed): void => {
+      const parent = open.at(-1);
+      if (parent === undefined) templates.push(template);
+      else {
+        parent.tokens.push(token);
+        this.#parsed.set(token, template);
+      }
+    };
+    for (const token of tokens) {
+      yield;
+      const block = open.at(-1);
+      const tag = TypeGuards.isTagToken(token) ? token : undefined;
+      if (block === undefined || !VERBATIM.includes(block.tag.name)) refuseLongExpression(token);
+      if (block !== undefined && tag?.name === `end${block.tag.name}`) {
+        block.tokens.push(token);
+        open.pop();
+        add(block.tag, yield* this.#parseInBatches(block));
+      } else if (block !== undefined && this.#isLeftTo(block, tag)) block.tokens.push(token);
+      else if (tag !== undefined && BLOCKS.includes(tag.name)) {
+        if (open.push({ tag, tokens: [] }) > MAX_NESTING) throw tooDeep(tag, MAX_NESTING);
+      } else if (tag?.name === 'liquid') add(tag, yield* this.#parseLiquidTag(tag, depth));
+      else {
+        // The library's check of inline comments is quadratic in the number of consecutive blank lines.
+        if (tag?.name === '#' && depth === 0) Object.assign(tag, { args: tag.args.replace(/\n\s+/g, '\n') });
+        add(token, this.parseToken(token, []));
+      }
+    }
+    // The library reports a block that is not closed.
+    const unclosed = open.at(-1);
+    if (unclosed !== undefined) yield* this.#parseInBatches(unclosed);
+    return templates;
+  }
+
+  /** Whether the block handles this token itself: verbatim content, `else`, `elsif`, `when`, or an unknown tag. */
+  #isLeftTo(block: OpenBlock, tag: TagToken | undefined): boolean {
+    return VERBATIM.includes(block.tag.name) || (tag !== undefined && !this.#engine.tags[tag.name]);
+  }
+
+  /** Parses a block with many branches as several shorter blocks, and joins their branches. */
+  *#parseInBatches({ tag, tokens }: OpenBlock): Steps<Parsed> {
+    const cuts = cutsOf(tag, tokens);
+    if (cuts.length === 0) return this.#parseBlock({ tag, tokens });
+    const closing = new TagToken(`{%end${tag.name}%}`, 0, tag.name.length + 7, this.#engine.options);
+    const { p } = tag.tokenizer;
+    const branches: CaseTag['branches'] = [];
+    for (let batch = 0; ; batch += 1) {
+      const isLast = batch === cuts.length;
+      const part = [...tokens.slice(cuts[batch - 1] ?? 0, cuts[batch]), ...(isLast ? [] : [closing])];
+      tag.tokenizer.p = p;
+      const parsed = this.#parseBlock({ tag, tokens: part }) as CaseTag;
+      // The opening tag of `if` and `unless` is a branch too, which each batch repeats.
+      branches.push(...parsed.branches.slice(batch === 0 || tag.name === 'case' ? 0 : 1));
+      if (isLast) return Object.assign(parsed, { branches });
+      yield;
+    }
+  }
+
+  #parseBlock({ tag, tokens }: OpenBlock): Parsed {
+    // Tags consume their tokens with `shift`. On the reversed array, `pop` does that in constant time.
+    return this.parseToken(tag, Object.assign(tokens.reverse(), { shift: Array.prototype.pop }));
+  }
+
+  *#parseLiquidTag(tag: TagToken, depth: number): Steps<LiquidTag> {
+    if (depth === MAX_LIQUID_NESTING) throw tooDeep(tag, MAX_LIQUID_NESTING);
+    const lines: TopLevelToken[] = [];
+    while (!tag.tokenizer.end()) {
+      const line = tag.tokenizer.readLiquidTagToken(this.#engine.options);
+      if (line !== undefined) lines.push(line);
+      yield;
+    }
+    // The tag's tokenizer is at its end, so the constructor parses nothing.
+    const parsed = new LiquidTag(tag, [], this.#engine, this);
+    parsed.templates = yield* this.parseAll(lines, depth + 1);
+    return parsed;
+  }
+}
+
+/** The indexes at which a block's tokens are cut into batches. Everything from `else` on stays in the last batch. */
+function cutsOf({ name }: TagToken, tokens: readonly TopLevelToken[]): readonly number[] {
+  const branch = { case: 'when', if: 'elsif', unless: 'elsif' }[name];
+  const starts: number[] = [];
+  for (const [index, token] of tokens.entries()) {
+    if (!TypeGuards.isTagToken(token)) continue;
+    if (token.name === 'else') break;
+    if (token.name === branch) starts.push(index);
+  }
+  return starts.filter((_start, count) => count > 0 && count % BRANCHES_PER_STEP === 0);
+}
+
+function refuseLongExpression(token: TopLevelToken): void {
+  if (token.size() <= MAX_EXPRESSION_LENGTH || TypeGuards.isHTMLToken(token)) return;
+  if (TypeGuards.isTagToken(token) && ['liquid', '#'].includes(token.name)) return;
+  if (token.getText().replace(/"[^"]*"|'[^']*'|\s+/g, '').length <= MAX_EXPRESSION_LENGTH) return;
+  const problem = `an expression is longer than ${MAX_EXPRESSION_LENGTH} characters; split it with assign`;
+  throw new ParseError(new Error(problem), token);
+}
+
+function tooDeep(tag: TagToken, limit: number): ParseError {
+  return new ParseError(new Error(`tag "${tag.name}" is nested more than ${limit} levels deep`), tag);
+}
