@@ -1,15 +1,17 @@
 # Part of a prometheus.yml that watches a cluster: any one agent names all the others.
 # Agents have to listen where Prometheus reaches them, with http_addr and http_token_file; see docs/http.md.
+# Requires Prometheus 2.28 or later. With a token, uncomment both `authorization` lines. Keep `type: Bearer`: some
+# versions, such as 2.42, do not apply that default to service discovery, and the agent then returns 401.
 
 rule_files:
   - reeve.rules.yml
 
 scrape_configs:
   - job_name: reeve
-    # authorization: { credentials_file: /etc/prometheus/reeve-token }
+    # authorization: { type: Bearer, credentials_file: /etc/prometheus/reeve-token }
     http_sd_configs:
       - url: http://127.0.0.1:7470/v1/sd
-        # authorization: { credentials_file: /etc/prometheus/reeve-token }
+        # authorization: { type: Bearer, credentials_file: /etc/prometheus/reeve-token }
     relabel_configs:
       - source_labels: [__meta_reeve_node]
         target_label: node

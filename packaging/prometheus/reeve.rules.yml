@@ -20,6 +20,23 @@ groups:
           summary: 'The agent of {{ $labels.node }} does not answer'
           description: "Its host may be down: see whether ReeveMemberFailed names it too. Else look at its log, and at http_addr."
 
+      - alert: ReeveNoTargets
+        # Without targets there are no metrics, so no other alert can fire.
+        expr: absent(up{job="reeve"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Prometheus has no reeve targets, so the cluster is not monitored'
+          description: 'Look for service discovery errors in the Prometheus log. Verify the URL and the token in http_sd_configs.'
+
+      - alert: ReeveCheckFailing
+        expr: reeve_check_status == 2
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Check '{{ $labels.check }}' is failing on {{ $labels.node }}"
+          description: "Run 'reeve checks {{ $labels.check }}' on that host to see the result and its output."
+
       - alert: ReeveCutOff
         expr: reeve_problems{what=~"peers|address"} > 0
         for: 30s

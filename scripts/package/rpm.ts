@@ -65,7 +65,7 @@ Summary: ${summary}
 License: MIT
 AutoReqProv: no
 Requires: glibc >= 2.28, libstdc++.so.6()(64bit), libgcc_s.so.1()(64bit)
-Requires(post): /usr/sbin/useradd
+Requires(post): /usr/sbin/useradd, /usr/sbin/groupadd
 %description
 ${description.join('\n')}
 %install

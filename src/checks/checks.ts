@@ -4,8 +4,13 @@ import type { Clock } from '../policy/loop.ts';
 import type { CheckSpec } from './spec.ts';
 import { after, needed, type Standing, tagsOf, UNKNOWN } from './standing.ts';
 
-/** Checks that run at the same time; others wait for their turn. */
-const MOST_AT_ONCE = 8;
+/**
+ * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never queued,
+ * so that unresponsive services do not delay the checks of other services.
+ */
+const MAX_RUNNING_PROGRAMS = 32;
+/** Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst. */
+const START_GAP_MS = 2;
 /** The first look is soon, for others wait for it, and not at the same moment on all hosts. */
 const FIRST_LOOK_MS = 1_000;
 /** What cannot be ended, such as a program that waits for a dead disk, is started ever more rarely: up to so many intervals. */
@@ -50,6 +55,7 @@ export class Checks {
   readonly #parts: ChecksParts;
   #entries: readonly Entry[] = [];
   #running = 0;
+  #cancelGap: (() => void) | undefined;
   readonly #waiting: Entry[] = [];
   readonly #looks = new Set<Promise<void>>();
 
@@ -112,6 +118,7 @@ export class Checks {
   async stop(): Promise<void> {
     for (const entry of this.#entries) end(entry);
     this.#waiting.length = 0;
+    this.#cancelGap?.();
     await Promise.all(this.#looks);
   }
 
@@ -123,20 +130,37 @@ export class Checks {
 
   #begin(entry: Entry): void {
     if (entry.ended.signal.aborted) return;
-    if (this.#running >= MOST_AT_ONCE) {
-      this.#waiting.push(entry);
+    if (entry.spec.kind === 'http' || entry.spec.kind === 'tcp') {
+      this.#track(this.#look(entry));
       return;
     }
+    this.#waiting.push(entry);
+    this.#startProgram();
+  }
+
+  /** Starts the next queued check, unless the limit is reached or one has just been started. */
+  #startProgram(): void {
+    if (this.#running >= MAX_RUNNING_PROGRAMS || this.#cancelGap !== undefined) return;
+    let entry = this.#waiting.shift();
+    while (entry?.ended.signal.aborted === true) entry = this.#waiting.shift();
+    if (entry === undefined) return;
     this.#running += 1;
-    const look = this.#look(entry).then(() => {
-      this.#looks.delete(look);
-      this.#running -= 1;
-      // One that is gone takes nobody's turn.
-      let next = this.#waiting.shift();
-      while (next?.ended.signal.aborted === true) next = this.#waiting.shift();
-      if (next !== undefined) this.#begin(next);
+    this.#track(
+      this.#look(entry).then(() => {
+        this.#running -= 1;
+        this.#startProgram();
+      }),
+    );
+    const { clock } = this.#parts;
+    this.#cancelGap = clock.wakeAt(clock.now() + START_GAP_MS, () => {
+      this.#cancelGap = undefined;
+      this.#startProgram();
     });
+  }
+
+  #track(look: Promise<void>): void {
     this.#looks.add(look);
+    void look.then(() => this.#looks.delete(look));
   }
 
   async #look(entry: Entry): Promise<void> {

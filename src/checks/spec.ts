@@ -4,8 +4,10 @@ import type { CheckKind } from '../events/checks.ts';
 export interface CheckSpec {
   readonly name: string;
   readonly kind: CheckKind;
-  /** The URL, `host:port`, or name of the unit; of a command what people wrote. */
+  /** The URL, `host:port`, or name of the unit; of a command what people wrote. A URL's password is masked. */
   readonly target: string;
+  /** Set exactly if the kind is `http`. May contain secrets. */
+  readonly http?: HttpOptions;
   readonly intervalMs: number;
   readonly timeoutMs: number;
   /** Bad results in a row that make it worse, and good ones that make it better again. */
@@ -17,6 +19,16 @@ export interface CheckSpec {
   readonly tag: CheckTag;
   /** Equal for two specs exactly if they mean the same. */
   readonly fingerprint: string;
+}
+
+export interface HttpOptions {
+  readonly url: string;
+  readonly method: string;
+  readonly headers: ReadonlyMap<string, string>;
+  readonly followRedirects: boolean;
+  readonly caFile: string | undefined;
+  readonly tlsServerName: string | undefined;
+  readonly tlsSkipVerify: boolean;
 }
 
 export interface CheckTag {

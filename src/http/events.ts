@@ -65,7 +65,8 @@ export async function streamEvents(
 ): Promise<void> {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
-  response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8' });
+  // nginx buffers a proxied response by default, which delays events indefinitely. The second header turns that off.
+  response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' });
   const seen = filter.after ?? (filter.since === undefined ? history.last : 0);
   // Ids follow the clock. After one that was set back they are lower, and the client would wait for as long as that.
   let last = Math.min(seen, history.last);

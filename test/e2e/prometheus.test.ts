@@ -52,6 +52,7 @@ describeWithPrometheus('the real Prometheus', () => {
     start(node, process.execPath, [
       ...[AGENT, 'run', `-node=${node}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'],
       ...[`-http-addr=${ip}:7470`, `-retry-join=${addressOf('one')}`, '-retry-interval=1s'],
+      '-http-token-file=token',
       ...['-tag=role=web', '-event-handler=user:deploy=true'],
     ]);
   }
@@ -66,10 +67,13 @@ describeWithPrometheus('the real Prometheus', () => {
 
   beforeAll(async () => {
     execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
+    writeFileSync(join(folder, 'token'), 'a-token-that-only-this-test-uses\n', { mode: 0o600 });
     for (const node of NODES) startAgent(node);
     const shipped = readFileSync(join(PACKAGING, 'prometheus/prometheus.yml'), 'utf8');
     const quick = 'global: { scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s }\n';
     const config = shipped
+      .replaceAll('# authorization:', 'authorization:')
+      .replaceAll('/etc/prometheus/reeve-token', join(folder, 'token'))
       .replace('127.0.0.1:7470/v1/sd', `${addressOf('one')}:7470/v1/sd`)
       .replace(/^( +)http_sd_configs:\n( +)- url: .*$/m, '$&\n$2  refresh_interval: 1s');
     writeFileSync(join(folder, 'prometheus.yml'), quick + config);
@@ -122,9 +126,26 @@ describeWithPrometheus('the real Prometheus', () => {
     }
   });
 
+  it.each([
+    ['ReeveNoTargets', 'up{job="node"}', '1x10', ['job="reeve"']],
+    ['ReeveNoTargets', 'up{job="reeve"}', '0x10', []],
+    ['ReeveCheckFailing', 'reeve_check_status{check="web"}', '2x10', ['check="web"']],
+    ['ReeveCheckFailing', 'reeve_check_status{check="web"}', '1x10', []],
+  ])('evaluates %s for %s at %s to %j', (alert, series, values, labels) => {
+    const test = {
+      expr: `count by (job, check) (ALERTS{alertname="${alert}",alertstate="firing"})`,
+      eval_time: '5m',
+      exp_samples: labels.map((label) => ({ labels: `{${label}}`, value: 1 })),
+    };
+    const tests = [{ interval: '1m', input_series: [{ series, values }], promql_expr_test: [test] }];
+    const file = join(folder, 'alerts-test.yml');
+    writeFileSync(file, JSON.stringify({ rule_files: ['shipped.yml'], tests }));
+    expect(execFileSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })).toContain('SUCCESS');
+  });
+
   it('raises an alert for a member that failed, by its name, and lowers it when the member is back', async () => {
     const alert = 'three has failed';
-    expect(await firing()).toEqual([]);
+    await until(async () => (await firing()).length === 0, log, 10_000);
     await end('three');
     await until(async () => (await firing()).includes(alert), log, 30_000);
     expect(await firing()).toContain('The agent of three does not answer');

@@ -2,15 +2,27 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { Checks, type Probed } from '../../checks/checks.ts';
-import { httpProbe, OUTPUT_BYTES, tcpProbe } from '../../checks/probes/network.ts';
+import { httpProbe } from '../../checks/probes/http.ts';
+import { OUTPUT_BYTES, tcpProbe } from '../../checks/probes/network.ts';
+import type { TrustStore } from '../../checks/probes/trust-store.ts';
 import { unitProbe } from '../../checks/probes/unit.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
 import type { CheckRecord } from '../../events/checks.ts';
 import { VERDICTS, type Verdict } from '../../events/service.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
 import { exitText } from '../../system/programs.ts';
+
+<<<<<<< Updated upstream
+
 import { StateFile } from '../../system/state-file.ts';
 import { SYSTEM_CLOCK } from '../../system/timers.ts';
+
+=======
+
+import { SYSTEM_CLOCK, startTimer, type Timer } from '../../system/timers.ts';
+
+>>>>>>> Stashed changes
+
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
@@ -19,6 +31,8 @@ import { commandEnvironment } from '../parts/renderers.ts';
 
 /** In the state directory: what each check said last, for the first word of the next agent. */
 const FILE = 'checks.json';
+/** Each save syncs the disk and blocks gossip, so a burst of changes is saved at most this often. */
+const SAVE_INTERVAL_MS = 250;
 
 type Context = Pick<AgentContext, 'world' | 'log' | 'history'>;
 
@@ -28,6 +42,9 @@ export class AgentChecks {
   readonly #context: Context;
   readonly #file: StateFile | undefined;
   readonly #verdicts = new Map<string, Verdict>();
+  readonly #trust: TrustStore;
+  #saveTimer: Timer | undefined;
+  #isUnsaved = false;
   #settings: AgentSettings;
   #handlers: HandlerRunner | undefined;
 
@@ -35,8 +52,13 @@ export class AgentChecks {
     const { state_dir: directory } = settings.config.values;
     this.#settings = settings;
     this.#context = context;
+<<<<<<< Updated upstream
     const warn = (text: string): void => context.log.write('WARN', 'agent', oneLine(text));
     this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
+=======
+    this.#trust = new TrustStore(context.world.env);
+    this.#path = directory === '' ? '' : join(directory, FILE);
+>>>>>>> Stashed changes
     const before = this.#read();
     this.#checks = new Checks(
       {
@@ -87,19 +109,20 @@ export class AgentChecks {
 
   /** Ends what runs; the tags stay as they are, for the node may come back. */
   stop(): Promise<void> {
+    clearTimeout(this.#saveTimer);
+    if (this.#isUnsaved) this.#save();
     return this.#checks.stop();
   }
 
   async #probe(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
     try {
+      if (spec.http !== undefined) return await httpProbe({ ...spec, ...spec.http }, this.#trust, until);
       switch (spec.kind) {
-        case 'http':
-          return await httpProbe(spec, until);
         case 'tcp':
           return await tcpProbe(spec, until);
         case 'unit':
           return await unitProbe(spec, commandEnvironment(this.#context.world.env), until);
-        case 'command':
+        default:
           return await this.#run(spec, until);
       }
     } catch (error) {
@@ -128,14 +151,27 @@ export class AgentChecks {
     const { log, history } = this.#context;
     const former = this.#verdicts.get(name);
     this.#verdicts.set(name, verdict);
-    this.#save();
     if (verdict === former) return;
+    this.#isUnsaved = true;
+    if (this.#saveTimer === undefined) this.#saveThrottled();
     const level = verdict === 'failing' ? 'WARN' : 'INFO';
     log.write(level, 'agent', oneLine(`Check '${name}' is ${verdict}: ${text}`));
     history.check(name, verdict, text);
   }
 
+  #saveThrottled(): void {
+    this.#saveTimer = undefined;
+    if (!this.#isUnsaved) return;
+    this.#save();
+    this.#saveTimer = startTimer(() => this.#saveThrottled(), SAVE_INTERVAL_MS).unref();
+  }
+
   #save(): void {
+<<<<<<< Updated upstream
+=======
+    this.#isUnsaved = false;
+    if (this.#path === '') return;
+>>>>>>> Stashed changes
     try {
       const at = this.#context.world.now().getTime();
       const names = this.#settings.checks.map(({ spec }) => spec.name);

@@ -2,26 +2,35 @@ import { runProgram } from '../../system/programs.ts';
 import { pause, repeat } from '../../system/timers.ts';
 
 /**
- * What systemd wants to hear of a service: that it is up, and now and then that it still works. Node.js has no unix
- * datagram sockets, so `systemd-notify` says it.
+ * Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so `systemd-notify`
+ * sends them.
  */
 
-/** systemd hears a message and drops it when its sender is gone already, as old versions of the command are. */
-const READY_ATTEMPTS = 3;
+/**
+ * From this version on, the command waits until systemd has processed the message. Older versions exit at once with 0, and
+ * systemd drops the message if it can no longer find the sender's unit. Such a loss cannot be detected, only outnumbered.
+ */
+const FIRST_RELIABLE_VERSION = 246;
+/** Watchdog pings per `WatchdogSec`. One of them has to arrive. */
+const PINGS = { reliable: 4, lossy: 20 } as const;
+/** Attempts to send `READY=1`. The delay between them grows by `RETRY_MS` each time. */
+const MAX_READY_ATTEMPTS = { reliable: 3, lossy: 10 } as const;
 const RETRY_MS = 1_000;
-/** Longest run of the command; it waits until systemd has taken the message. */
-const COMMAND_MS = 10_000;
-/** The watchdog is answered no more often than this, however short it is. */
-const SHORTEST_PERIOD_MS = 500;
+const MAX_COMMAND_MS = 10_000;
+/** Each ping starts a process, so a very short `WatchdogSec` does not raise the rate further. */
+const MIN_PERIOD_MS = 200;
 
 /** The variables by which systemd asks. Nobody inherits them: a handler's `haproxy -W` would answer for the agent. */
 const VARIABLES = ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID'] as const;
 
+/** Whether a message has arrived when the command succeeds. */
+export type Delivery = 'reliable' | 'lossy';
+
 export interface ServiceManagerOptions {
   /** What systemd set for this service. */
   readonly socket: string;
-  /** Between two answers to the watchdog; 0 for none. */
-  readonly periodMs: number;
+  /** The unit's `WatchdogSec`; 0 if this process has no watchdog. */
+  readonly watchdogMs: number;
   /** How the command is found. */
   readonly searchPath: string | undefined;
   readonly command?: string;
@@ -31,7 +40,7 @@ export interface ServiceManagerOptions {
 /** Reports to systemd. */
 export class ServiceManager {
   readonly #options: ServiceManagerOptions;
-  #isSaying = false;
+  #isPinging = false;
 
   /** Takes what systemd asks for out of the environment; undefined where it asks for nothing. */
   static take(env: NodeJS.ProcessEnv, pid = process.pid): ServiceManager | undefined {
@@ -40,58 +49,71 @@ export class ServiceManager {
     if (socket === '') return undefined;
     // A wrapper between systemd and the agent is watched then, not the agent.
     const isWatched = /^[1-9]\d*$/.test(usec) && (watched === '' || watched === String(pid));
-    const periodMs = isWatched ? Math.max(SHORTEST_PERIOD_MS, Number(usec) / 2_000) : 0;
-    return new ServiceManager({ socket, periodMs, searchPath: env['PATH'] });
+    const watchdogMs = isWatched ? Number(usec) / 1_000 : 0;
+    return new ServiceManager({ socket, watchdogMs, searchPath: env['PATH'] });
   }
 
   constructor(options: ServiceManagerOptions) {
     this.#options = options;
   }
 
-  /** Between two answers to the watchdog; 0 where there is none. */
-  get periodMs(): number {
-    return this.#options.periodMs;
+  /** The interval between watchdog pings; 0 if there is no watchdog. */
+  periodMs(delivery: Delivery): number {
+    const { watchdogMs } = this.#options;
+    return watchdogMs === 0 ? 0 : Math.max(MIN_PERIOD_MS, watchdogMs / PINGS[delivery]);
   }
 
   /**
-   * Says that the agent is up, and from then on that it works, until the abort.
+   * Reports readiness, and pings the watchdog until the abort.
    *
    * @param onTrouble called when systemd could not be notified
    */
   async ready(onTrouble: (text: string) => void, until: AbortSignal): Promise<void> {
-    const { periodMs, retryMs = RETRY_MS } = this.#options;
-    if (periodMs > 0) repeat(() => void this.#alive(), periodMs, until);
-    let trouble: string | undefined;
-    for (let attempt = 1; attempt <= READY_ATTEMPTS && !until.aborted; attempt += 1) {
-      trouble = await this.#say('READY=1');
-      if (trouble === undefined) return;
-      await pause(retryMs, { signal: until, ref: false });
-    }
-    if (trouble !== undefined) {
-      onTrouble(
-        `systemd was not told that this agent is up: ${trouble}; Type=exec in the unit needs no such word`,
-      );
+    const { retryMs = RETRY_MS } = this.#options;
+    const delivery = await this.#delivery();
+    const periodMs = this.periodMs(delivery);
+    // systemd ignores a repeated READY=1, so each ping is one more chance for it to arrive.
+    const ping = delivery === 'lossy' ? ['READY=1', 'WATCHDOG=1'] : ['WATCHDOG=1'];
+    if (periodMs > 0) repeat(() => void this.#ping(ping), periodMs, until);
+    let failures = 0;
+    for (let attempt = 1; attempt <= MAX_READY_ATTEMPTS[delivery] && !until.aborted; attempt += 1) {
+      const { error } = await this.#run(['READY=1']);
+      if (error === undefined && delivery === 'reliable') return;
+      if (error !== undefined) failures += 1;
+      if (failures === MAX_READY_ATTEMPTS.reliable) {
+        onTrouble(
+          `Cannot notify systemd that the agent is ready: ${error}. systemd may stop the agent after TimeoutStartSec. Fix the command, or set Type=simple and WatchdogSec=0 in the unit.`,
+        );
+        return;
+      }
+      await pause(retryMs * attempt, { signal: until, ref: false });
     }
   }
 
-  async #alive(): Promise<void> {
-    if (this.#isSaying) return;
-    this.#isSaying = true;
-    await this.#say('WATCHDOG=1');
-    this.#isSaying = false;
+  /** An unknown version counts as lossy, because extra messages are harmless. */
+  async #delivery(): Promise<Delivery> {
+    const { stdout } = await this.#run(['--version']);
+    const version = Number(/^systemd (\d+)/.exec(stdout)?.[1]);
+    return version >= FIRST_RELIABLE_VERSION ? 'reliable' : 'lossy';
   }
 
-  /** Settles with what went wrong, or with nothing. */
-  async #say(text: string): Promise<string | undefined> {
+  async #ping(assignments: readonly string[]): Promise<void> {
+    if (this.#isPinging) return;
+    this.#isPinging = true;
+    await this.#run(assignments);
+    this.#isPinging = false;
+  }
+
+  async #run(args: readonly string[]): Promise<{ readonly stdout: string; readonly error?: string }> {
     const { socket, searchPath, command = 'systemd-notify' } = this.#options;
-    const { exit } = await runProgram({
-      argv: [command, text],
+    const { exit, stdout } = await runProgram({
+      argv: [command, ...args],
       env: { NOTIFY_SOCKET: socket, PATH: searchPath },
-      timeoutMs: COMMAND_MS,
-      keepBytes: 1,
+      timeoutMs: MAX_COMMAND_MS,
+      keepBytes: 4_096,
     });
-    if (exit.type === 'error') return exit.message;
+    if (exit.type === 'error') return { stdout, error: exit.message };
     const end = exit.type === 'code' ? exit.code : exit.signal;
-    return end === 0 ? undefined : `'${command}' ended with ${end}`;
+    return end === 0 ? { stdout } : { stdout, error: `'${command}' ended with ${end}` };
   }
 }

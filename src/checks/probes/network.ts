@@ -1,86 +1,86 @@
 import { lookup } from 'node:dns';
-import { get as getHttp } from 'node:http';
-import { get as getHttps } from 'node:https';
-import { connect, type LookupFunction } from 'node:net';
+import { connect, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import type { CheckResult } from '../../events/checks.ts';
 import { systemText } from '../../system/errors.ts';
-import { OutputTail } from '../../system/outputs.ts';
 import { startTimer } from '../../system/timers.ts';
 import type { CheckSpec } from '../spec.ts';
 
-/** Checks over the network. */
+/** TCP checks, and the name resolution and timeout that they share with HTTP checks. */
 
-/** Kept of an answer, the last bytes. */
+/** A result keeps this many bytes from the end of the output. */
 export const OUTPUT_BYTES = 2_048;
-/** An answer that goes on beyond this is not read to its end: its status says enough. */
-const MOST_BYTES = 1 << 20;
 
-const lookupShared = shared(lookup);
+const LOOPBACK = [
+  { address: '127.0.0.1', family: 4 },
+  { address: '::1', family: 6 },
+] as const;
 
-type Look = Omit<CheckResult, 'output'> & { readonly output?: string };
+const resolveName = withLoopback(shared(lookup));
 
-/** Whether something accepts connections at `host:port`. */
+/** Passes if `host:port` accepts a connection. */
 export function tcpProbe({ target, timeoutMs }: CheckSpec, until: AbortSignal): Promise<CheckResult> {
   const { host, port } = splitHostPort(target);
-  return limited(timeoutMs, until, (signal, settle) => {
-    const socket = connect({ host, port: readPort(port), lookup: lookupShared });
-    signal.addEventListener('abort', () => socket.destroy(), { once: true });
-    socket.once('connect', () => {
-      settle({ verdict: 'passing', text: 'it accepts connections' });
-      socket.destroy();
-    });
-    socket.on('error', (error) => settle({ verdict: 'failing', text: systemText(error) }));
+  return withTimeout(timeoutMs, until, (signal) => {
+    const socket = connect(connectOptions(host, readPort(port), timeoutMs));
+    return new Promise<CheckResult>((resolve, reject) => {
+      signal.addEventListener('abort', () => reject(signal.reason), { once: true });
+      socket.once('connect', () =>
+        resolve({ verdict: 'passing', text: 'it accepts connections', output: '' }),
+      );
+      socket.on('error', reject);
+    }).finally(() => socket.destroy());
   });
 }
 
-/** Whether a GET is answered with a status from 200 to 399; redirects are not followed. */
-export function httpProbe(spec: CheckSpec, until: AbortSignal): Promise<CheckResult> {
-  const { target, timeoutMs, warning } = spec;
-  const get = target.startsWith('https:') ? getHttps : getHttp;
-  return limited(timeoutMs, until, (signal, settle) => {
-    const headers = { 'user-agent': 'reeve', connection: 'close' };
-    const request = get(target, { agent: false, signal, headers, lookup: lookupShared }, (response) => {
-      const { statusCode: status = 0 } = response;
-      const tail = new OutputTail(OUTPUT_BYTES);
-      const isGood = status >= 200 && status < 400;
-      const verdict = status === warning ? 'warning' : isGood ? 'passing' : 'failing';
-      const over = (): void => settle({ verdict, text: `HTTP ${status}`, output: tail.text() });
-      response.on('data', (chunk: Uint8Array) => {
-        tail.push(chunk);
-        if (tail.total <= MOST_BYTES) return;
-        over();
-        response.destroy();
-      });
-      response.once('end', over);
-      response.once('error', (error) => settle({ verdict: 'failing', text: systemText(error) }));
-    });
-    request.on('error', (error) => settle({ verdict: 'failing', text: systemText(error) }));
-  });
+/** Options that try each address of `host` in turn. */
+export function connectOptions(host: string, port: number, timeoutMs: number): TcpNetConnectOpts {
+  return {
+    host,
+    port,
+    lookup: resolveName,
+    autoSelectFamily: true,
+    // Node.js abandons an address when it tries the next one, and its default of 250 ms is too short for a distant server.
+    autoSelectFamilyAttemptTimeout: Math.round(Math.min(Math.max(250, timeoutMs / 3), 2_000)),
+  };
 }
 
-/** Does `work` until it settles, its time is over, or nobody wants to know any more. */
-function limited(
+/** Runs a probe that must settle as soon as its signal aborts. An error becomes a failing result. */
+export async function withTimeout(
   timeoutMs: number,
   until: AbortSignal,
-  work: (signal: AbortSignal, settle: (look: Look) => void) => void,
+  probe: (signal: AbortSignal) => Promise<CheckResult>,
 ): Promise<CheckResult> {
-  const ended = new AbortController();
-  return new Promise((resolve) => {
-    const settle = ({ output = '', ...look }: Look): void => {
-      clearTimeout(timer);
-      until.removeEventListener('abort', stop);
-      resolve({ ...look, output });
-    };
-    const end = (text: string): void => {
-      settle({ verdict: 'failing', text });
-      ended.abort();
-    };
-    const stop = (): void => end('ended with the agent');
-    const timer = startTimer(() => end(`no answer within ${timeoutMs / 1_000}s`), timeoutMs);
-    until.addEventListener('abort', stop, { once: true });
-    work(ended.signal, settle);
-  });
+  const deadline = new AbortController();
+  const stop = (): void => deadline.abort(new Error('ended with the agent'));
+  const expire = (): void => deadline.abort(new Error(`no answer within ${timeoutMs / 1_000}s`));
+  const timer = startTimer(expire, timeoutMs);
+  until.addEventListener('abort', stop, { once: true });
+  try {
+    return await probe(deadline.signal);
+  } catch (error) {
+    return { verdict: 'failing', text: systemText(error), output: '' };
+  } finally {
+    clearTimeout(timer);
+    until.removeEventListener('abort', stop);
+  }
+}
+
+/**
+ * Adds both loopback addresses for `localhost` and its subdomains (RFC 6761, 6.3). Many hosts resolve the name to 127.0.0.1
+ * only, while a service listens on ::1 only.
+ */
+function withLoopback(ask: LookupFunction): LookupFunction {
+  return (host, options, done) => {
+    if (options.all !== true || !/(?:^|\.)localhost\.?$/i.test(host)) return ask(host, options, done);
+    ask(host, options, (_error, found) => {
+      const known = Array.isArray(found) ? found : [];
+      done(null, [
+        ...known,
+        ...LOOPBACK.filter((one) => !known.some(({ address }) => address === one.address)),
+      ]);
+    });
+  };
 }
 
 type Answer = Parameters<Parameters<LookupFunction>[2]>;

@@ -121,25 +121,34 @@ describe('checks', () => {
     ]);
   });
 
-  it('run eight at a time, never one of them twice, and the others in turn', async () => {
-    const specs = Array.from({ length: 20 }, (_, i) => specOf(`c${i}`));
+  it('keep their interval if all 256 network checks take as long as their timeout', async () => {
+    const { checks, looks, state, advance } = rig(Array.from({ length: 256 }, (_, i) => specOf(`c${i}`)));
+    state.tookMs = 5_000;
+    checks.start();
+    await advance(16_000);
+    expect(looks.filter((look) => look.startsWith('c255@'))).toEqual(['c255@500', 'c255@5500', 'c255@15500']);
+  });
+
+  it('run at most 32 programs at a time, and the others in turn', async () => {
+    const specs = Array.from({ length: 80 }, (_, i) => specOf(`c${i}`, { kind: 'command' }));
     const { checks, looks, state, advance } = rig(specs);
     state.tookMs = 15_000;
     checks.start();
     await advance(50_000);
-    expect(state.most).toBe(8);
-    expect(new Set(looks.slice(0, 20).map((look) => look.split('@')[0])).size).toBe(20);
+    expect(state.most).toBe(32);
+    expect(looks.slice(0, 3)).toEqual(['c0@500', 'c1@502', 'c2@504']);
+    expect(new Set(looks.slice(0, 80).map((look) => look.split('@')[0])).size).toBe(80);
   });
 
   it('look on after a reload, however many that are gone waited for their turn', async () => {
-    const specs = Array.from({ length: 20 }, (_, i) => specOf(`c${i}`));
+    const specs = Array.from({ length: 80 }, (_, i) => specOf(`c${i}`, { kind: 'command' }));
     const { checks, looks, state, advance } = rig(specs);
     state.tookMs = 15_000;
     checks.start();
     await advance(1_000);
     checks.replace(specs.slice(-1));
     await advance(2_000);
-    expect(looks.at(-1)).toMatch('c19@');
+    expect(looks.at(-1)).toMatch('c79@');
   });
 
   it('start what cannot be ended ever more rarely', async () => {

@@ -68,6 +68,15 @@ describe('the list of events', () => {
 });
 
 describe('live events', () => {
+  it('turn off response buffering for the HTTP/1.0 request of a plain nginx proxy_pass', async () => {
+    await using rigged = await rig();
+    const { socket } = rigged.raw(
+      'GET /v1/events HTTP/1.0\r\nHost: 127.0.0.1\r\nConnection: close\r\nAccept: text/event-stream\r\n\r\n',
+    );
+    const head = await new Promise((resolve) => socket.once('data', resolve));
+    expect(head).toMatch(/^HTTP\/1.1 200 .*\r\nx-accel-buffering: no\r\n/s);
+  });
+
   it('are followed for nobody who left before it was clear who he is', async () => {
     let know: (mayRead: boolean) => void = () => undefined;
     const mayRead = vi.fn(() => new Promise<boolean>((resolve) => (know = resolve)));

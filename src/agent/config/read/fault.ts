@@ -72,11 +72,23 @@ const LINES_BEFORE = 2;
 /** Characters of a line that are shown; a longer one is cut around the place. */
 const LINE_CHARS = 100;
 
+<<<<<<< Updated upstream
 /** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. The lookahead keeps matching linear. */
 const SECRET = /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
 /** The same in YAML: up to the end of the line, and all lines that stand further in. */
 const YAML_SECRET =
   /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
+=======
+/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. */
+const SECRET =
+  /("[^"\n]*(?:encrypt|key|auth|secret|token|passw|headers)[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
+/** The same in YAML: up to the end of the line, and all lines that stand further in. */
+const YAML_SECRET =
+  /^([ \t-]*)(["']?[\w.-]*(?:encrypt|key|auth|secret|token|passw|headers)[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
+/** The request headers of a check. Any of them may be a credential. */
+const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4096})/giu;
+const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
+>>>>>>> Stashed changes
 
 /** A few lines of a file with a pointer under what is meant, each line with its number. */
 export function excerpt(text: string, place: Place, width = LINE_CHARS): readonly string[] {
@@ -108,7 +120,10 @@ function cut(line: string, shift: number, width: number): string {
 
 /** Secrets as stars, one for each character, so that every place stays where it is. */
 function masked(text: string, yaml: boolean): string {
-  const quoted = text.replace(SECRET, (_, key: string, value: string) => `${key}${stars(value)}`);
+  const quoted = [HEADERS, URL_CREDENTIALS, SECRET].reduce(
+    (rest, pattern) => rest.replace(pattern, (_, key: string, value: string) => `${key}${stars(value)}`),
+    text,
+  );
   if (!yaml) return quoted;
   return quoted.replace(
     YAML_SECRET,

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../../base/duration.ts';
 import type { ConfigValue } from '../read/merge.ts';
+import { maskedUrl } from '../table/check-http.ts';
 import {
   type Block,
   type BlockField,
@@ -33,15 +34,16 @@ export function shownValue(key: ConfigKey, value: ConfigValue): ShownValue {
 }
 
 function shownBlock(block: Block, fields: BlockFields): ShownValue {
-  return objectOf(block, (value, name) => shownField(value, fields[name]));
+  return objectOf(block, (value, name) => shownField(name, value, fields[name]));
 }
 
-function shownField(value: BlockValue, field: BlockField | undefined): ShownValue {
+function shownField(key: string, value: BlockValue, field: BlockField | undefined): ShownValue {
+  if (key === 'http' && typeof value === 'string') return maskedUrl(value);
   if (field?.type === 'duration' && typeof value === 'number') return formatDuration(value);
   if (!(value instanceof Map)) return value as ShownValue;
   if (field?.type === 'block') return shownBlock(value as Block, field.fields);
   return objectOf(value as ReadonlyMap<string, string>, (text, name) => {
-    return NAMES_A_SECRET.test(name) && text !== '' ? MASK : text;
+    return NAMES_A_SECRET.test(`${key} ${name}`) && text !== '' ? MASK : text;
   });
 }
 

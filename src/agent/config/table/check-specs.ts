@@ -6,14 +6,15 @@ import { CHECK_KINDS, type CheckKind } from '../../../events/checks.ts';
 import { HEALTH_TAG, MAINT_TAG } from '../../../events/service.ts';
 import type { SupervisedSpec } from '../../../handlers/supervised.ts';
 import { encodeTags } from '../../../serf/members/tags.ts';
+import { HTTP_FIELDS, httpError, httpOptions, maskedUrl } from './check-http.ts';
 import { type SpecSources, supervisedSpecs } from './handler-specs.ts';
 import { HANDLER_FIELDS } from './keys-handlers.ts';
 import { BLOCKS, type Block, type BlockFields, type KeySpec, type Stated, stated } from './spec.ts';
 
 /** The key `checks`: what this node looks at to say how its services are. */
 
-/** More than a host has services; each may run a program every second. */
-const MOST_CHECKS = 64;
+/** This also limits the sockets of checks: each HTTP or TCP check has at most one open. */
+const MAX_CHECKS = 256;
 
 const { run, command, user, directory, environment } = HANDLER_FIELDS;
 /** Those of a handler, for a check that runs a program. */
@@ -22,8 +23,9 @@ const PROGRAM_FIELDS = { run, command, user, directory, environment } as const;
 const CHECK_FIELDS = {
   http: {
     type: 'string',
-    doc: 'A URL that must answer GET with a status from 200 to 399. One of `http`, `tcp`, `unit`, `run`, `command` is needed.',
+    doc: 'A URL that must return a status from 200 to 399. One of `http`, `tcp`, `unit`, `run`, `command` is needed.',
   },
+  ...HTTP_FIELDS,
   tcp: { type: 'string', doc: 'Where connections must be accepted, such as `127.0.0.1:5432`.' },
   unit: { type: 'string', doc: 'A unit of systemd that must be active, such as `nginx.service`.' },
   ...PROGRAM_FIELDS,
@@ -77,8 +79,11 @@ export function checkSpecs(
   blocks: ReadonlyMap<string, Block>,
   sources: SpecSources,
 ): readonly CheckSettings[] {
-  if (blocks.size > MOST_CHECKS)
-    throw wrong(`There are ${blocks.size} checks, at most ${MOST_CHECKS} may be`);
+  if (blocks.size > MAX_CHECKS) {
+    throw wrong(
+      `There are ${blocks.size} checks, but the limit is ${MAX_CHECKS}. Remove some, or combine them in a script.`,
+    );
+  }
   const checks = [...blocks].map(([name, block]): CheckSettings => {
     const check = stated(CHECK_FIELDS, block);
     const spec = specOf(name, check, block);
@@ -128,7 +133,8 @@ function specOf(name: string, check: Check, block: Block): CheckSpec {
   return {
     name,
     kind,
-    target: http ?? tcp ?? unit ?? line ?? words.join(' '),
+    target: http === undefined ? (tcp ?? unit ?? line ?? words.join(' ')) : maskedUrl(http),
+    ...(http !== undefined && { http: httpOptions(http, check) }),
     intervalMs: interval,
     timeoutMs: timeout,
     failures,
@@ -178,23 +184,19 @@ function checkCheck(block: Block): string | undefined {
   const isProgram = Object.hasOwn(PROGRAM_FIELDS, way);
   const idle = [...block.keys()].find((field) => Object.hasOwn(PROGRAM_FIELDS, field) && !isProgram);
   if (idle !== undefined) return `'${idle}' is for checks with 'run' or 'command'`;
+  const httpOnly = [...block.keys()].find((field) => Object.hasOwn(HTTP_FIELDS, field) && way !== 'http');
+  if (httpOnly !== undefined) return `'${httpOnly}' is for checks with 'http'`;
   if (isProgram && (check.run ?? check.command?.[0] ?? '').trim() === '') return `'${way}' is empty`;
   if ((way === 'tcp' || way === 'unit') && check.warning !== undefined)
     return `'warning' is a status, and 'tcp' and 'unit' have none`;
   return (
-    (http === undefined ? undefined : urlFault(http)) ??
+    (http === undefined ? undefined : httpError(http, check)) ??
     (tcp === undefined ? undefined : addressFault(tcp)) ??
     (unit === undefined || /^[\w:.@\\-]{1,255}$/.test(unit)
       ? undefined
       : `'unit' is '${unit}', which is no name of a unit`) ??
     tagFault(tag)
   );
-}
-
-function urlFault(text: string): string | undefined {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol === 'http:' || url?.protocol === 'https:') return undefined;
-  return `'http' is '${text}': write a whole URL, such as http://127.0.0.1:8080/health`;
 }
 
 function addressFault(text: string): string | undefined {
@@ -222,7 +224,7 @@ function tagFault(text: string): string | undefined {
 export const CHECK_KEYS = {
   checks: {
     ...BLOCKS,
-    doc: 'What this node looks at to say whether its services work, by name; see [health.md](health.md).',
+    doc: 'What this node looks at to say whether its services work, by name (at most 256); see [health.md](health.md).',
     blocks: { noun: 'check', fields: CHECK_FIELDS, check: checkCheck },
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

@@ -79,7 +79,7 @@ function presetOf({ type, default: preset }: BlockField): BlockValue | undefined
 }
 
 /** Names whose values nobody should see: in an object of texts anything may be told to a program. */
-export const NAMES_A_SECRET = /encrypt|key|auth|secret|token|passw|credential/i;
+export const NAMES_A_SECRET = /encrypt|key|auth|secret|token|passw|credential|\bheaders\b/i;
 
 /** The value each type of key holds once decoded. Durations are milliseconds. */
 export interface ConfigTypes {

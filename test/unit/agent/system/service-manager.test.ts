@@ -14,18 +14,21 @@ const said = (): string => join(directory, 'said');
 const words = (): string[] => readFileSync(said(), 'utf8').split('\n').slice(0, -1);
 
 /** Stands in for `systemd-notify`: keeps what it was told, and where to say it. */
-function command(exit: string): string {
+function command(exit: string, version: string): string {
   const file = join(directory, 'notify');
-  writeFileSync(file, `#!/bin/sh\necho "$* $NOTIFY_SOCKET" >> ${said()}\n${exit}\n`, { mode: 0o755 });
+  const versionLine = `[ "$1" != --version ] || exec echo '${version}'`;
+  writeFileSync(file, `#!/bin/sh\n${versionLine}\necho "$* $NOTIFY_SOCKET" >> ${said()}\n${exit}\n`, {
+    mode: 0o755,
+  });
   return file;
 }
 
-const manager = (exit: string, periodMs: number): ServiceManager =>
+const manager = (exit: string, watchdogMs: number, version = 'systemd 246 (246.1)'): ServiceManager =>
   new ServiceManager({
     socket: '/run/s',
-    periodMs,
+    watchdogMs,
     searchPath: process.env['PATH'],
-    command: command(exit),
+    command: command(exit, version),
     retryMs: 1,
   });
 
@@ -40,12 +43,12 @@ describe('a service manager', () => {
   });
 
   it('is told nothing, with a warning, where the system refuses to start the command at all', async () => {
-    const options = { socket: '/run/s', periodMs: 0, searchPath: undefined, retryMs: 1 };
+    const options = { socket: '/run/s', watchdogMs: 0, searchPath: undefined, retryMs: 1 };
     const troubles: string[] = [];
     // Node.js throws at such a name, as it does where memory is short.
     const refused = new ServiceManager({ ...options, command: 'no\0command' });
     await refused.ready((text) => troubles.push(text), new AbortController().signal);
-    expect(troubles).toEqual([expect.stringContaining('systemd was not told that this agent is up')]);
+    expect(troubles).toEqual([expect.stringContaining('Cannot notify systemd that the agent is ready')]);
   });
 
   it('is told that the agent is up, and then that it works, until the end', async () => {
@@ -68,22 +71,34 @@ describe('a service manager', () => {
     await manager('exit 3', 0).ready((text) => told.push(text), new AbortController().signal);
     expect(words()).toHaveLength(3);
     expect(told).toEqual([
-      `systemd was not told that this agent is up: '${join(directory, 'notify')}' ended with 3; Type=exec in the unit needs no such word`,
+      expect.stringContaining(`'${join(directory, 'notify')}' ended with 3. systemd may stop the agent`),
     ]);
   });
 
+  it.each(['systemd 239 (239-82.el8)', 'systemd 245 (245.4-4ubuntu3)', 'unknown'])(
+    'repeats READY=1 although the command succeeds if the version is %s',
+    async (version) => {
+      await manager('', 0, version).ready(never, new AbortController().signal);
+      expect(words()).toEqual(Array(10).fill('READY=1 /run/s'));
+    },
+  );
+
+  it('adds READY=1 to each watchdog ping before systemd 246', async () => {
+    const end = new AbortController();
+    await manager('', 5, 'systemd 245').ready(never, end.signal);
+    await vi.waitFor(() => expect(words()).toContain('READY=1 WATCHDOG=1 /run/s'), 5_000);
+    end.abort();
+  });
+
   it.each([
-    ['half of its time', { WATCHDOG_USEC: '60000000' }, 30_000],
-    [
-      'half of its time, where this process is meant',
-      { WATCHDOG_USEC: '60000000', WATCHDOG_PID: '7' },
-      30_000,
-    ],
-    ['not at all, where a wrapper is meant', { WATCHDOG_USEC: '60000000', WATCHDOG_PID: '8' }, 0],
-    ['not at all, where it has none', {}, 0],
-    ['not at all, where the time is none', { WATCHDOG_USEC: 'x' }, 0],
-    ['not all the time, where it wants that', { WATCHDOG_USEC: '10' }, 500],
-  ])('watches %s', (_how, env, periodMs) => {
-    expect(ServiceManager.take({ NOTIFY_SOCKET: '/run/s', ...env }, 7)?.periodMs).toBe(periodMs);
+    [{ WATCHDOG_USEC: '60000000' }, 15_000, 3_000],
+    [{ WATCHDOG_USEC: '60000000', WATCHDOG_PID: '7' }, 15_000, 3_000],
+    [{ WATCHDOG_USEC: '60000000', WATCHDOG_PID: '8' }, 0, 0],
+    [{}, 0, 0],
+    [{ WATCHDOG_USEC: 'x' }, 0, 0],
+    [{ WATCHDOG_USEC: '10' }, 200, 200],
+  ])('as PID 7 with %j pings every %i ms, or every %i ms before systemd 246', (env, reliable, lossy) => {
+    const taken = ServiceManager.take({ NOTIFY_SOCKET: '/run/s', ...env }, 7);
+    expect([taken?.periodMs('reliable'), taken?.periodMs('lossy')]).toEqual([reliable, lossy]);
   });
 });

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { excerpt } from '../../../../../src/agent/config/read/fault.ts';
+import { shownValue } from '../../../../../src/agent/config/show/shown.ts';
 import { checkSpecs, checkTheirTags } from '../../../../../src/agent/config/table/check-specs.ts';
 import { decodeConfig } from '../../../../support/decode-config.ts';
 
@@ -35,6 +37,12 @@ describe('checks in a configuration', () => {
     [{}, 'give one of http, tcp, unit, run and command'],
     [{ http: 'http://a/', tcp: 'a:1' }, 'not http and tcp'],
     [{ http: '127.0.0.1:80' }, 'write a whole URL'],
+    [{ http: 'htp://me:pw@a/' }, "'http' is 'htp://***@a/'"],
+    [{ http: 'http://a/', method: 'GET /' }, 'write an HTTP method'],
+    [{ http: 'http://a/', headers: { 'X: y': '' } }, 'invalid header name'],
+    [{ http: 'http://a/', headers: { X: 'a\r\nY: b' } }, "header 'X' contains a line break"],
+    [{ http: 'https://a/', tls_server_name: 'a:443' }, 'without a scheme or port'],
+    [{ tcp: 'a:1', ca_file: '/ca.pem' }, "'ca_file' is for checks with 'http'"],
     [{ tcp: '5432' }, 'write it like 127.0.0.1:5432'],
     [{ tcp: ':5432' }, 'write it like 127.0.0.1:5432'],
     [{ unit: 'my unit' }, 'no name of a unit'],
@@ -65,8 +73,32 @@ describe('checks in a configuration', () => {
     expect(() => checkTheirTags(checks, new Map([['role', 'web']]), 5)).not.toThrow();
   });
 
-  it('are 64 at most', () => {
-    const many = Object.fromEntries(Array.from({ length: 65 }, (_, i) => [`c${i}`, { tcp: 'a:1' }]));
-    expect(() => specsOf(many)).toThrow('There are 65 checks, at most 64 may be');
+  it('are limited to 256, which fit into the tags if they share one', () => {
+    const many = (length: number) =>
+      Object.fromEntries(Array.from({ length }, (_, i) => [`c${i}`, { tcp: 'a:1' }]));
+    expect(() => checkTheirTags(specsOf(many(256)), new Map(), 5)).not.toThrow();
+    expect(() => specsOf(many(257))).toThrow('There are 257 checks, but the limit is 256');
+  });
+
+  it('pass credentials to the probe, and mask them in the target, in config show and in excerpts', () => {
+    const web = { http: 'http://me:hunter2@a/', method: 'head', headers: { 'X-Signature': 'hunter2' } };
+    expect(specsOf({ web })[0]?.spec).toMatchObject({
+      target: 'http://me:***@a/',
+      http: { url: web.http, method: 'HEAD', headers: new Map([['X-Signature', 'hunter2']]) },
+    });
+    const json = JSON.stringify({ checks: { web } });
+    const [entry] = decodeConfig('agent.json', json);
+    expect(shownValue('checks', entry?.value ?? '')).toEqual({
+      web: { http: 'http://me:***@a/', method: 'head', headers: { 'X-Signature': '***' } },
+    });
+    const yaml = `http: ${web.http}\nheaders:\n  X-Signature: hunter2`;
+    for (const [path, text, line] of [
+      ['a.json', json, 1],
+      ['a.yaml', yaml, 3],
+    ] as const) {
+      const shown = excerpt(text, { path, line, column: 1, length: 1 }, 1_000).join('\n');
+      expect(shown).toContain('headers');
+      expect(shown).not.toContain('hunter2');
+    }
   });
 });

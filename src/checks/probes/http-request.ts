@@ -1,0 +1,87 @@
+import type { HttpOptions } from '../spec.ts';
+
+/** The requests of an HTTP check: the first, and the one that follows a redirect. */
+
+export interface Request {
+  readonly url: URL;
+  readonly method: string;
+  /** The configured headers and the URL's credentials. Names are case-insensitive. */
+  readonly headers: readonly Header[];
+}
+
+type Header = readonly [name: string, value: string];
+
+/** Some servers return 411 for these methods without a `Content-Length`. */
+const BODY_METHODS = ['POST', 'PUT', 'PATCH'];
+const CREDENTIAL_HEADER = /^(?:authorization|cookie)$/i;
+
+export function firstRequest({ url: text, method, headers }: HttpOptions): Request {
+  const url = new URL(text);
+  return { url, method, headers: withDefaults([...headers], basicAuth(url)) };
+}
+
+/**
+ * The request that follows a redirect, or undefined if the redirect leads to another host.
+ *
+ * @throws Error if the location is invalid. The message omits the location, which may contain a secret.
+ */
+export function redirected(request: Request, status: number, location: string): Request | undefined {
+  const { url: from } = request;
+  if (!URL.canParse(location, from.href)) throw new Error(`HTTP ${status} with an invalid Location header`);
+  const url = new URL(location, from);
+  if (isVirtualHost(request, url)) {
+    url.hostname = from.hostname;
+    url.port = from.port;
+  }
+  if (url.hostname !== from.hostname) return undefined;
+  if (!/^https?:$/.test(url.protocol)) throw new Error(`HTTP ${status} redirects to a URL that is not HTTP`);
+  // Another port may belong to another service, and a downgrade would expose the credentials.
+  const keepsCredentials =
+    url.origin === from.origin || (from.protocol === 'http:' && url.protocol === 'https:');
+  const headers = request.headers.filter(([name]) => keepsCredentials || !CREDENTIAL_HEADER.test(name));
+  const keepsMethod = status === 307 || status === 308 || request.method === 'HEAD';
+  return {
+    url,
+    method: keepsMethod ? request.method : 'GET',
+    headers: withDefaults(headers, basicAuth(url)),
+  };
+}
+
+/** The request as it is sent. A configured header with an empty value removes the default of that name. */
+export function requestText({ url, method, headers }: Request): string {
+  const all = withDefaults(headers, [
+    ['Host', url.host],
+    ['User-Agent', 'reeve'],
+    ['Accept', '*/*'],
+    ['Connection', 'close'],
+    ...(BODY_METHODS.includes(method) ? [['Content-Length', '0'] as const] : []),
+  ]);
+  const lines = all.filter(([, value]) => value !== '').map(([name, value]) => `${name}: ${value}\r\n`);
+  return `${method} ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
+}
+
+/** True if `url` names the server that was just asked, by the configured `Host` header. nginx builds its redirects that way. */
+function isVirtualHost({ url: from, headers }: Request, url: URL): boolean {
+  const host = headerValue(headers, 'Host');
+  const origin = `${from.protocol}//${host}`;
+  if (host === undefined || url.protocol !== from.protocol || !URL.canParse(origin)) return false;
+  const { hostname, port } = new URL(origin);
+  return url.hostname === hostname && (url.port === port || url.port === from.port);
+}
+
+function basicAuth({ username, password }: URL): readonly Header[] {
+  if (username === '' && password === '') return [];
+  // Unlike `decodeURIComponent`, this accepts a bare percent sign and bytes that are not UTF-8.
+  const bytes = `${username}:${password}`.replace(/%([\da-f]{2})/gi, (_match, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return [['Authorization', `Basic ${Buffer.from(bytes, 'latin1').toString('base64')}`]];
+}
+
+function withDefaults(headers: readonly Header[], defaults: readonly Header[]): readonly Header[] {
+  return [...defaults.filter(([name]) => headerValue(headers, name) === undefined), ...headers];
+}
+
+function headerValue(headers: readonly Header[], name: string): string | undefined {
+  return headers.find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1];
+}

@@ -1,0 +1,42 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { folderOfTest } from '../support/folder.ts';
+
+/** The post-install script of the Debian and RPM packages, with the real `useradd` in a private mount namespace. */
+
+const POSTINST = join(import.meta.dirname, '../../packaging/debian/postinst');
+/** Runs the script twice, as an upgrade does. The empty /run hides the host's systemd. */
+const INSTALL = `set -e; PATH=$PATH:/usr/sbin
+mount -t tmpfs none /run; mount -t tmpfs none /var/log; mount --bind "$0" /etc
+sh "$1" configure; sh "$1" configure`;
+const CAN_MOUNT = spawnSync('unshare', ['--mount', 'true']).status === 0;
+
+if (!CAN_MOUNT)
+  console.warn('Skipped: the accounts of the packages, because a mount namespace requires root');
+
+describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
+  const USER = 'reeve:x:901:900::/home/reeve:/bin/sh\n';
+  const GROUP = 'reeve:x:900:ops\n';
+
+  it.each([
+    ['neither exists', '', ''],
+    ['only the group exists', '', GROUP],
+    ['only the user exists', USER, ''],
+    ['both exist', USER, GROUP],
+  ])('leaves one user and one group named reeve if %s', (_condition, user, group) => {
+    const etc = join(folderOfTest(), 'etc');
+    mkdirSync(etc);
+    writeFileSync(join(etc, 'passwd'), `root:x:0:0::/root:/bin/sh\n${user}`);
+    writeFileSync(join(etc, 'group'), `root:x:0:\n${group}`);
+    writeFileSync(join(etc, 'login.defs'), '');
+    const run = spawnSync('unshare', ['--mount', 'sh', '-c', INSTALL, etc, POSTINST], { encoding: 'utf8' });
+    expect(run.status, run.stderr).toBe(0);
+    const entries = (file: string): readonly string[] =>
+      readFileSync(join(etc, file), 'utf8').match(/^reeve:.*\n/gm) ?? [];
+    const gid = entries('group')[0]?.split(':')[2];
+    expect(entries('group')).toEqual([group || `reeve:x:${gid}:\n`]);
+    expect(entries('passwd')).toEqual([user || expect.stringContaining(`:${gid}::/var/lib/reeve:`)]);
+  });
+});

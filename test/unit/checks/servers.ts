@@ -1,0 +1,33 @@
+import type { AddressInfo, Server } from 'node:net';
+import { onTestFinished } from 'vitest';
+import { type HttpSpec, httpProbe } from '../../../src/checks/probes/http.ts';
+import { TrustStore } from '../../../src/checks/probes/trust-store.ts';
+import type { CheckResult } from '../../../src/events/checks.ts';
+
+/** Listens on a free loopback port until the test ends, and returns the port. */
+export async function listen(server: Server, host = '127.0.0.1'): Promise<number> {
+  onTestFinished(() => void server.close());
+  await new Promise<void>((resolve) => server.listen(0, host, resolve));
+  return (server.address() as AddressInfo).port;
+}
+
+export function probe(
+  url: string,
+  more: Partial<HttpSpec> = {},
+  trust = new TrustStore({}),
+  until = new AbortController().signal,
+): Promise<CheckResult> {
+  const spec: HttpSpec = {
+    url,
+    timeoutMs: 20_000,
+    warning: undefined,
+    method: 'GET',
+    headers: new Map(),
+    followRedirects: true,
+    caFile: undefined,
+    tlsServerName: undefined,
+    tlsSkipVerify: false,
+    ...more,
+  };
+  return httpProbe(spec, trust, until);
+}
