@@ -4,25 +4,15 @@ import { messageOf } from '../../base/errors.ts';
 import { Checks, type Probed } from '../../checks/checks.ts';
 import { httpProbe } from '../../checks/probes/http.ts';
 import { OUTPUT_BYTES, tcpProbe } from '../../checks/probes/network.ts';
-import type { TrustStore } from '../../checks/probes/trust-store.ts';
+import { TrustStore } from '../../checks/probes/trust-store.ts';
 import { unitProbe } from '../../checks/probes/unit.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
 import type { CheckRecord } from '../../events/checks.ts';
 import { VERDICTS, type Verdict } from '../../events/service.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
 import { exitText } from '../../system/programs.ts';
-
-<<<<<<< Updated upstream
-
 import { StateFile } from '../../system/state-file.ts';
-import { SYSTEM_CLOCK } from '../../system/timers.ts';
-
-=======
-
 import { SYSTEM_CLOCK, startTimer, type Timer } from '../../system/timers.ts';
-
->>>>>>> Stashed changes
-
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
@@ -52,13 +42,9 @@ export class AgentChecks {
     const { state_dir: directory } = settings.config.values;
     this.#settings = settings;
     this.#context = context;
-<<<<<<< Updated upstream
     const warn = (text: string): void => context.log.write('WARN', 'agent', oneLine(text));
     this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
-=======
     this.#trust = new TrustStore(context.world.env);
-    this.#path = directory === '' ? '' : join(directory, FILE);
->>>>>>> Stashed changes
     const before = this.#read();
     this.#checks = new Checks(
       {
@@ -167,11 +153,7 @@ export class AgentChecks {
   }
 
   #save(): void {
-<<<<<<< Updated upstream
-=======
     this.#isUnsaved = false;
-    if (this.#path === '') return;
->>>>>>> Stashed changes
     try {
       const at = this.#context.world.now().getTime();
       const names = this.#settings.checks.map(({ spec }) => spec.name);

@@ -72,23 +72,15 @@ const LINES_BEFORE = 2;
 /** Characters of a line that are shown; a longer one is cut around the place. */
 const LINE_CHARS = 100;
 
-<<<<<<< Updated upstream
-/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. The lookahead keeps matching linear. */
-const SECRET = /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
-/** The same in YAML: up to the end of the line, and all lines that stand further in. */
-const YAML_SECRET =
-  /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
-=======
-/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. */
+/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. The lookahead keeps this linear. */
 const SECRET =
-  /("[^"\n]*(?:encrypt|key|auth|secret|token|passw|headers)[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
+  /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw|headers))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
 /** The same in YAML: up to the end of the line, and all lines that stand further in. */
 const YAML_SECRET =
-  /^([ \t-]*)(["']?[\w.-]*(?:encrypt|key|auth|secret|token|passw|headers)[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
+  /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw|headers))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
 /** The request headers of a check. Any of them may be a credential. */
 const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4096})/giu;
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
->>>>>>> Stashed changes
 
 /** A few lines of a file with a pointer under what is meant, each line with its number. */
 export function excerpt(text: string, place: Place, width = LINE_CHARS): readonly string[] {
