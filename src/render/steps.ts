@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
 import type { Millis } from '../base/machine.ts';
 
 /** Long computations, split into steps so that the agent's only thread keeps gossiping while they run. */
@@ -14,7 +13,7 @@ let lastTurn: Promise<void> = Promise.resolve();
 
 /** Resolves in a later turn of the event loop that no other computation uses. */
 export function nextTurn(): Promise<void> {
-  lastTurn = lastTurn.then(() => setImmediate());
+  lastTurn = lastTurn.then(() => new Promise((resolve) => setImmediate(resolve)));
   return lastTurn;
 }
 

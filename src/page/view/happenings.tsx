@@ -85,7 +85,7 @@ function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonl
       ) : (
         <b>{who}</b>
       )}{' '}
-      {subjects.length > 1 ? phrase.replace(/^is /, 'are ') : phrase}
+      {subjects.length > 1 ? phrase.replace(/^is /, 'are ').replace(' its file', ' their files') : phrase}
     </span>
   );
 }

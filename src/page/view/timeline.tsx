@@ -24,7 +24,7 @@ export function Timeline(): JSX.Element {
   return (
     <div class="timeline">
       <div class="total">
-        <span>{most === 0 ? 'None failed in' : `At most ${countOf(most, 'member')} failed in`}</span>
+        <span>{most === 0 ? 'None failed in' : `Peak: ${countOf(most, 'member')} failed in`}</span>
         <Stretches />
       </div>
       <div class="axis" aria-hidden="true">

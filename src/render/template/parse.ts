@@ -51,36 +51,27 @@ export function* parse(engine: Liquid, text: string): Steps<Template[]> {
     tokens.push(tokenizer.readTopLevelToken(engine.options));
     yield;
   }
-  // The library applies `{%-` and `-%}` only in `readTopLevelTokens`.
-  return yield* new BottomUpParser(engine).parseAll(new Replay(tokens).readTopLevelTokens(engine.options), 0);
+  return yield* new BottomUpParser(engine).parseAll(withWhitespaceControl(engine, tokens), 0);
 }
 
-/** Returns tokens that have already been read. */
-class Replay extends Tokenizer {
-  readonly #tokens: readonly TopLevelToken[];
-
-  constructor(tokens: readonly TopLevelToken[]) {
-    super('', undefined, undefined, [0, tokens.length]);
-    this.#tokens = tokens;
-  }
-
-  override readTopLevelToken(): TopLevelToken {
-    return this.#tokens[this.p++] as TopLevelToken;
-  }
+/** The library applies `{%-` and `-%}` only in `readTopLevelTokens`, so the finished tokens are replayed through it. */
+function withWhitespaceControl(engine: Liquid, tokens: readonly TopLevelToken[]): readonly TopLevelToken[] {
+  const replay = new Tokenizer('', undefined, undefined, [0, tokens.length]);
+  replay.readTopLevelToken = () => tokens[replay.p++] as TopLevelToken;
+  return replay.readTopLevelTokens(engine.options);
 }
 
-class BottomUpParser extends Parser {
+class BottomUpParser {
   readonly #engine: Liquid;
-  /** Parsed children, until the enclosing block asks for them. */
+  readonly #parser: Parser;
+  /** Parsed children. The enclosing block gets them when it asks the parser for their tokens. */
   readonly #parsed = new Map<TopLevelToken, Parsed>();
 
   constructor(engine: Liquid) {
-    super(engine);
     this.#engine = engine;
-  }
-
-  override parseToken(token: TopLevelToken, rest: TopLevelToken[]): Parsed {
-    return this.#parsed.get(token) ?? super.parseToken(token, rest);
+    this.#parser = new Parser(engine);
+    const parseToken = this.#parser.parseToken.bind(this.#parser);
+    this.#parser.parseToken = (token, rest) => this.#parsed.get(token) ?? parseToken(token, rest);
   }
 
   /** @param depth how many `liquid` tags enclose these tokens */
@@ -111,7 +102,7 @@ class BottomUpParser extends Parser {
       else {
         // The library's check of inline comments is quadratic in the number of consecutive blank lines.
         if (tag?.name === '#' && depth === 0) Object.assign(tag, { args: tag.args.replace(/\n\s+/g, '\n') });
-        add(token, this.parseToken(token, []));
+        add(token, this.#parser.parseToken(token, []));
       }
     }
     // The library reports a block that is not closed.
@@ -146,7 +137,7 @@ class BottomUpParser extends Parser {
 
   #parseBlock({ tag, tokens }: OpenBlock): Parsed {
     // Tags consume their tokens with `shift`. On the reversed array, `pop` does that in constant time.
-    return this.parseToken(tag, Object.assign(tokens.reverse(), { shift: Array.prototype.pop }));
+    return this.#parser.parseToken(tag, Object.assign(tokens.reverse(), { shift: Array.prototype.pop }));
   }
 
   *#parseLiquidTag(tag: TagToken, depth: number): Steps<LiquidTag> {
@@ -158,7 +149,7 @@ class BottomUpParser extends Parser {
       yield;
     }
     // The tag's tokenizer is at its end, so the constructor parses nothing.
-    const parsed = new LiquidTag(tag, [], this.#engine, this);
+    const parsed = new LiquidTag(tag, [], this.#engine, this.#parser);
     parsed.templates = yield* this.parseAll(lines, depth + 1);
     return parsed;
   }
