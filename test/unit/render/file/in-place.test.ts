@@ -61,6 +61,14 @@ describe('a write in place', () => {
     );
   });
 
+  it('reports a journal with a newer format, and leaves it untouched', () => {
+    const paths = openTarget(files.path('f'));
+    put(paths.file, 'old');
+    put(paths.journal, 'reeve-journal-2 x\n');
+    expect(() => recover(paths)).toThrow(/has the newer format 'reeve-journal-2'/);
+    expect([text(paths.file), text(paths.journal)]).toEqual(['old', 'reeve-journal-2 x\n']);
+  });
+
   it('refuses a journal that is none, and touches nothing', () => {
     const paths = openTarget(files.path('f'));
     put(paths.file, 'old');

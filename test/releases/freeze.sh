@@ -1,0 +1,75 @@
+#!/bin/bash
+# freeze.sh CHECKOUT NAME: runs the release built in CHECKOUT, and saves its state in test/releases/NAME/state. Needs root.
+# It runs in its own network, mount and UTS namespaces, so that the files name no path, address or user of this host.
+set -euo pipefail
+here=$(dirname "$(readlink -f "$0")")
+[ -n "${FREEZE_INSIDE:-}" ] || FREEZE_INSIDE=1 exec unshare --net --mount --uts bash "$0" "$(readlink -f "$1")" "$2"
+program=$1/dist/bin/agent.js out=$here/$2/state
+
+ip link set lo up
+hostname web1
+mount -t tmpfs -o mode=755 tmpfs /mnt
+cd /mnt
+trap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT
+export HOME=/mnt XDG_RUNTIME_DIR=/mnt
+
+reeve() { node "$program" "$1" -rpc-addr=unix:/mnt/state/rpc.sock "${@:2}"; }
+has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
+await() {
+  for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
+  echo "Timed out waiting for: $*" >&2
+  cat web1.log >&2
+  exit 1
+}
+
+# These keys are examples: 32 bytes of "1" and of "2".
+first=$(printf '1%.0s' {1..32} | base64) second=$(printf '2%.0s' {1..32} | base64)
+mkdir -m 700 state conf
+for keyring in state/keyring web2.keys web3.keys; do (umask 077; echo "[\"$first\"]" >$keyring); done
+echo '{"role":"web"}' >state/tags
+printf '{%% for m in members %%}\n{{ m.addr }} {{ m.name }}\n{%% endfor %%}\n' >hosts.liquid
+echo '127.0.0.1 localhost' >hosts
+cat >conf/base.json <<'JSON'
+{
+  "handlers": {
+    "deploy": { "run": "cat; echo; touch /mnt/deployed", "events": ["user:deploy"] },
+    "view": { "kind": "state", "run": "cat >/dev/null", "guards": { "max_removed": "50%" } }
+  },
+  "renderers": {
+    "hosts": { "template": "/mnt/hosts.liquid", "target": "/mnt/hosts", "block": { "unique": "name" }, "guards": { "require_quorum": "50%" } }
+  }
+}
+JSON
+if has_key duties; then
+  echo '{ "checks": { "service": { "run": "true", "passes": 1 } }, "duties": { "nightly": { "run": "touch /mnt/owned", "grace": "2s" } } }' >conf/more.json
+fi
+
+node "$program" run -node=web1 -bind=127.0.0.1 -profile=local -config-dir=conf -state-dir=/mnt/state \
+  -keyring-file=state/keyring -tags-file=state/tags >web1.log 2>&1 &
+web1=$!
+await reeve members
+for n in 2 3; do
+  node "$program" run -node=web$n -bind=127.0.0.$n -rpc-addr=127.0.0.$n:7373 -profile=local -keyring-file=web$n.keys -join=127.0.0.1 >web$n.log 2>&1 &
+  await grep web$n hosts
+done
+web3=$!
+reeve keys -install="$second"
+reeve tags -set city=Zürich
+reeve event -coalesce=false deploy v42
+await test -e deployed
+await grep web3 state/guards/handler-view.json
+kill -9 $web3
+await grep 'not-alive: web3' state/serf.snapshot
+if has_key duties; then
+  await test -e owned
+  # Maintenance gives the duty away, so the file is saved while it still names one.
+  cp state/duties.json duties.json
+  reeve maint on new disk
+fi
+kill -TERM $web1
+wait $web1 || true
+[ ! -e duties.json ] || cp duties.json state/
+
+rm -rf "$out" state/*.lock state/*.sock
+mkdir -p "$out"
+cp -r state/. "$out"

@@ -1,0 +1,26 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { folderOfTest } from './folder.ts';
+
+/** The commits of earlier releases. Each has a frozen state directory and a frozen program in test/releases. */
+export const RELEASES = ['8a06eae', '316f3049'] as const;
+
+export function frozenPath(release: string, name: string): string {
+  return join(import.meta.dirname, '../releases', release, name);
+}
+
+/** A copy of a release's state directory for the current test, with the private modes that git does not keep. */
+export function frozenState(release: string): string {
+  const directory = join(folderOfTest(), 'state');
+  cpSync(frozenPath(release, 'state'), directory, { recursive: true });
+  execFileSync('chmod', ['-R', 'go=', directory]);
+  return directory;
+}
+
+/** The records in a JSON Lines file, sorted by id. Of several lines with one id, the last one counts. */
+export function recordsIn<T extends { readonly id: number }>(path: string): T[] {
+  const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+  const records = lines.map((line) => JSON.parse(line) as T);
+  return [...new Map(records.map((record) => [record.id, record])).values()].sort((a, b) => a.id - b.id);
+}

@@ -1,0 +1,71 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { DutyMemoryFile } from '../../../src/agent/duties/memory-file.ts';
+import { GuardMemory } from '../../../src/agent/parts/guard-memory.ts';
+import { HistoryRecorder } from '../../../src/agent/parts/history.ts';
+import { AgentChecks } from '../../../src/agent/service/checks.ts';
+import { runFile } from '../../../src/handlers/record/history-file.ts';
+import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
+
+/** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
+
+function rig(release: string) {
+  const directory = frozenState(release);
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
+  const checks = [{ spec: { name: 'service', tag: { name: 'health' } } }];
+  const settings = { nodeName: 'web1', config: { values }, checks };
+  /** The content of a JSON file, and an agent's context at the time when it was written. */
+  const open = (name: string) => {
+    const { at, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
+    const now = (): Date => new Date(at);
+    const log = { write: (_level: string, _source: string, text: string) => warn(text) };
+    return { content, now, context: { world: { now }, log, settings: () => settings } as never };
+  };
+  return { directory, warnings, warn, settings: settings as never, open };
+}
+
+describe.each(RELEASES)('the state directory of release %s', (release) => {
+  it('yields every run', () => {
+    const { directory, warnings, warn } = rig(release);
+    const path = join(directory, 'handler-runs.jsonl');
+    expect([runFile(path, warn).load(), warnings]).toEqual([recordsIn(path), []]);
+  });
+
+  it.each([
+    ['renderer', 'hosts'],
+    ['handler', 'view'],
+  ] as const)('yields all that the guards of %s %s had seen', (kind, name) => {
+    const { warnings, open } = rig(release);
+    const { content, context } = open(`guards/${kind}-${name}.json`);
+    expect([new GuardMemory(context, kind).recall(name), warnings]).toEqual([{ ...content, agoMs: 0 }, []]);
+  });
+});
+
+describe('the files that release 316f3049 added', () => {
+  it('yield the whole history', async () => {
+    const { directory, warnings, warn, settings, open } = rig('316f3049');
+    const stored = recordsIn(join(directory, 'history.jsonl'));
+    const recorder = new HistoryRecorder({ settings, now: open('guards/handler-view.json').now, warn });
+    await recorder.stop();
+    expect([recorder.journal.entries().slice(0, stored.length), warnings]).toEqual([stored, []]);
+  });
+
+  it('yield the duty with its epoch', () => {
+    const { directory, warn, open } = rig('316f3049');
+    const { content, now } = open('duties.json');
+    const held = new Map([['nightly', content.held.nightly]]);
+    expect(new DutyMemoryFile(directory, now, warn).read()).toEqual({ held, seen: content.seen });
+  });
+
+  it('yield the last result of the check', () => {
+    const { settings, open } = rig('316f3049');
+    const announced: ReadonlyMap<string, string>[] = [];
+    const tags = { keep: (_part: string, kept: ReadonlyMap<string, string>) => announced.push(kept) };
+    new AgentChecks(settings, open('checks.json').context, tags as never);
+    // Without a stored result, a check is announced as failing until it has run.
+    expect(announced).toEqual([new Map([['health', 'passing']])]);
+  });
+});
