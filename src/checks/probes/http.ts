@@ -111,7 +111,7 @@ function explained(error: unknown): unknown {
   if (UNTRUSTED_ISSUER.test(code)) {
     return new Error(`${error.message}: add the issuer to the host's trust store, or set 'ca_file'`);
   }
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+  if (code.endsWith('_CERT_ALTNAME_INVALID')) {
     return new Error(
       "the certificate is for another name: set 'tls_server_name' to a name in the certificate",
     );
