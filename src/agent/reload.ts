@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../base/errors.ts';
+import { runInSlices, type Steps } from '../system/time-slices.ts';
 import type { AgentSettings, CheckedConfig } from './config/settings.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from './config/table/table.ts';
 import { oneLine } from './log/log-flood.ts';
@@ -18,16 +19,33 @@ export interface ReloadPlan {
  * Compares a new configuration with what is in force: of the keys a reload applies that is the last one applied
  * (`before`), of all others what the agent was started with, however often it was reloaded since.
  */
-export function planReload(started: ConfigValues, before: ConfigValues, after: ConfigValues): ReloadPlan {
+export async function planReload(
+  started: ConfigValues,
+  before: ConfigValues,
+  after: ConfigValues,
+): Promise<ReloadPlan> {
   const isReloadable = (key: ConfigKey): boolean => specOf(key).reloadable === true;
-  const isChanged = (key: ConfigKey): boolean =>
-    !isDeepStrictEqual((isReloadable(key) ? before : started)[key], after[key]);
-  const changed = CONFIG_KEYS.filter(isChanged);
+  const changed: ConfigKey[] = [];
+  for (const key of CONFIG_KEYS) {
+    const inForce = (isReloadable(key) ? before : started)[key];
+    if (!(await runInSlices(isSameValue(inForce, after[key])))) changed.push(key);
+  }
   return {
     applied: changed.filter(isReloadable),
     needsRestart: changed.filter((key) => !isReloadable(key)),
     unchanged: CONFIG_KEYS.filter((key) => !changed.includes(key)),
   };
+}
+
+/** Compares maps entry by entry, because they may hold thousands of handlers. */
+function* isSameValue(a: unknown, b: unknown): Steps<boolean> {
+  if (!(a instanceof Map && b instanceof Map)) return isDeepStrictEqual(a, b);
+  if (a.size !== b.size) return false;
+  for (const [name, value] of a) {
+    if (!isDeepStrictEqual(value, b.get(name))) return false;
+    yield;
+  }
+  return true;
 }
 
 /** Files with a secret whose content changed while their names did not. */
@@ -68,7 +86,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   }
   for (const note of checked.notes) ui.heading(note);
   const { settings } = checked;
-  const plan = planReload(started.config.values, agent.settings.config.values, settings.config.values);
+  const plan = await planReload(started.config.values, agent.settings.config.values, settings.config.values);
   const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, settings)])];
   try {
     await agent.apply(settings, needsRestart);

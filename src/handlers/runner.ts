@@ -104,21 +104,17 @@ export class HandlerRunner {
    */
   replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): void {
     if (this.#stopped !== undefined) return;
-    const kept = [...this.#units];
-    const take = (fits: (unit: HandlerUnit) => boolean): HandlerUnit | undefined => {
-      const at = kept.findIndex(fits);
-      return at < 0 ? undefined : kept.splice(at, 1)[0];
-    };
+    const kept = new Set(this.#units);
+    const byFingerprint = takerBy(kept, ({ spec }) => spec.fingerprint);
+    const byName = takerBy(kept, ({ spec }) => spec.name);
     const scripts = handlers.map(
-      (spec) =>
-        take((unit) => unit.spec.fingerprint === scriptFingerprint(spec)) ?? scriptUnit(spec, this.#parts),
+      (spec) => byFingerprint(scriptFingerprint(spec)) ?? scriptUnit(spec, this.#parts),
     );
     const units = supervised.map((spec) => {
-      const isNamed = (unit: HandlerUnit): boolean => unit.spec.name === spec.name;
-      const same = take((unit) => isNamed(unit) && unit.spec.fingerprint === spec.fingerprint);
+      const same = byName(spec.name, (unit) => unit.spec.fingerprint === spec.fingerprint);
       if (same instanceof StateUnit) same.reloaded();
       if (same !== undefined) return same;
-      const changed = take((unit) => unit instanceof StateUnit && isNamed(unit) && spec.kind === 'state');
+      const changed = byName(spec.name, (unit) => unit instanceof StateUnit && spec.kind === 'state');
       if (!(changed instanceof StateUnit)) return this.#newUnit(spec);
       changed.reconfigure(spec);
       return changed;
@@ -211,4 +207,21 @@ function endAll(units: readonly HandlerUnit[], graceMs: number): void {
     unit.clear();
     unit.stop(graceMs);
   }
+}
+
+/** Returns a function that removes and returns the first matching unit with a key. The index keeps a reload linear. */
+function takerBy(units: Set<HandlerUnit>, keyOf: (unit: HandlerUnit) => string) {
+  const index = new Map<string, Set<HandlerUnit>>();
+  for (const unit of units)
+    index.set(keyOf(unit), (index.get(keyOf(unit)) ?? new Set<HandlerUnit>()).add(unit));
+  return (key: string, matches = (_: HandlerUnit): boolean => true): HandlerUnit | undefined => {
+    const candidates = index.get(key) ?? new Set();
+    for (const unit of candidates) {
+      if (!units.has(unit) || !matches(unit)) continue;
+      units.delete(unit);
+      candidates.delete(unit);
+      return unit;
+    }
+    return undefined;
+  };
 }

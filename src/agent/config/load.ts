@@ -1,5 +1,6 @@
 import type { CodedError } from '../../base/errors.ts';
 import type { Environment } from '../../system/programs.ts';
+import { yieldToEventLoop } from '../../system/time-slices.ts';
 import { checkConfig } from './check/validate.ts';
 import type { ConfigHost } from './host.ts';
 import type { Fault } from './read/fault.ts';
@@ -50,6 +51,7 @@ export async function readConfiguration(
   const fromFiles = files.map(({ read }) => ('error' in read ? refuse(read) : read.layer));
   const fromEnvironment = layerOf('the environment', () => layerFromEnvironment(env));
   const merged = mergeLayers([...fromFiles, fromEnvironment, fromFlags]);
+  await yieldToEventLoop();
   const checked = await checkConfig(merged, host);
   if ('error' in checked) refuse(checked);
   return {

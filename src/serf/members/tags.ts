@@ -16,10 +16,12 @@ const tagMap = mapOf(text);
 
 /** Tags as SWIM metadata (serf.md 4.2). Throws a CodedError with Serf's text above 512 bytes. */
 export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: number): Uint8Array {
+  // Every tag takes at least two bytes, so a larger set is rejected without encoding all of it.
+  const bounded = tags.size > TAGS_SIZE_LIMIT ? new Map([...tags].slice(0, TAGS_SIZE_LIMIT)) : tags;
   const meta =
     protocolVersion < FIRST_PROTOCOL_WITH_TAGS
       ? bytesOfText(tags.get('role') ?? '')
-      : encode(tagMap, tags, TAGS_MAGIC);
+      : encode(tagMap, bounded, TAGS_MAGIC);
   if (meta.length > TAGS_SIZE_LIMIT) {
     throw new CodedError('ERR_TAGS_SIZE', `Encoded length of tags exceeds limit of ${TAGS_SIZE_LIMIT} bytes`);
   }

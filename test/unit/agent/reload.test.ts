@@ -74,7 +74,7 @@ describe('tags at run time', () => {
 describe('a reload', () => {
   const load = (...words: string[]) => loadConfig(givenFlags(words), {}, systemHost);
 
-  it('tells what is applied from what needs a restart', () => {
+  it('tells what is applied from what needs a restart', async () => {
     const before = defaultValues();
     const after = {
       ...before,
@@ -83,18 +83,24 @@ describe('a reload', () => {
       tags: map({ a: 'b' }),
       event_handlers: [],
     };
-    expect(planReload(before, before, after)).toMatchObject({
+    expect(await planReload(before, before, after)).toMatchObject({
       applied: ['tags', 'log_level'],
       needsRestart: ['bind'],
     });
-    expect(planReload(before, before, before).unchanged).toEqual(CONFIG_KEYS);
+    expect((await planReload(before, before, before)).unchanged).toEqual(CONFIG_KEYS);
   });
 
-  it('tells at every further reload what still needs a restart', () => {
+  it('tells at every further reload what still needs a restart', async () => {
     const started = defaultValues();
     const changed = { ...started, log_level: 'DEBUG', bind: '127.0.0.1' };
-    expect(planReload(started, changed, changed)).toMatchObject({ applied: [], needsRestart: ['bind'] });
-    expect(planReload(started, changed, started)).toMatchObject({ applied: ['log_level'], needsRestart: [] });
+    expect(await planReload(started, changed, changed)).toMatchObject({
+      applied: [],
+      needsRestart: ['bind'],
+    });
+    expect(await planReload(started, changed, started)).toMatchObject({
+      applied: ['log_level'],
+      needsRestart: [],
+    });
   });
 
   it('tells of a secret whose file has another content now', async () => {

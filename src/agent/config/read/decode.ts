@@ -26,6 +26,9 @@ const HINTS: readonly (readonly [end: string, hint: string])[] = [
   ['invalid or unfinished string', 'a text ends on its line, with a double quote'],
 ];
 
+/** Text copied from a web page may contain them, and they look like spaces in the excerpt. */
+const NO_BREAK_SPACE_HINT = 'the line contains a no-break space (U+00A0); replace it with a space';
+
 /** Names the schema of the file for editors; it configures nothing. */
 const SCHEMA_KEY = '$schema';
 
@@ -193,7 +196,10 @@ class FileReader {
   ): Refusal {
     const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
     const message = [`${reason} (${placeText(place)})`, ...shown].join('\n');
-    const hint = HINTS.find(([end]) => reason.endsWith(end))?.[1];
+    const line = this.#text.split('\n', place.line).at(-1) ?? '';
+    const hint = line.includes('\u00a0')
+      ? NO_BREAK_SPACE_HINT
+      : HINTS.find(([end]) => reason.endsWith(end))?.[1];
     return { error: this.#error(message, cause), faults: [{ code, text: text ?? reason, hint, place }] };
   }
 

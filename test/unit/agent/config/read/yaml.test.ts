@@ -82,6 +82,10 @@ handlers:
       "1:7 this stands too far to the right, or it is a text with ': ' and needs quotes",
     ],
     ['tags:\n  - a\n role: y', '3:1 this does not begin below the lines that it belongs to'],
+    [
+      'bind:\u00a0x\nrole: y',
+      "1:1 a line has no ': ' between key and value, the line contains a no-break space (U+00A0); replace it with a space",
+    ],
     ['\tbind: x', '1:1 tabs are not allowed as indentation'],
     ['bind: a\nbind: b', "2:1 'bind' stands here twice"],
     ['rpc_auth: !vault abc', '1:11 unresolved tag: !vault'],
