@@ -17,11 +17,14 @@ const DNS_PORT = 53;
 describe.skipIf(NO_MOUNTS !== undefined)(
   `an agent with a resolv.conf of its own ${NO_MOUNTS ?? ''}`.trim(),
   () => {
-    it('joins what a service record names, looked up anew until it is there', async () => {
+    it('joins an SRV name that the search list completes, and repeats the lookup until the record exists', async () => {
       const folder = mkdtempSync(join(tmpdir(), 'srv-'));
       endings.push(() => rmSync(folder, { recursive: true, force: true }));
       const resolv = join(folder, 'resolv.conf');
-      writeFileSync(resolv, 'nameserver 127.107.11.53\noptions timeout:1 attempts:2\n');
+      writeFileSync(
+        resolv,
+        'nameserver 127.107.11.53\nsearch other.test cluster.test\noptions ndots:5 timeout:1 attempts:2\n',
+      );
       const dns = await DnsServer.start('127.107.11.53', DNS_PORT);
       endings.push(() => dns.close());
       const space = await MountSpace.open(`mount --bind ${resolv} /etc/resolv.conf`);
@@ -31,10 +34,10 @@ describe.skipIf(NO_MOUNTS !== undefined)(
         name: 'joiner',
         ip: '127.107.11.2',
         within: space.entering,
-        args: ['-retry-join=srv+_serf._tcp.cluster.test', '-retry-interval=2s'],
+        args: ['-retry-join=srv+_serf._tcp', '-retry-interval=2s'],
       });
       await waitFor('the missing record is told of', () =>
-        /Join failed: Failed to get join addresses from srv\+_serf\._tcp\.cluster\.test: \S.*, retrying in /.test(
+        /Join failed: Failed to get join addresses from srv\+_serf\._tcp: \S.*, retrying in /.test(
           joiner.logs(),
         ),
       );

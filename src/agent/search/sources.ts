@@ -4,11 +4,18 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { hostPort } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { MAX_JOIN_ENTRIES } from '../../runtime/network/resolve.ts';
+import {
+  cloudAutoJoinError,
+  isCloudAutoJoin,
+  MAX_JOIN_ENTRIES,
+  splitJoinEntry,
+} from '../../runtime/network/resolve.ts';
 import { decodeText } from '../../system/decode-text.ts';
+import { codeOf } from '../../system/errors.ts';
 import type { Environment } from '../../system/programs.ts';
 import { type ProgramEnd, runProgram } from '../../system/programs.ts';
 import { commandMistake } from '../../system/scripts/script-mistakes.ts';
+import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
 
 /** Where join addresses come from besides being written out. Each is looked up anew for every attempt. */
 const SCHEMES = ['srv+', 'file:', 'exec:'] as const;
@@ -33,7 +40,7 @@ export interface Expanded {
 
 /** True for an entry that names a source rather than an address. */
 export function isSource(entry: string): boolean {
-  return schemeOf(entry) !== undefined;
+  return schemeOf(entry.trim()) !== undefined;
 }
 
 /**
@@ -43,12 +50,14 @@ export function isSource(entry: string): boolean {
  * @throws CodedError `ERR_JOIN_SOURCE` when nothing but problems came of it
  */
 export async function expandSources(entries: readonly string[], options: SourceOptions): Promise<Expanded> {
-  const results = await Promise.allSettled(entries.map((entry) => expand(entry, options)));
-  const problems = results.flatMap((result, i) =>
-    result.status === 'fulfilled'
+  const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options)));
+  const problems = results.flatMap((result, i) => {
+    const entry = entries[i] ?? '';
+    if (isCloudAutoJoin(entry)) return cloudAutoJoinError(entry);
+    return result.status === 'fulfilled'
       ? []
-      : [`Failed to get join addresses from ${entries[i]}: ${messageOf(result.reason)}`],
-  );
+      : `Failed to get join addresses from ${entry}: ${messageOf(result.reason)}`;
+  });
   const named = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
   const found = [...named, ...(options.heard ?? [])];
   if (found.length === 0 && problems.length > 0) throw new CodedError('ERR_JOIN_SOURCE', problems.join('; '));
@@ -57,8 +66,8 @@ export async function expandSources(entries: readonly string[], options: SourceO
 
 async function expand(entry: string, options: SourceOptions): Promise<readonly string[]> {
   const scheme = schemeOf(entry);
-  if (scheme === undefined) return [entry];
-  const place = entry.slice(scheme.length);
+  if (scheme === undefined) return isCloudAutoJoin(entry) ? [] : splitJoinEntry(entry);
+  const place = entry.slice(scheme.length).trim();
   if (place === '') throw new CodedError('ERR_JOIN_SOURCE', `nothing follows '${scheme}'`);
   const found = await lookUp(scheme, place, options);
   const nested = found.find(isSource);
@@ -70,11 +79,14 @@ async function expand(entry: string, options: SourceOptions): Promise<readonly s
 async function lookUp(scheme: Scheme, place: string, options: SourceOptions): Promise<readonly string[]> {
   switch (scheme) {
     case 'srv+':
-      return await lookUpService(place, options.lookupService ?? systemServiceLookup);
+      return await lookUpService(
+        place,
+        options.lookupService ?? searching(systemServiceLookup, await systemSearchList(options.env)),
+      );
     case 'file:':
-      return linesOfSource(await readSource(place));
+      return addressesIn(await readSource(place));
     case 'exec:':
-      return linesOfSource(await runSource(place, options));
+      return addressesIn(await runSource(place, options));
   }
 }
 
@@ -97,6 +109,25 @@ export type ServiceLookup = (
 const systemServiceLookup: ServiceLookup = (service) =>
   new Resolver({ timeout: LOOKUP_TIMEOUT_MS, tries: LOOKUP_TRIES }).resolveSrv(service);
 
+/** Completes a service name with each search domain, and returns the first records found. */
+export function searching(lookup: ServiceLookup, list: SearchList): ServiceLookup {
+  return async (service) => {
+    let failure: unknown;
+    for (const name of namesToQuery(service, list)) {
+      // After a timeout the other domains would probably time out too, so only the name itself is still tried.
+      if (codeOf(failure) === 'ETIMEOUT' && name !== service) continue;
+      try {
+        const records = await lookup(name);
+        if (records.length > 0) return records;
+      } catch (error) {
+        if (codeOf(failure) !== 'ETIMEOUT') failure = error;
+      }
+    }
+    if (failure !== undefined) throw failure;
+    return [];
+  };
+}
+
 /** `host:port` of every place that offers the service, those of the lowest priority number first. */
 export async function lookUpService(service: string, lookup: ServiceLookup): Promise<readonly string[]> {
   const records = [...(await lookup(service))].sort((a, b) => a.priority - b.priority);
@@ -111,12 +142,9 @@ export async function lookUpService(service: string, lookup: ServiceLookup): Pro
 /** Bytes of a file or a command's output that are taken as join addresses; more is a mistake, not a list of seeds. */
 export const MAX_SOURCE_BYTES = 64 * 1024;
 
-/** One join address a line; `#` starts a comment. */
-export function linesOfSource(text: string): readonly string[] {
-  return text
-    .split('\n')
-    .map((line) => line.replace(/#.*/, '').trim())
-    .filter((line) => line !== '');
+/** Join addresses separated by any whitespace; `#` starts a comment that ends with its line. */
+export function addressesIn(text: string): readonly string[] {
+  return text.replace(/#.*/g, '').match(/\S+/g) ?? [];
 }
 
 /** The text of a file of join addresses. Rejects when it cannot be read, is no regular file or is too large. */

@@ -44,6 +44,26 @@ export interface ResolveOptions {
 /** What one entry stands for: places to contact, or a whole sentence that says why there are none. */
 export type ResolvedEntry = readonly JoinTarget[] | string;
 
+/** True for go-discover arguments, which Consul accepts as a join address. */
+export function isCloudAutoJoin(entry: string): boolean {
+  return /^\s*(\w+=.*\s)?provider=/s.test(entry);
+}
+
+/** The error for go-discover arguments. It repeats only the provider, because the other arguments may be credentials. */
+export function cloudAutoJoinError(entry: string): string {
+  const shown = `${/provider=[\w-]*/.exec(entry)?.[0]} ...`;
+  return (
+    `'${shown}' is not an address, so it cannot be joined. For cloud auto-join, install go-discover ` +
+    `and put 'exec:discover -q addrs ${shown}' in retry_join`
+  );
+}
+
+/** Trims an entry, and splits one that lists several addresses. `name/host` stays whole, because a name may contain spaces. */
+export function splitJoinEntry(entry: string): readonly string[] {
+  const words = entry.split(/[\s,]+/).filter((word) => word !== '');
+  return words.length === 0 || entry.includes('/') || isCloudAutoJoin(entry) ? [entry.trim()] : words;
+}
+
 /** Takes one entry apart (memberlist.md 6.2). Throws a CodedError `ERR_ADDRESS` or `ERR_RESOLVE` with Go's words. */
 export function parseJoinEntry(entry: string, defaultPort: number): JoinEntry {
   const slash = entry.indexOf('/');
@@ -79,10 +99,11 @@ export type Contact = (targets: readonly JoinTarget[]) => Promise<void>;
  * Rejects when `signal` aborts, and with ERR_JOIN_ENTRIES when the list is too long.
  */
 export async function resolveJoinEntries(
-  entries: readonly string[],
+  given: readonly string[],
   options: ResolveOptions,
   contact?: Contact,
 ): Promise<readonly ResolvedEntry[]> {
+  const entries = given.flatMap(splitJoinEntry);
   if (entries.length > MAX_JOIN_ENTRIES) {
     throw new CodedError(
       'ERR_JOIN_ENTRIES',
@@ -110,6 +131,7 @@ export async function resolveJoinEntries(
 
 /** The targets of one entry, or why there are none. */
 async function resolveEntry(text: string, options: ResolveOptions): Promise<ResolvedEntry> {
+  if (isCloudAutoJoin(text)) return cloudAutoJoinError(text);
   try {
     const { host, port } = parseJoinEntry(text, options.defaultPort);
     const ips = isIP(host) === 0 ? await lookUp(host, options) : [host];

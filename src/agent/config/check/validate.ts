@@ -16,6 +16,7 @@ import { rendererSpecs } from '../table/renderer-specs.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
 import { httpSettings } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
+import { checkJoinEntries } from './join-entries.ts';
 import { sharedSecretNotes } from './secrets.ts';
 import {
   advertisedAddress,
@@ -56,6 +57,8 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   checks.run(['mdns.interface', 'mdns.disable_ipv4', 'mdns.disable_ipv6'], undefined, () =>
     checkMdns(merged.values, host),
   );
+  for (const key of ['start_join', 'retry_join', 'anchors'] as const)
+    checks.run([key], undefined, () => checkJoinEntries(key, merged.values, notes));
   const tags = tagsOf(merged.values, notes);
   const values = raiseIntervals(merged.values, notes);
   const snapshotPath = snapshotPathOf(values);

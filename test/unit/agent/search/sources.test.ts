@@ -3,14 +3,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
+  addressesIn,
   expandSources,
   isSource,
-  linesOfSource,
   lookUpService,
   MAX_SERVICE_RECORDS,
   MAX_SOURCE_BYTES,
   runSource,
   type ServiceLookup,
+  searching,
 } from '../../../../src/agent/search/sources.ts';
 import { folderOfFile } from '../../../support/folder.ts';
 
@@ -90,7 +91,7 @@ describe('join sources', () => {
   });
 
   it('lines end in either way and may hold nothing but a comment', () => {
-    expect(linesOfSource('a\r\nb:1\r\n  # c\r\n\t\nd')).toEqual(['a', 'b:1', 'd']);
+    expect(addressesIn('a\r\nb:1\r\n  # c\r\n\t\nd')).toEqual(['a', 'b:1', 'd']);
   });
 });
 
@@ -136,5 +137,60 @@ describe('a command source', () => {
     const run = runSource('sleep 30', { ...options, signal: controller.signal });
     controller.abort();
     await expect(run).rejects.toThrow('the agent stops');
+  });
+});
+
+describe('join entries as people write them', () => {
+  it('are trimmed and split', async () => {
+    const entries = [
+      '10.0.0.1 ',
+      '\t10.0.0.2 10.0.0.3, 10.0.0.4',
+      ` file: ${fileOf('spaced', 'a b\tc # d e\n')} `,
+    ];
+    expect((await expandSources(entries, options)).addresses).toEqual([
+      '10.0.0.1',
+      '10.0.0.2',
+      '10.0.0.3',
+      '10.0.0.4',
+      'a',
+      'b',
+      'c',
+    ]);
+  });
+
+  it('may run go-discover, which prints all addresses on one line and logs to standard error', async () => {
+    const discover = fileOf('discover', 'echo "[DEBUG] discover: $2" >&2; echo 10.0.0.1 10.0.0.2');
+    expect(await expandSources([`exec:sh ${discover} addrs provider=mock`], options)).toEqual({
+      addresses: ['10.0.0.1', '10.0.0.2'],
+      problems: [],
+    });
+  });
+
+  it.each(['provider=aws secret_access_key=hunter2', ' secret_access_key=hunter2 provider=aws'])(
+    'report %j with the exec: form and without its credentials',
+    async (entry) => {
+      const { addresses, problems } = await expandSources([entry, '10.0.0.1'], options);
+      expect(addresses).toEqual(['10.0.0.1']);
+      expect(problems).toEqual([expect.stringContaining("'exec:discover -q addrs provider=aws ...'")]);
+      expect(problems[0]).not.toContain('hunter2');
+    },
+  );
+});
+
+describe('an SRV lookup with a search list', () => {
+  const record = { name: 'seed', port: 7946, priority: 0 };
+
+  it.each([
+    ['ENOTFOUND', ['s.a', 's.b']],
+    ['ESERVFAIL', ['s.a', 's.b']],
+    ['ETIMEOUT', ['s.a', 's']],
+  ])('after %s queries %j', async (code, expected) => {
+    const queried: string[] = [];
+    const lookup: ServiceLookup = async (name) => {
+      if (queried.push(name) === 1) throw Object.assign(new Error(code), { code });
+      return [record];
+    };
+    expect(await searching(lookup, { domains: ['a', 'b'], ndots: 1 })('s')).toEqual([record]);
+    expect(queried).toEqual(expected);
   });
 });
