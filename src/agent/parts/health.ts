@@ -6,6 +6,7 @@ import { listed } from '../../history/words.ts';
 import { describeNewerFile, newerStateFiles } from '../../system/state-file.ts';
 import type { AgentContext } from '../context.ts';
 import { strangersFound } from '../search/strangers.ts';
+import { bridgeProblems } from './bridge-address.ts';
 import { hasNobodyToJoin } from './cluster.ts';
 import type { OwnNetwork } from './own-network.ts';
 import type { Renderers } from './renderers.ts';
@@ -37,6 +38,7 @@ export function healthOf(sources: HealthSources): HealthRecord {
   const problems = [
     ...lifeProblems(sources),
     ...networkProblems(sources),
+    ...bridgeProblems(sources),
     ...blockedDatagrams(sources),
     ...flappingLinks(sources),
     ...serviceProblems(sources),
@@ -72,7 +74,9 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   });
   const strangers = strangersFound(cluster);
   if (strangers.length > 0) return [...found, ...strangers];
-  const isAlone = cluster.members().length <= 1 && !hasNobodyToJoin(cluster, settings());
+  // Failed members from the snapshot are listed before any peer has answered.
+  const hasMetNobody = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
+  const isAlone = hasMetNobody && !hasNobodyToJoin(cluster, settings());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
   const next =

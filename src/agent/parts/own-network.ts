@@ -6,6 +6,7 @@ import { systemClock } from '../../runtime/system.ts';
 import { repeat } from '../../system/timers.ts';
 import type { AgentContext } from '../context.ts';
 import { logTime } from '../log/log-flood.ts';
+import { bridgeProblems } from './bridge-address.ts';
 import { silenceLimitMs } from './cluster.ts';
 
 /**
@@ -57,6 +58,8 @@ export class OwnNetwork {
 
   /** Looks now, and again and again until the cluster ends. */
   start(): void {
+    for (const { text, next } of bridgeProblems(this.#context, this.#addresses))
+      this.#context.log.write('WARN', 'agent', `${text}; ${next}`);
     this.look();
     repeat(() => this.glance(), LOOK_INTERVAL_MS, this.#context.cluster.signal);
   }

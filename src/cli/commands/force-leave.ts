@@ -4,7 +4,7 @@ import { type CommandContext, defineCommand, EXIT, explained, usageError, withAg
 import { RPC_FLAGS } from '../flags.ts';
 import { nameText } from '../style.ts';
 
-/** `force-leave`: like Serf it prints nothing on success. Where there was nothing to do, it says so. */
+/** `force-leave`: like Serf it prints nothing on success. It warns on standard error if the member is unknown or alive. */
 export const command = defineCommand({
   command: 'force-leave <name>',
   offers: ['members'],
@@ -27,13 +27,13 @@ export const command = defineCommand({
       const members = await explained('Error force leaving', client.members());
       // Sent even for an unknown name: another member may know it, and to Serf's scripts this is not an error.
       await explained('Error force leaving', client.forceLeave(name, flags.prune));
-      tellUnknown(name, members, context);
+      warnIfIneffective(name, members, context);
       return EXIT.ok;
     });
   },
 });
 
-function tellUnknown(
+function warnIfIneffective(
   name: string,
   members: readonly MemberInfo[],
   { out, program, screen }: CommandContext,
@@ -48,7 +48,11 @@ function tellUnknown(
     out.error(
       `No member is called '${name}', so none was removed.${meant} '${program} members' lists them all.`,
     );
-  } else if (known.status === 'alive' && screen.showsErrors) {
-    out.error(`'${name}' is alive and will be back at once: to remove it, make its own agent leave.`);
+  } else if (known.status === 'alive') {
+    out.error(
+      `Warning: '${name}' is alive, so force-leave has no lasting effect: the member rejoins at once. ` +
+        `Run '${program} leave' on that host. If the host is compromised, block it in the firewall, ` +
+        'run force-leave -prune when it has failed, and then rotate the encryption key.',
+    );
   }
 }

@@ -24,7 +24,8 @@ const PRIVATE = [
 const UNROUTED = ['2001:db8::/32', '2001:10::/28'];
 
 /** Bridges to this host's own containers and virtual machines: others have the same addresses on theirs. */
-const OWN_BRIDGE = /^(br-[0-9a-f]{12}|(cni|docker|lxcbr|lxdbr|podman|virbr)\d+)$/;
+const OWN_BRIDGE =
+  /^(br-[0-9a-f]{12}|docker_gwbridge|(cni|cni-podman|docker|incusbr|lxcbr|lxdbr|nerdctl|podman|virbr)\d+)$/;
 
 const ANY = '00000000';
 
@@ -58,6 +59,16 @@ export function chooseAddress(
   ];
   const usable = addresses.filter(({ ip }) => isPrivate(ip));
   return usable.sort((a, b) => compare(rank(a), rank(b)))[0]?.ip;
+}
+
+/** The container or VM bridge that has this address, if any. A bridge with the default route is the host's uplink. */
+export function containerBridgeOf(
+  ip: string,
+  addresses: readonly InterfaceAddress[],
+  uplink: () => string | undefined = defaultInterface,
+): string | undefined {
+  return addresses.find((each) => each.ip === ip && OWN_BRIDGE.test(each.name) && each.name !== uplink())
+    ?.name;
 }
 
 /** Orders lists by their first difference. */

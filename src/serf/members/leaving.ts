@@ -84,6 +84,10 @@ export class Leaving {
     }
     // Asked before the intent counts here: in a cluster of two, the other member may be alive and has to hear of it.
     const isHeard = hasAlivePeer(this.#statuses.members, self);
+    if (this.#statuses.members.get(name)?.status === 'alive') {
+      const text = `force-leave of ${name} has no lasting effect while it is alive; stop or isolate its agent first`;
+      this.#context.log('WARN', 'force-leave of a live member', text, { member: name });
+    }
     const message = this.#declare(now, name, prune);
     if (!isHeard) {
       effects.settle(operation, { type: 'done' });

@@ -238,6 +238,15 @@ describe('join, leave, force-leave, tags, info', () => {
     expect(forceLeave).toHaveBeenCalledWith('db3', true);
   });
 
+  it('force-leave of a live member warns, also without a terminal, and exits with 0', async () => {
+    const client = { forceLeave: async () => undefined, members: async () => [member('web3')] };
+    expect(await run(['force-leave', 'web3'], { client })).toMatchObject({
+      code: 0,
+      stdout: '',
+      stderr: expect.stringContaining("'web3' is alive, so force-leave has no lasting effect"),
+    });
+  });
+
   it('force-leave of a name that nobody has says so, and which one may be meant', async () => {
     const client = { forceLeave: async () => undefined, members: async () => [member('web3')] };
     expect(await run(['force-leave', 'wbe3'], { client })).toMatchObject({

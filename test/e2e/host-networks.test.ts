@@ -1,0 +1,95 @@
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { folderOfTest } from '../support/folder.ts';
+import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+
+const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
+const POLL = { timeout: 30_000, interval: 300 };
+const children: ChildProcess[] = [];
+
+afterEach(async () => {
+  for (const child of children.splice(0))
+    if (child.exitCode === null && child.kill('SIGKILL')) await once(child, 'exit');
+});
+
+/** Starts an agent in a network namespace, and drives it through its unix socket. */
+function startAgent(enter: readonly string[], name: string, ...flags: string[]) {
+  const socket = join(folderOfTest(), `${name}.sock`);
+  const [program = '', ...args] = [
+    ...enter,
+    process.execPath,
+    AGENT,
+    'run',
+    `-node=${name}`,
+    `-rpc-socket=${socket}`,
+  ];
+  const child = spawn(program, [...args, '-profile=local', ...flags], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  children.push(child);
+  let log = '';
+  child.stdout.on('data', (chunk) => {
+    log += chunk;
+  });
+  const cli = (command: string, ...words: string[]) =>
+    spawnSync(process.execPath, [AGENT, command, `-rpc-addr=unix:${socket}`, ...words], { encoding: 'utf8' });
+  return { cli, log: () => log };
+}
+
+if (NO_NAMESPACES !== undefined)
+  console.warn(`Skipped: agents on hosts of their own, because ${NO_NAMESPACES}`);
+
+describe.skipIf(NO_NAMESPACES !== undefined)('a host with a public address and a Docker bridge', () => {
+  const setup = `set -e; ip link set lo up
+    ip link add eth0 type veth peer name docker0; ip link set eth0 up; ip link set docker0 up
+    ip address add 203.0.113.7/24 dev eth0; ip address add 172.17.0.1/16 dev docker0; exec "$@"`;
+
+  it.each([
+    ['warns in the log and in health about the chosen address', [], true],
+    ['does not warn about an address that the operator set', ['-advertise=172.17.0.1'], false],
+  ])('%s', async (_title, flags, warns) => {
+    const agent = startAgent(['unshare', '--net', 'sh', '-c', setup, 'sh'], 'web1', ...flags);
+    await expect.poll(agent.log, POLL).toContain('EventMemberJoin: web1 172.17.0.1');
+    expect(agent.cli('health').stdout.includes('container bridge docker0')).toBe(warns);
+    await expect
+      .poll(() => /\[WARN\].*container bridge docker0.*-advertise/.test(agent.log()), POLL)
+      .toBe(warns);
+  });
+});
+
+describe.skipIf(NO_NAMESPACES !== undefined)('the procedure for removing a compromised host', () => {
+  it('keeps the host out after its block is lifted', { timeout: 120_000 }, async () => {
+    const [oldKey, newKey] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'));
+    const network = await namespaceNetwork(['one', 'two', 'bad']);
+    onTestFinished(() => network.close());
+    const seed = network.address('one');
+    const start = (host: string) =>
+      startAgent(
+        network.enter(host),
+        host,
+        `-bind=${network.address(host)}`,
+        `-encrypt=${oldKey}`,
+        `-retry-join=${seed}`,
+        '-retry-interval=1s',
+      );
+    const [one, two, bad] = [start('one'), start('two'), start('bad')];
+    await expect.poll(() => two.cli('members').stdout.match(/alive/g)?.length, POLL).toBe(3);
+
+    network.cut(['bad'], 'everything');
+    for (const agent of [one, two]) await expect.poll(agent.log, POLL).toContain('EventMemberFailed: bad');
+    expect(one.cli('force-leave', '-prune', 'bad')).toMatchObject({ status: 0, stderr: '' });
+    for (const step of [`-install=${newKey}`, `-use=${newKey}`, `-remove=${oldKey}`])
+      expect(one.cli('keys', step).status).toBe(0);
+
+    network.heal();
+    expect(bad.cli('join', seed)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('no installed keys could decrypt'),
+    });
+    expect(bad.cli('keys', '-list').stdout).not.toContain(newKey);
+    for (const agent of [one, two])
+      expect(agent.cli('members').stdout.match(/^\w+/gm)).toEqual(['one', 'two']);
+  });
+});
