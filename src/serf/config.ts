@@ -33,6 +33,17 @@ export interface PreviousNode {
   readonly address: Address;
 }
 
+/** A member that had failed, and had not been reaped, when an earlier run ended. */
+export interface RememberedFailure extends PreviousNode {
+  /** The time between the failure and the start of this run. */
+  readonly ageMs: number;
+  /** Its encoded tags and protocol versions; both are empty if the snapshot lacks them. */
+  readonly meta: Uint8Array;
+  readonly vsn: Uint8Array;
+  /** This node has left the cluster since the failure. */
+  readonly isDormant: boolean;
+}
+
 /** Everything the Serf layer is told once (serf.md 19). Durations are milliseconds, sizes bytes. */
 export interface SerfConfig {
   /** The gossip layer's own settings; name and advertised address are taken from here. */
@@ -88,6 +99,8 @@ export interface SerfConfig {
     readonly alive: readonly PreviousNode[];
     readonly failed: readonly PreviousNode[];
   };
+  /** Members to list as failed again, the oldest failure first. */
+  readonly rememberedFailures?: readonly RememberedFailure[];
   /** Whether `record` is told what a later run needs. */
   readonly recordSnapshot: boolean;
   /** Vetoes a merge or one alive message by returning a reason (serf.md 14). */

@@ -12,6 +12,7 @@ import type { SerfQueues } from './events/queues.ts';
 import type { UserEvents } from './events/user-events.ts';
 import { admissionFault } from './members/admission.ts';
 import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pull.ts';
+import type { RememberedFailures } from './members/remembered.ts';
 import type { MemberStatuses } from './members/statuses.ts';
 import { encodeTags } from './members/tags.ts';
 import {
@@ -39,6 +40,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: FarTimes;
+  readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
 }
 
@@ -119,7 +121,13 @@ export class SerfDelegate implements SwimDelegate {
     return encodePushPull(this.#context.clocks, statuses.members, userEvents);
   }
 
-  mergeRemoteState(now: Millis, state: Uint8Array, joining: boolean, from: StateSource): void {
+  mergeRemoteState(
+    now: Millis,
+    state: Uint8Array,
+    joining: boolean,
+    from: StateSource,
+    left: readonly string[] = [],
+  ): void {
     const decoded = decodePushPull(state, (code, text) => {
       this.#context.counters.add(`drop:${code}`);
       this.#context.log('ERR', 'remote state is unusable', text);
@@ -132,6 +140,7 @@ export class SerfDelegate implements SwimDelegate {
     const isUp = (name: string): boolean => this.#isUp(name);
     const { clocks } = this.#context;
     mergePushPull(now, decoded, from, { ...this.#parts, clocks, ignoreOld, isNew, isUp });
+    this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
   }
 
   ackPayload(): Uint8Array | undefined {

@@ -8,6 +8,7 @@ import { SerfQueues } from './events/queues.ts';
 import { UserEvents } from './events/user-events.ts';
 import { KeyManager } from './keys/manager.ts';
 import { Leaving } from './members/leaving.ts';
+import { RememberedFailures } from './members/remembered.ts';
 import { MemberStatuses } from './members/statuses.ts';
 import { SerfMembers } from './members/table.ts';
 import { IncomingQueries } from './queries/answer.ts';
@@ -30,14 +31,22 @@ export type SerfParts = ReturnType<typeof buildParts>;
 export function buildParts(context: SerfContext, evict: (now: Millis, reason: string) => void) {
   const table = new SerfMembers(context.random.below(2 ** 32));
   const queues = new SerfQueues(context, table);
-  const recorder = new Recorder(context);
+  const recorder = new Recorder(context, table);
   const wanted = new WantedMembers(context.random);
   const coordinates = new Coordinates(context, table);
-  const pipeline: EventPipeline = new EventPipeline(context, [recorder, wanted, coordinates], (now, query) =>
-    internal.handle(now, query),
+  const remembered: RememberedFailures = new RememberedFailures(context, {
+    table,
+    wanted,
+    recorder,
+    leaveIntent: (...intent) => statuses.leaveIntent(...intent),
+  });
+  const pipeline: EventPipeline = new EventPipeline(
+    context,
+    [recorder, wanted, remembered, coordinates],
+    (now, query) => internal.handle(now, query),
   );
   const strangerLeft = (name: string): void => {
-    if (wanted.drop('lost', name)) recorder.forget(name);
+    if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
   };
   const statuses = new MemberStatuses(context, { table, queues, pipeline, strangerLeft });
   const userEvents = new UserEvents(context, queues, pipeline);
@@ -46,9 +55,9 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const internal = new InternalQueries(context, table, incoming);
   const keyManager = new KeyManager(context, outgoing, table);
   const conflict = new NameConflict(context, { queries: outgoing, wanted, evict });
-  const joins = new Joins(context, statuses, conflict);
+  const joins = new Joins(context, statuses, conflict, wanted);
   const leaving = new Leaving(context, statuses, queues);
-  const reconnector = new Reconnector(context, table, wanted);
+  const reconnector = new Reconnector(context, table, wanted, remembered);
   const farTimes = new FarTimes(context, (clock) => {
     if (clock === 'event') userEvents.leap();
     if (clock === 'query') incoming.leap();
@@ -63,6 +72,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     queues,
     joins,
     farTimes,
+    remembered,
     flapping: pipeline.flapping,
   });
   return {
@@ -79,6 +89,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     keyManager,
     joins,
     leaving,
+    remembered,
     reconnector,
     delegate,
   };

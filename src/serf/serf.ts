@@ -78,6 +78,7 @@ export class Serf implements Machine {
     this.#parts.statuses.start(now);
     this.#parts.queues.start(now);
     this.#context.swim.start(now);
+    this.#parts.remembered.start(now);
     this.#parts.reconnector.start(now);
     this.#fireDue(now);
   }

@@ -56,6 +56,10 @@ export interface JoinFailure {
 export interface JoinTarget {
   readonly address: Address;
   readonly label: string;
+  /** The member expected at the address. No state is exchanged with an agent that has another name. */
+  readonly name?: string;
+  /** An agent with another name is accepted, unless it belongs to another cluster. */
+  readonly allowsReplacement?: boolean;
 }
 
 /** How an operation ended. */
@@ -98,8 +102,14 @@ export interface SwimDelegate {
   /** New user messages wait no longer for that: rounds have them. */
   settleNews(): void;
   localState(joining: boolean): Uint8Array;
-  /** `state` is borrowed. */
-  mergeRemoteState(now: Millis, state: Uint8Array, joining: boolean, from: StateSource): void;
+  /** `state` is borrowed. `left` names the members that the peer's SWIM table lists as left, tombstones included. */
+  mergeRemoteState(
+    now: Millis,
+    state: Uint8Array,
+    joining: boolean,
+    from: StateSource,
+    left?: readonly string[],
+  ): void;
   /** Carried by acks of direct pings; undefined for none. The caller borrows it until its next call. */
   ackPayload(): Uint8Array | undefined;
   /** A reason refuses: the whole merge when `merging`, else one alive message. */

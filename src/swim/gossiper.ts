@@ -4,7 +4,6 @@ import type { News } from './broadcasts/news.ts';
 import { sendsNewsAtOnce } from './config.ts';
 import type { SwimContext } from './context.ts';
 import { hearsGossip } from './members/table.ts';
-import { protocolMax } from './members/versions.ts';
 import type { Sender } from './sender.ts';
 
 /** Hurried rounds come after this share of an interval: what left at once has arrived by then. */
@@ -81,7 +80,7 @@ export class Gossiper {
     if (this.#news.trickles(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => hearsGossip(member, config, now));
     for (const target of targets) {
-      if (!sender.gossip(target.facts.address, protocolMax(target.facts.vsn))) return;
+      if (!sender.gossip(now, target)) return;
     }
   }
 

@@ -1,6 +1,6 @@
 import { copyBytes } from '../base/bytes.ts';
 import type { Tally } from '../base/counters.ts';
-import type { Address } from '../base/machine.ts';
+import type { Address, Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import { COMPOUND_HEADER_BYTES, encodeCompound, MAX_COMPOUND_PARTS } from '../wire/compound.ts';
 import { packetOverhead, sealPacket } from '../wire/envelope.ts';
@@ -10,16 +10,21 @@ import type { MemberRecord } from './members/table.ts';
 import { FEATURE, protocolMax } from './members/versions.ts';
 import { transmitLimit } from './scaling.ts';
 
+/** Pings the member with this name at an address. `answered` is called at most once. */
+type PingByName = (now: Millis, to: Address, name: string, answered: () => void) => void;
+
 /** Packs, seals and sends datagrams (memberlist.md 1.10, 4.8). */
 export class Sender {
   readonly #context: SwimContext;
+  readonly #ping: PingByName;
   readonly #sent: Tally;
   readonly #bytesSent: Tally;
   readonly #metrics: Metrics | undefined;
 
-  constructor(context: SwimContext) {
+  constructor(context: SwimContext, ping: PingByName) {
     const { counters } = context;
     this.#context = context;
+    this.#ping = ping;
     this.#sent = counters.tally('datagrams-sent');
     this.#bytesSent = counters.tally('datagram-bytes-sent');
     this.#metrics = counters.metrics;
@@ -86,7 +91,7 @@ export class Sender {
    * One datagram of news, packed and sealed once for all who get it. `knower` has it already, and counts as told; it gets a
    * copy all the same where no round will bring it one, for agents of Serf hear their own messages back.
    */
-  sendNews(targets: readonly MemberRecord[], knower: Address | undefined): void {
+  sendNews(now: Millis, targets: readonly MemberRecord[], knower: Address | undefined): void {
     const { config, members, queue, delegate, envelope, random } = this.#context;
     const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     const limit = transmitLimit(config, members.size);
@@ -97,22 +102,26 @@ export class Sender {
     const message = packer.parts.length === 1 ? first : encodeCompound(packer.parts);
     let plain: Uint8Array | undefined;
     let checked: Uint8Array | undefined;
-    for (const { facts } of targets) {
+    for (const target of targets) {
+      const { facts } = target;
       if (knower !== undefined && targets.length < limit && isSameAddress(facts.address, knower)) continue;
       const crc = protocolMax(facts.vsn) >= FEATURE.crc;
       if (crc) checked ??= sealPacket(message, envelope, { crc }, random);
       else plain ??= sealPacket(message, envelope, { crc }, random);
-      this.#emit(facts.address, (crc ? checked : plain) as Uint8Array);
+      this.#emitGossip(now, target, (crc ? checked : plain) as Uint8Array);
     }
   }
 
   /** One gossip datagram for one target; false when nothing waits. */
-  gossip(to: Address, peerMax: number): boolean {
+  gossip(now: Millis, target: MemberRecord): boolean {
+    const { envelope, random } = this.#context;
     const parts = this.#pack(this.#budget, MAX_COMPOUND_PARTS);
     const [first] = parts;
     if (first === undefined) return false;
     // The queue keeps the message to send it again, so the effect gets a copy.
-    this.send(to, parts.length === 1 ? copyBytes(first) : encodeCompound(parts), peerMax);
+    const message = parts.length === 1 ? copyBytes(first) : encodeCompound(parts);
+    const crc = protocolMax(target.facts.vsn) >= FEATURE.crc;
+    this.#emitGossip(now, target, sealPacket(message, envelope, { crc, owned: true }, random));
     return true;
   }
 
@@ -120,6 +129,15 @@ export class Sender {
   get #budget(): number {
     const { config, envelope } = this.#context;
     return config.udpBufferSize - COMPOUND_HEADER_BYTES - packetOverhead(envelope, 'any-key');
+  }
+
+  /**
+   * The address of a suspect or dead member may belong to another cluster by now, which would learn our members and run our
+   * events. Gossip for such a member is therefore held until it answers a ping for its name.
+   */
+  #emitGossip(now: Millis, { facts, status }: MemberRecord, bytes: Uint8Array): void {
+    if (status === 'alive') this.#emit(facts.address, bytes);
+    else this.#ping(now, facts.address, facts.name, () => this.#emit(facts.address, bytes));
   }
 
   #emit(to: Address, bytes: Uint8Array): void {

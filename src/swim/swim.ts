@@ -15,9 +15,10 @@ import { frameUser } from './broadcasts/packer.ts';
 import { MAX_BROADCASTS } from './broadcasts/queue.ts';
 import { createContext, type SwimContext } from './context.ts';
 import type { JoinTarget, MemberFacts, SwimMember, SwimOptions } from './delegate.ts';
+import { Dialer } from './exchange/dialer.ts';
 import { type ExchangeFailure, Joins } from './exchange/joins.ts';
 import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
-import { exchangeRole, inboundRole, knockRole, messageRole, pingRole } from './exchange/stream-roles.ts';
+import { inboundRole, knockRole, messageRole, pingRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
 import { Intake } from './intake.ts';
@@ -53,7 +54,6 @@ export class Swim implements Machine {
   readonly #news: News;
   readonly #gossiper: Gossiper;
   readonly #intake: Intake;
-  readonly #exchange: StateExchange;
   readonly #streams: Streams;
   readonly #joins: Joins;
   readonly #antiEntropy: AntiEntropy;
@@ -66,7 +66,7 @@ export class Swim implements Machine {
     const context = createContext(options);
     const { members, queue, delegate, deadlines } = context;
     const tombstones = new Tombstones(context);
-    const sender = new Sender(context);
+    const sender: Sender = new Sender(context, (...ping) => contacts.ping(...ping));
     const acks = new AckTable(context);
     const questions = new Questions(context, acks, sender);
     const membership = new Membership(
@@ -83,7 +83,7 @@ export class Swim implements Machine {
         pinged: (now, stream, member) => lifelines.pinged(now, stream, member),
       }),
     );
-    const contacts = new Contacts(context, acks, sender);
+    const contacts: Contacts = new Contacts(context, acks, sender);
     const pings = new PingResponder(context, acks, sender);
     const inquests = new Inquests(context, { membership, acks, sender, streams });
     const lifelines: Lifelines = new Lifelines(context, {
@@ -107,14 +107,19 @@ export class Swim implements Machine {
     this.#tombstones = tombstones;
     this.#membership = membership;
     this.#sender = sender;
-    this.#exchange = exchange;
     this.#streams = streams;
     this.#contacts = contacts;
     this.#prober = prober;
     this.#flushes = new Flushes(deadlines, delegate);
     this.#intake = new Intake(context, { membership, pings, prober, contacts, questions, inquests, sender });
-    this.#joins = new Joins(delegate, (now, target) => this.#openExchange(now, target, true));
-    this.#antiEntropy = new AntiEntropy(context, (now, target) => this.#openExchange(now, target, false));
+    const dialer = new Dialer(context, {
+      exchange,
+      streams,
+      acks,
+      ended: (...end) => this.#exchanged(...end),
+    });
+    this.#joins = new Joins(delegate, (now, target) => dialer.open(now, target, true));
+    this.#antiEntropy = new AntiEntropy(context, (now, target) => dialer.open(now, target, false));
     this.#news = new News(context, sender);
     this.#gossiper = new Gossiper(context, sender, this.#news);
     this.loads = () => [
@@ -282,14 +287,6 @@ export class Swim implements Machine {
     this.#running = false;
     this.#streams.closeAll();
     this.#joins.abort(now);
-  }
-
-  #openExchange(now: Millis, target: JoinTarget, joining: boolean): StreamId {
-    const role = exchangeRole(this.#context, this.#exchange, joining, (at, stream, failure) => {
-      this.#context.counters.metrics?.sample('memberlist.pushPullNode', at - now);
-      this.#exchanged(at, stream.id, failure);
-    });
-    return this.#streams.open(target.address, role, now + this.#context.config.tcpTimeoutMs);
   }
 
   #exchanged(now: Millis, id: StreamId, failure: ExchangeFailure | undefined): void {

@@ -45,6 +45,37 @@ describeMixed('names and addresses used again among real agents and ours', (real
       await waitFor('the reap', () => ours.seen.history('before').includes('reap'));
     });
 
+    it.each([
+      ['reconnect', 1, []],
+      ['search for a configured seed', 11, [`-retry-join=${real.ip(94, 12)}`, '-retry-interval=1s']],
+    ])('a %s does not merge with a Serf cluster that reuses the address', async (kind, host, args) => {
+      const file = join(scratchFolder(), 'reconnect.json');
+      writeFileSync(file, JSON.stringify({ reconnect_interval: '1s' }));
+      const [place, seed] = [real.ip(94, host + 1), real.ip(94, host + 2)];
+      const before = await startNode(real, 'serf', { name: 'before', ip: place });
+      const ours = await startNode(real, 'reeve', {
+        name: 'ours',
+        ip: real.ip(94, host),
+        args: [`-config-file=${file}`, `-join=${place}`, ...args],
+      });
+      const other = await startNode(real, 'serf', { name: 'other', ip: seed });
+      before.kill('SIGKILL');
+      await waitForAll([ours], ['before'], 'failed');
+      await before.gone;
+      // A Serf agent that has not joined its own cluster yet would count as the seed's replacement.
+      ours.kill('SIGSTOP');
+      const reuser = await startNode(real, 'serf', { name: 'reuser', ip: place, args: [`-join=${seed}`] });
+      await waitForAll([other, reuser], ['other', 'reuser'], 'alive');
+      ours.kill('SIGCONT');
+      await waitFor('the refusal', () =>
+        kind === 'reconnect'
+          ? /unexpected node before/.test(reuser.logs())
+          : ours.logs().includes('belongs to another cluster'),
+      );
+      expect([...(await ours.members()).keys()].sort()).toEqual(['before', 'ours']);
+      expect([...(await reuser.members()).keys()].sort()).toEqual(['other', 'reuser']);
+    });
+
     it('a real agent that failed comes back at another address after the reclaim time', async () => {
       const ours = await startNode(real, 'reeve', {
         name: 'ours',

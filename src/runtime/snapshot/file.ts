@@ -67,7 +67,7 @@ export class SnapshotFile {
     this.#snapshot = snapshot;
     this.#counters = new Counters(metrics);
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);
-    this.startSettings = startSettingsOf(snapshot);
+    this.startSettings = startSettingsOf(snapshot, calendarSeconds());
     this.#writer = new SnapshotWriter({
       store: disk,
       snapshot,

@@ -2,9 +2,11 @@ import { CodedError } from '../../base/errors.ts';
 import type { Load } from '../../base/load.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
+import { ADDRESS_REUSED } from '../../swim/exchange/dialer.ts';
 import type { SerfContext } from '../context.ts';
 import type { MemberStatuses } from '../members/statuses.ts';
 import type { NameConflict } from '../queries/conflict.ts';
+import type { WantedMembers } from './wanted.ts';
 
 /** Joins that may wait for the one under way: one of every client the RPC port serves, for Serf lets any number wait. */
 export const WAITING_JOINS_LIMIT = 512;
@@ -34,6 +36,7 @@ export class Joins {
   readonly #context: SerfContext;
   readonly #statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>;
   readonly #conflict: Pick<NameConflict, 'rival' | 'forgetRival'>;
+  readonly #wanted: Pick<WantedMembers, 'nameAt'>;
   readonly #running = new Set<Join>();
   readonly #operators: Lane = { waiting: [], current: undefined };
   readonly #guests: Lane = { waiting: [], current: undefined };
@@ -42,10 +45,12 @@ export class Joins {
     context: SerfContext,
     statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>,
     conflict: Pick<NameConflict, 'rival' | 'forgetRival'>,
+    wanted: Pick<WantedMembers, 'nameAt'>,
   ) {
     this.#context = context;
     this.#statuses = statuses;
     this.#conflict = conflict;
+    this.#wanted = wanted;
   }
 
   /**
@@ -78,17 +83,26 @@ export class Joins {
    * follows, no operator's join waits for it, and all places are contacted at once, so that dead ones keep none waiting.
    */
   reach(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void {
-    const { effects, isStaying } = this.#context;
+    const { effects, isStaying, swim } = this.#context;
     if (!isStaying) {
       effects.settle(operation, { type: 'aborted' });
       return;
     }
     // Older events are not for a node that has never met anybody.
-    const ignoreOld = this.#statuses.members.size <= 1;
-    const groups = targets.map((target) => [target]);
-    this.#run(now, { operation, targets, ignoreOld }, groups, (_at, result) =>
-      effects.settle(operation, { type: 'joined', ...result }),
-    );
+    const ignoreOld = this.#statuses.members.size <= 1 || swim.members.heardAt === undefined;
+    const groups = targets.map((target) => [this.#withExpectedName(now, target)]);
+    this.#run(now, { operation, targets, ignoreOld }, groups, (_at, result) => {
+      for (const { code, text } of result.failures)
+        if (code === ADDRESS_REUSED)
+          this.#context.log('WARN', 'Not joining a reused address', `Not joining: ${text}`);
+      effects.settle(operation, { type: 'joined', ...result });
+    });
+  }
+
+  /** A configured address at which a member has failed may have passed to its replacement, or to another cluster. */
+  #withExpectedName(now: Millis, target: JoinTarget): JoinTarget {
+    const name = this.#wanted.nameAt(now, target.address);
+    return name === undefined ? target : { ...target, name, allowsReplacement: true };
   }
 
   /** Gives up on every join: the node stops. */

@@ -3,6 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import { type Random, shuffle } from '../../base/random.ts';
 import type { PreviousNode } from '../config.ts';
 import type { SerfContext, SwimSettled } from '../context.ts';
+import type { RememberedFailures } from '../members/remembered.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import { PACE, SEEK_EVERY_MS, type WantedMember, type WantedMembers } from './wanted.ts';
 
@@ -27,9 +28,16 @@ export class Reconnector {
   readonly #context: SerfContext;
   readonly #members: SerfMemberView;
   readonly #wanted: WantedMembers;
+  readonly #remembered: Pick<RememberedFailures, 'isDormant'>;
   #joins = 0;
 
-  constructor(context: SerfContext, members: SerfMemberView, wanted: WantedMembers) {
+  constructor(
+    context: SerfContext,
+    members: SerfMemberView,
+    wanted: WantedMembers,
+    remembered: Pick<RememberedFailures, 'isDormant'>,
+  ) {
+    this.#remembered = remembered;
     this.#context = context;
     this.#members = members;
     this.#wanted = wanted;
@@ -43,8 +51,9 @@ export class Reconnector {
     if (alive.length + failed.length === 0) return;
     const shuffled = [...alive];
     shuffle(shuffled, random);
-    const previous = this.#others([...shuffled, ...failed]);
-    for (const node of previous) this.#wanted.add(now, 'lost', node);
+    const previous = this.#others([...shuffled, ...failed.slice(0, PACE.lost.limit)]);
+    for (const node of previous)
+      if (this.#members.get(node.name) === undefined) this.#wanted.add(now, 'lost', node);
     this.#rejoin(now, previous);
   }
 
@@ -93,7 +102,9 @@ export class Reconnector {
   /** Serf's own rule: one failed member in each interval, over TCP. Lost members have their turn in the same way. */
   #reconnect(now: Millis): void {
     if (!this.#context.isStaying) return;
-    const failed = [...this.#members.failed].map(({ name, facts }) => ({ name, address: facts.address }));
+    const failed = [...this.#members.failed]
+      .filter(({ name }) => !this.#remembered.isDormant(name))
+      .map(({ name, facts }) => ({ name, address: facts.address }));
     this.#reconnectOne(now, failed, 'attempting reconnect');
     this.#reconnectOne(now, this.#wanted.all(now, 'lost'), 'attempting reconnect after reap');
   }
@@ -130,10 +141,10 @@ export class Reconnector {
     });
   }
 
-  /** A plain SWIM join. */
+  /** A SWIM join that verifies the member's name, because its address may belong to another cluster by now. */
   #join(now: Millis, { name, address }: PreviousNode, ended: SwimSettled): void {
     const { swim, operations } = this.#context;
-    swim.join(now, operations.begin(ended), [{ address, label: `${name}/${hostPort(address)}` }]);
+    swim.join(now, operations.begin(ended), [{ address, name, label: `${name}/${hostPort(address)}` }]);
   }
 
   /** Members that are there: neither failed nor left. */

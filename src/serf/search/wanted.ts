@@ -96,6 +96,12 @@ export class WantedMembers {
     return due;
   }
 
+  /** The name of the failed or lost member that was last seen at an address. */
+  nameAt(now: Millis, place: Address): string | undefined {
+    const members = [...this.all(now, 'lost'), ...this.all(now, 'failed')];
+    return members.findLast(({ address }) => hostPort(address) === hostPort(place))?.name;
+  }
+
   has({ why, name }: WantedMember): boolean {
     return this.#lists[why].has(name);
   }

@@ -4,6 +4,8 @@ import type { Millis } from '../../base/machine.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import type { ClockName } from '../clocks/lamport.ts';
 import type { SerfContext } from '../context.ts';
+import type { SerfMemberView } from '../members/table.ts';
+import type { FailedState } from './failed-members.ts';
 import { snapshotLine } from './snapshot.ts';
 
 /** The member clock moves without an event too, and is written this often at most. */
@@ -12,12 +14,14 @@ const CLOCK_CHECK_MS = 500;
 /** Turns what happens into snapshot lines (serf.md 16.2). */
 export class Recorder {
   readonly #context: SerfContext;
+  readonly #members: Pick<SerfMemberView, 'get'>;
   /** The last times written. */
   readonly #written: Record<ClockName, LamportTime>;
   #hasLeft = false;
   #isCheckDue = false;
 
-  constructor(context: SerfContext) {
+  constructor(context: SerfContext, members: Pick<SerfMemberView, 'get'>) {
+    this.#members = members;
     this.#context = context;
     this.#written = { ...context.config.lastTimes };
   }
@@ -52,10 +56,14 @@ export class Recorder {
         for (const member of event.members) {
           this.#line(snapshotLine.notAlive(member.name));
           this.#node('failed', member);
+          this.#details(member.name);
         }
         break;
-      case 'member-update':
       case 'member-reap':
+        for (const { name, status } of event.members)
+          if (status === 'failed') this.failedState(name, 'reaped');
+        break;
+      case 'member-update':
         break;
     }
     this.#checkClock();
@@ -64,6 +72,11 @@ export class Recorder {
   /** A member of earlier times is not to be looked for any more. */
   forget(name: string): void {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.notAlive(name));
+  }
+
+  /** Records whether a failed member is in the member list. */
+  failedState(name: string, state: FailedState): void {
+    if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.failedState(name, state));
   }
 
   /** We leave: from here on only the member clock is recorded. */
@@ -96,6 +109,12 @@ export class Recorder {
   #node(line: 'alive' | 'failed', { name, addr, port }: MemberInfo): void {
     const ip = ipText(addr);
     this.#line(ip === undefined ? undefined : snapshotLine[line](name, { ip, port }));
+  }
+
+  #details(name: string): void {
+    const facts = this.#members.get(name)?.facts;
+    const line = facts && snapshotLine.failedDetails(name, facts);
+    if (line !== undefined) this.#context.effects.record(line);
   }
 
   #line(line: string | undefined): void {

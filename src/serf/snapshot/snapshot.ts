@@ -1,9 +1,14 @@
-import { hostPort, parseHostPort } from '../../base/address.ts';
+import { hostPort } from '../../base/address.ts';
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { CLOCK_NAMES, type ClockName, type LastTimes } from '../clocks/lamport.ts';
-import type { PreviousNode, SerfConfig } from '../config.ts';
+import type { PreviousNode, RememberedFailure, SerfConfig } from '../config.ts';
+import { FailedMembers, failedLine } from './failed-members.ts';
+import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
+
+export { SNAPSHOT_FAILED_LIMIT, stamped } from './failed-members.ts';
+export { SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
 
 /**
  * The snapshot: lines that are only ever appended, and what they add up to (serf.md 16). Serf reads what we write and
@@ -12,12 +17,8 @@ import type { PreviousNode, SerfConfig } from '../config.ts';
 
 /** Live members remembered; lines about more are ignored. */
 export const SNAPSHOT_NODES_LIMIT = 65_536;
-/** Failed members remembered; the one that failed first gives way. */
-export const SNAPSHOT_FAILED_LIMIT = 128;
-/** How long they are remembered, in seconds: after a week somebody else may have the address. */
+/** How long reaped members are remembered, counted in seconds from their failure. */
 export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
-/** No line is longer, its newline included: longer ones are neither written nor read. */
-export const SNAPSHOT_LINE_BYTES = 4_096;
 
 /**
  * No cluster counts up to here: a hundred thousand events a second take 89 years. A clock beyond was led there, and the
@@ -33,7 +34,6 @@ const ALIVE = 'alive: ';
 const NOT_ALIVE = 'not-alive: ';
 const LEAVE = 'leave';
 const COMMENT = '#';
-const FAILED = '# failed: ';
 /** Written by versions long gone. */
 const COORDINATE = 'coordinate: ';
 
@@ -42,12 +42,6 @@ const CLOCKS = {
   event: { prefix: 'event-clock: ', what: 'event clock time' },
   query: { prefix: 'query-clock: ', what: 'query clock time' },
 } as const satisfies Record<ClockName, { prefix: string; what: string }>;
-
-interface FailedNode {
-  readonly address: Address;
-  /** Unix seconds. */
-  readonly since: number;
-}
 
 /** What to tell about a line: a mistake in it, or that it was passed over on purpose. */
 export interface LineRemark {
@@ -60,8 +54,7 @@ export interface LineRemark {
 export const snapshotLine = {
   alive: (name: string, address: Address) => whole(`${ALIVE}${name} ${hostPort(address)}`),
   notAlive: (name: string) => whole(`${NOT_ALIVE}${name}`),
-  /** Without its time, which `stamped` adds: the protocol core knows no calendar. */
-  failed: (name: string, address: Address) => whole(`${FAILED}${name} ${hostPort(address)}`),
+  ...failedLine,
   clock: (clock: ClockName, time: LamportTime) => `${CLOCKS[clock].prefix}${time}`,
   leave: () => LEAVE,
 } as const;
@@ -76,11 +69,6 @@ export function isDeliveryLine(line: string): boolean {
   return line.startsWith(CLOCKS.event.prefix) || line.startsWith(CLOCKS.query.prefix);
 }
 
-/** The line with the time it was recorded at, in unix seconds, where it needs one. */
-export function stamped(line: string, seconds: number): string {
-  return line.startsWith(FAILED) ? `${line} ${Math.floor(seconds)}` : line;
-}
-
 /** True when a file has grown so much beyond its content that it should be written anew (serf.md 16.3). */
 export function isOutgrown(sizeBytes: number, aliveCount: number): boolean {
   return sizeBytes > Math.max(COMPACT_FLOOR_BYTES, aliveCount * COMPACT_BYTES_PER_NODE);
@@ -90,7 +78,7 @@ export function isOutgrown(sizeBytes: number, aliveCount: number): boolean {
 export class Snapshot {
   readonly #rejoinAfterLeave: boolean;
   readonly #alive = new Map<string, Address>();
-  readonly #failed = new Map<string, FailedNode>();
+  readonly #failed = new FailedMembers();
   readonly #times: Record<ClockName, LamportTime> = { member: 0, event: 0, query: 0 };
   /** False once a time was passed over that would tell which events were handled. */
   #knowsEvents = true;
@@ -113,12 +101,21 @@ export class Snapshot {
 
   /** Members that failed, the last one first. */
   get failed(): readonly PreviousNode[] {
-    return [...this.#failed].map(([name, { address }]) => ({ name, address })).reverse();
+    return this.#failed.wanted;
+  }
+
+  /** Failed members that have not been reaped, as of a time in unix seconds. */
+  failures(seconds: number): readonly RememberedFailure[] {
+    // Older releases do not record that a member was reaped because another one took its address.
+    const taken = new Set([...this.#alive.values()].map(hostPort));
+    return this.#failed
+      .unreaped(seconds)
+      .filter(({ address, vsn }) => vsn.length > 0 || !taken.has(hostPort(address)));
   }
 
   /** Others were there when the last run ended, and events since its last one are known to be new. */
   get isReturning(): boolean {
-    return this.#knowsEvents && this.#alive.size + this.#failed.size > 1;
+    return this.#knowsEvents && this.#alive.size + this.failed.length > 1;
   }
 
   get lastTimes(): LastTimes {
@@ -137,30 +134,26 @@ export class Snapshot {
     if (line === LEAVE) return this.#applyLeave();
     for (const clock of CLOCK_NAMES)
       if (line.startsWith(CLOCKS[clock].prefix)) return this.#applyClock(clock, line);
-    if (line.startsWith(FAILED)) this.#applyFailed(line.slice(FAILED.length));
+    if (this.#failed.apply(line, this.#alive)) this.#hasLeft = false;
     if (line.startsWith(COMMENT) || line.startsWith(COORDINATE)) return undefined;
     return remark('WARN', 'Unrecognized snapshot line', line);
   }
 
-  /** Forgets members that failed before a time in unix seconds. */
+  /** Forgets reaped members that failed before a time in unix seconds. */
   forgetFailedBefore(seconds: number): void {
-    for (const [name, { since }] of this.#failed) if (since < seconds) this.#failed.delete(name);
+    this.#failed.forgetBefore(seconds);
   }
 
   /** The fewest lines that say the same. */
   lines(): string[] {
     const lines: string[] = [];
     for (const [name, address] of this.#alive) add(lines, snapshotLine.alive(name, address));
-    for (const [name, { address, since }] of this.#failed) {
-      const line = snapshotLine.failed(name, address);
-      add(lines, line === undefined ? undefined : stamped(line, since));
-    }
+    lines.push(...this.#failed.lines());
     if (this.#hasLeft) lines.push(LEAVE);
     for (const clock of CLOCK_NAMES) lines.push(snapshotLine.clock(clock, this.#times[clock]));
     return lines;
   }
 
-  /** A name may hold spaces, so the address follows the last one. */
   #applyAlive(line: string): LineRemark | undefined {
     const node = nodeOf(line.slice(ALIVE.length));
     if (node === undefined) return remark('WARN', 'Failed to parse address', line);
@@ -173,20 +166,6 @@ export class Snapshot {
     return undefined;
   }
 
-  /** NAME ADDRESS SECONDS; a comment of another form is somebody else's. */
-  #applyFailed(text: string): void {
-    const space = text.lastIndexOf(' ');
-    const node = nodeOf(text.slice(0, Math.max(space, 0)));
-    const since = wholeNumber(text.slice(space + 1));
-    if (node === undefined || since === undefined || this.#alive.has(node.name)) return;
-    this.#hasLeft = false;
-    // Moves a name that is known already to the end: the map is in the order of failing.
-    this.#failed.delete(node.name);
-    this.#failed.set(node.name, { address: node.address, since });
-    const [oldest] = this.#failed.keys();
-    if (this.#failed.size > SNAPSHOT_FAILED_LIMIT && oldest !== undefined) this.#failed.delete(oldest);
-  }
-
   #applyLeave(): LineRemark | undefined {
     this.#hasLeft = true;
     if (this.#rejoinAfterLeave) {
@@ -194,7 +173,7 @@ export class Snapshot {
       return { level: 'INFO', message, text: message };
     }
     this.#alive.clear();
-    this.#failed.clear();
+    this.#failed.leave();
     for (const clock of CLOCK_NAMES) this.#times[clock] = 0;
     return undefined;
   }
@@ -223,23 +202,6 @@ function remark(level: TraceLevel, message: string, detail: string): LineRemark 
   return { level, message, text: `${message}: ${detail}` };
 }
 
-function nodeOf(text: string): PreviousNode | undefined {
-  const space = text.lastIndexOf(' ');
-  const address = space < 0 ? undefined : parseHostPort(text.slice(space + 1));
-  return address === undefined ? undefined : { name: text.slice(0, space), address };
-}
-
-function wholeNumber(text: string): number | undefined {
-  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
-  return value < 2 ** 64 ? value : undefined;
-}
-
-/** The line, unless it would be read back as something else: names come from strangers. */
-function whole(line: string): string | undefined {
-  // Three bytes a unit are the most that UTF-8 takes.
-  return /[\n\0]/.test(line) || line.length * 3 >= SNAPSHOT_LINE_BYTES ? undefined : line;
-}
-
 function add(lines: string[], line: string | undefined): void {
   if (line !== undefined) lines.push(line);
 }
@@ -247,11 +209,17 @@ function add(lines: string[], line: string | undefined): void {
 /** What an earlier run tells the machine at its start. */
 export type StartSettings = Pick<
   SerfConfig,
-  'lastTimes' | 'eventMinTime' | 'queryMinTime' | 'isReturning' | 'previousNodes' | 'recordSnapshot'
+  | 'lastTimes'
+  | 'eventMinTime'
+  | 'queryMinTime'
+  | 'isReturning'
+  | 'previousNodes'
+  | 'rememberedFailures'
+  | 'recordSnapshot'
 >;
 
-/** Events of the earlier run are over: only later ones are wanted (serf.md 16.4). */
-export function startSettingsOf(snapshot: Snapshot): StartSettings {
+/** Events of the earlier run are over: only later ones are wanted (serf.md 16.4). `seconds` is the current unix time. */
+export function startSettingsOf(snapshot: Snapshot, seconds: number): StartSettings {
   const { lastTimes, isReturning, alive, failed } = snapshot;
   return {
     lastTimes,
@@ -259,6 +227,7 @@ export function startSettingsOf(snapshot: Snapshot): StartSettings {
     queryMinTime: movedBy(lastTimes.query, 1),
     isReturning,
     previousNodes: { alive, failed },
+    rememberedFailures: snapshot.failures(seconds),
     recordSnapshot: true,
   };
 }

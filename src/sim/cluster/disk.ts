@@ -69,7 +69,7 @@ export class VirtualDisk {
     reader.push(bytesOfText(this.#lines.map((line) => `${line}\n`).join('') + this.#torn));
     this.#torn = '';
     this.#snapshot.forgetFailedBefore(EPOCH_SECONDS + now / 1000 - SNAPSHOT_FAILED_SECONDS);
-    return startSettingsOf(this.#snapshot);
+    return startSettingsOf(this.#snapshot, EPOCH_SECONDS + now / 1000);
   }
 
   #write(upTo: Millis): void {

@@ -67,9 +67,9 @@ export class News {
     if (!this.#isFull(bytes)) this.#tricklesUntil = now + this.#credit.pauseMs(targets.length);
     // What waited came from others too.
     const knower = hasWaited ? undefined : source;
-    this.#sender.sendNews(targets, knower);
+    this.#sender.sendNews(now, targets, knower);
     for (let sent = 1; sent < MAX_AT_ONCE && this.#isFull(this.#sender.newBytes); sent += 1)
-      this.#sender.sendNews(targets, knower);
+      this.#sender.sendNews(now, targets, knower);
     this.#waitedBytes = this.#sender.newBytes;
     if (this.#waitedBytes > 0) this.#wake.set(now + 1);
   }

@@ -71,7 +71,7 @@ export class AntiEntropy {
       text: `Initiating push/pull sync with: ${name} ${hostPort(address)}`,
       fields: { node: name },
     });
-    this.#stream = this.#openExchange(now, { address, label: name });
+    this.#stream = this.#openExchange(now, { address, label: name, name });
   }
 
   /** The exchange on a stream ended; nothing happens when it was not ours. The next wait counts from here. */
@@ -148,7 +148,10 @@ export class StateExchange {
     // One member is new to everybody: it joins. Several are known elsewhere, where nobody would pass them on along the rings.
     // That we are back, though, nobody knows, and it must not arrive after what we do next, such as leave again.
     if (queue.newCount > 1) queue.settleNews(config.name);
-    if (remote.userState.length > 0) delegate.mergeRemoteState(now, remote.userState, joining, from);
+    const left = remote.members
+      .filter(({ state }) => state === STATE_NUMBERS.left)
+      .map(({ facts }) => facts.name);
+    if (remote.userState.length > 0) delegate.mergeRemoteState(now, remote.userState, joining, from, left);
     return undefined;
   }
 

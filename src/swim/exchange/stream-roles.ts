@@ -1,4 +1,5 @@
 import { hostPort } from '../../base/address.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import { labelHeader, sealStream } from '../../wire/envelope.ts';
@@ -12,14 +13,15 @@ import {
   encodeAck,
   encodeErrorReply,
   encodePing,
+  encodePushPull,
   encodeUserStream,
   MessageType,
 } from '../messages/messages.ts';
 import { pingFor } from '../probe/pings.ts';
 import { type ExchangeFailure, explainTrouble, withCause } from './joins.ts';
 import { EXCHANGES, type StateExchange } from './push-pull.ts';
-import { decodeState } from './state-codec.ts';
-import type { StreamHandle, StreamRole } from './streams.ts';
+import { decodeState, type RemoteState } from './state-codec.ts';
+import type { StreamHandle, StreamRole, StreamTrouble } from './streams.ts';
 /** What the streams of a node are used for, seen from either end. */
 
 /** Who hears of what comes in by streams. */
@@ -102,7 +104,7 @@ export function exchangeRole(
   context: SwimContext,
   exchange: StateExchange,
   joining: boolean,
-  done: (now: Millis, stream: StreamHandle, failure: ExchangeFailure | undefined) => void,
+  done: (now: Millis, failure: ExchangeFailure | undefined) => void,
 ): StreamRole {
   return {
     opened(now, stream) {
@@ -111,12 +113,31 @@ export function exchangeRole(
     },
     message(now, stream, message) {
       stream.close();
-      const failure = readReply(now, context, exchange, joining, { message, from: stream.peer });
-      done(now, stream, failure);
+      const reply = readReply(context, message);
+      done(
+        now,
+        'code' in reply ? reply : mergeReply(now, context, exchange, joining, { reply, from: stream.peer }),
+      );
     },
     broken(now, stream, trouble) {
-      done(now, stream, explainTrouble(stream.peer, trouble));
+      done(now, explainTrouble(stream.peer, trouble));
     },
+  };
+}
+
+/** Fetches a peer's state with an empty push/pull. Neither side learns a member from it. */
+export function previewRole(
+  context: SwimContext,
+  done: (now: Millis, reply: RemoteState | ExchangeFailure) => void,
+): StreamRole {
+  return {
+    opened: (_now, stream) =>
+      request(context, stream, encodePushPull({ join: false, nodes: [], userState: NO_BYTES })),
+    message(now, stream, message) {
+      stream.close();
+      done(now, readReply(context, message));
+    },
+    broken: (now, stream, trouble) => done(now, explainTrouble(stream.peer, trouble)),
   };
 }
 
@@ -125,7 +146,7 @@ export interface StreamPing {
   /** The right node answered the right question. The stream is open still. */
   answered(now: Millis, stream: StreamHandle): void;
   /** No answer will come; `isRefused` when the host lets nobody in at that port. */
-  failed?(now: Millis, isRefused: boolean): void;
+  failed?(now: Millis, isRefused: boolean, trouble?: StreamTrouble): void;
 }
 
 export function pingRole(context: SwimContext, node: string, seq: number, ping: StreamPing): StreamRole {
@@ -149,7 +170,7 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
       stream.close();
       ping.failed?.(now, false);
     },
-    broken: (now, _stream, trouble) => ping.failed?.(now, trouble.type === 'refused'),
+    broken: (now, _stream, trouble) => ping.failed?.(now, trouble.type === 'refused', trouble),
   };
 }
 
@@ -193,13 +214,7 @@ function request({ envelope, random }: SwimContext, stream: StreamHandle, messag
   stream.write(sealStream(message, envelope, random));
 }
 
-function readReply(
-  now: Millis,
-  { config, counters, members }: SwimContext,
-  exchange: StateExchange,
-  joining: boolean,
-  { message, from }: { readonly message: Uint8Array; readonly from: Address },
-): ExchangeFailure | undefined {
+function readReply({ config, counters }: SwimContext, message: Uint8Array): RemoteState | ExchangeFailure {
   const body = message.subarray(1);
   try {
     if (message[0] === MessageType.error) {
@@ -212,17 +227,26 @@ function readReply(
       };
     }
     counters.metrics?.sample('memberlist.size.remote', body.length);
-    const remote = decodeState(body, config);
-    const problem = exchange.merge(now, remote, joining, { address: from, isAsked: true });
-    if (problem !== undefined) return withCause({ code: 'refused-state', text: problem });
-    // Our own address may be among those to be joined: whoever answers there is nobody else.
-    if (remote.members.some(({ facts }) => facts.name !== config.name)) {
-      members.heard(now);
-      counters.add(EXCHANGES);
-    }
-    return undefined;
+    return decodeState(body, config);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return { code: error.code, text: error.message };
   }
+}
+
+function mergeReply(
+  now: Millis,
+  { config, counters, members }: SwimContext,
+  exchange: StateExchange,
+  joining: boolean,
+  { reply, from }: { readonly reply: RemoteState; readonly from: Address },
+): ExchangeFailure | undefined {
+  const problem = exchange.merge(now, reply, joining, { address: from, isAsked: true });
+  if (problem !== undefined) return withCause({ code: 'refused-state', text: problem });
+  // The join addresses may include our own, and an exchange with ourselves does not count.
+  if (reply.members.some(({ facts }) => facts.name !== config.name)) {
+    members.heard(now);
+    counters.add(EXCHANGES);
+  }
+  return undefined;
 }

@@ -72,7 +72,8 @@ export class PingResponder {
     };
     if (!acks.relay(seqNo, relayed, now + config.probeTimeoutMs, () => this.#relayOver(seqNo))) return;
     const port = request.port === 0 ? config.bindPort : request.port;
-    this.#sender.sendWithBroadcasts({ ip, port }, encodePing(pingFor(config, request.node, seqNo)));
+    // The target has missed a probe, so its address may belong to another cluster by now: no broadcasts go along.
+    this.#sender.send({ ip, port }, encodePing(pingFor(config, request.node, seqNo)));
   }
 
   /** A relayed ping was acked: tell the asker. False when the number is not a relayed one. */

@@ -26,12 +26,17 @@ interface Folded {
   readonly tags: string;
 }
 
+const REMEMBERED: Folded = { standing: 'failed', tags: '' };
+
 /** What each process has published, member by member. */
 class Folds {
   readonly #byNode = new Map<SimNode, Map<string, Folded>>();
 
+  /** A process begins with the failures that its previous run published. */
   of(node: SimNode): Map<string, Folded> {
-    const fold = this.#byNode.get(node) ?? new Map<string, Folded>();
+    const fold =
+      this.#byNode.get(node) ??
+      new Map((node.config.rememberedFailures ?? []).map(({ name }) => [name, REMEMBERED]));
     this.#byNode.set(node, fold);
     return fold;
   }
@@ -96,8 +101,10 @@ export function foldCheck(complain: Complain): Check {
         }
         if (fold.size !== members.length) {
           const listed = new Set(members.map(({ name }) => name));
-          const more = [...fold.keys()].filter((name) => !listed.has(name));
-          complain(`${node.name} does not list ${more.join(', ')}, of which its events tell`);
+          // A remembered failure is dropped without an event if it has expired or belongs to another cluster.
+          const more = [...fold.keys()].filter((name) => !listed.has(name) && fold.get(name) !== REMEMBERED);
+          if (more.length > 0)
+            complain(`${node.name} does not list ${more.join(', ')}, of which its events tell`);
         }
       }
     },

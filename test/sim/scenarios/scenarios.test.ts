@@ -49,13 +49,13 @@ describe('stories', () => {
          35.360 n2 ends: crashed
          36.360 n2 starts at 10.0.0.2
          36.360 n2 member-join n2
-         36.364 n2 member-join n1
+         36.368 n2 member-join n1
          46.860 n2 ends: crashed
          48.115 n1 member-failed n2
          52.360 n2 starts at 10.0.0.2
          52.360 n2 member-join n2
-         52.364 n2 member-join n1
-         52.365 n1 member-join n2"
+         52.368 n2 member-join n1
+         52.369 n1 member-join n2"
     `);
   });
 
@@ -89,21 +89,21 @@ describe('stories', () => {
          33.760 n3 ends: crashed
          34.760 n3 starts at 10.0.0.3
          34.760 n3 member-join n3
-         34.764 n3 member-join n2
-         34.764 n3 member-join n1
+         34.768 n3 member-join n1
+         34.768 n3 member-join n2
          45.260 n3 ends: crashed
-         46.515 n1 member-failed n3
          46.515 n2 member-failed n3
+         46.515 n1 member-failed n3
          50.760 n3 starts at 10.0.0.3
          50.760 n3 member-join n3
-         50.764 n3 member-join n1
-         50.764 n3 member-join n2
-         50.765 n1 member-join n3
-         50.765 n2 member-join n3
-         54.679 n1 member-failed n2
-         54.680 n3 member-failed n2
-         60.004 n3 member-join n2
-         60.004 n1 member-join n2"
+         50.768 n3 member-join n2
+         50.768 n3 member-join n1
+         50.769 n1 member-join n3
+         50.769 n2 member-join n3
+         55.479 n3 member-failed n2
+         55.480 n1 member-failed n2
+         65.770 n3 member-join n2
+         65.770 n1 member-join n2"
     `);
   });
 });

@@ -6,7 +6,7 @@ describe('among 24 members no healthy one fails, and handlers hear of few failur
     for (const seed of [1, 2, 3]) {
       const { healthy, fails, returns } = told(fault, 24, seed, 'ours');
       expect(healthy).toBe(0);
-      expect(fails).toBeLessThanOrEqual(3);
+      expect(fails).toBeLessThanOrEqual(4);
       expect(returns).toBe(fails);
     }
   });

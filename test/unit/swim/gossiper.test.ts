@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
+  decodePing,
   decodePushPull,
+  encodeAck,
   encodeDead,
   encodePing,
   encodePushPull,
@@ -189,6 +191,11 @@ describe('anti-entropy', () => {
     node.pass(9_999);
     expect(node.streams.size).toBe(0);
     while (node.streams.size === 0 && node.now < 20_000) node.pass(1);
+    const check = [...node.streams.values()].at(-1)!;
+    node.swim.stream(node.now, check.id, { type: 'opened' });
+    const { node: name, seqNo } = decodePing(check.written[0]!.subarray(1));
+    expect(name).toBe('b');
+    node.swim.stream(node.now, check.id, { type: 'data', bytes: encodeAck({ seqNo, payload: null }) });
     const stream = [...node.streams.values()].at(-1)!;
     expect(stream.to?.ip).toBe('10.0.0.2');
     node.swim.stream(node.now, stream.id, { type: 'opened' });

@@ -50,6 +50,7 @@ describe('a snapshot file', () => {
       isReturning: false,
       queryMinTime: 1,
       previousNodes: { alive: [], failed: [] },
+      rememberedFailures: [],
       recordSnapshot: true,
     });
     await file.close();

@@ -10,7 +10,7 @@ const node = (name: string, host: number) => ({ name, address: { ip: `127.0.0.${
 function settingsAfter(run: SerfNode, rejoinAfterLeave = false): SerfSettings {
   const snapshot = new Snapshot(rejoinAfterLeave);
   for (const line of run.records) snapshot.apply(stamped(line, 1_000));
-  return startSettingsOf(snapshot);
+  return startSettingsOf(snapshot, 1_000);
 }
 
 const rejoinTexts = (run: SerfNode): string[] => run.texts().filter((text) => /re-join|Re-join/.test(text));

@@ -10,7 +10,7 @@ const ZERO = { member: 0, event: 0, query: 0 };
 function recorderOn(lastTimes = ZERO, recordSnapshot = true) {
   const lines: string[] = [];
   const on = bench({ recordSnapshot, lastTimes, effects: { record: (line) => void lines.push(line) } });
-  const recorder = new Recorder(on.context);
+  const recorder = new Recorder(on.context, new Map());
   /** What was recorded since the last look. */
   const taken = (): string[] => lines.splice(0);
   const checkAt = (now: Millis): void => on.deadlines.take(now)?.(now);

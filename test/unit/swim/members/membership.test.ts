@@ -49,7 +49,16 @@ function settled(options: Parameters<typeof loneSwim>[0] = {}): LoneSwim {
 /** Message types gossiped now, in no order. */
 function queued(node: LoneSwim): number[] {
   node.pass(1000);
-  return node.said().map(({ message }) => message[0] ?? -1);
+  return gossiped(node).map(({ message }) => message[0] ?? -1);
+}
+
+/** The messages sent, after answering the pings that gossip for suspect and dead members waits for. */
+function gossiped(node: LoneSwim): ReturnType<LoneSwim['said']> {
+  const said = node.said();
+  const pings = said.filter(({ message }) => message[0] === MessageType.ping);
+  for (const { to, message } of pings)
+    node.hear(encodeAck({ seqNo: decodePing(message.subarray(1)).seqNo, payload: null }), to);
+  return [...said.filter((each) => !pings.includes(each)), ...node.said()];
 }
 
 const { alive: ALIVE, suspect: SUSPECT, dead: DEAD } = MessageType;
@@ -287,7 +296,7 @@ describe('a suspect message', () => {
     queued(node);
     node.hear(suspect('b', 9, 'd'));
     node.pass(100);
-    const told = node.said().filter(({ message }) => message[0] === SUSPECT);
+    const told = gossiped(node).filter(({ message }) => message[0] === SUSPECT);
     expect(told.map(({ message }) => decodeSuspect(message.subarray(1)))).toEqual([
       { node: 'b', incarnation: 9, from: 'd' },
     ]);
@@ -448,7 +457,7 @@ describe('a push/pull', () => {
     exchange(node, [entry('b', 2, 3, 1), entry('c', 3, 2, 1)]);
     expect(member(node, 'b')?.status).toBe('left');
     node.pass(100);
-    const told = node.said().filter(({ message }) => message[0] === SUSPECT);
+    const told = gossiped(node).filter(({ message }) => message[0] === SUSPECT);
     expect(decodeSuspect(told[0]!.message.subarray(1))).toMatchObject({ node: 'c', from: 'a' });
   });
 

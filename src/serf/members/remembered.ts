@@ -1,0 +1,136 @@
+import { hostPort, ipBytes } from '../../base/address.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
+import { movedBy } from '../../base/lamport-time.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { ClusterEvent } from '../../events/event.ts';
+import type { MemberFacts } from '../../swim/delegate.ts';
+import type { RememberedFailure } from '../config.ts';
+import type { SerfContext } from '../context.ts';
+import type { PushPullState } from '../messages.ts';
+import type { WantedMembers } from '../search/wanted.ts';
+import type { Recorder } from '../snapshot/recorder.ts';
+import type { MemberStatuses } from './statuses.ts';
+import { memberInfo, type SerfMembers } from './table.ts';
+import { decodeTags } from './tags.ts';
+
+export interface RememberedParts {
+  readonly table: SerfMembers;
+  readonly wanted: Pick<WantedMembers, 'add'>;
+  readonly recorder: Pick<Recorder, 'failedState'>;
+  readonly leaveIntent: MemberStatuses['leaveIntent'];
+}
+
+/**
+ * Lists the members that were failed at the end of the previous run. Peers do not gossip failed members, so the snapshot is
+ * the only source. No event is emitted, because the previous run has reported each failure.
+ */
+export class RememberedFailures {
+  readonly #context: SerfContext;
+  readonly #parts: RememberedParts;
+  /**
+   * Failures from before a graceful leave. This node may be meant to stay alone or to join another cluster, so it does not
+   * contact these members until a peer confirms that it knows them.
+   */
+  readonly #dormant = new Map<string, RememberedFailure>();
+  #startedAt: Millis = 0;
+
+  constructor(context: SerfContext, parts: RememberedParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  start(now: Millis): void {
+    this.#startedAt = now;
+    for (const failure of this.#context.config.rememberedFailures ?? []) {
+      if (!this.#list(now, failure)) continue;
+      if (failure.isDormant) this.#dormant.set(failure.name, failure);
+      else this.#parts.wanted.add(now, 'failed', failure);
+    }
+  }
+
+  isDormant(name: string): boolean {
+    return this.#dormant.has(name);
+  }
+
+  /** Discards a dormant failure. Returns false if there is none with this name. */
+  drop(name: string): boolean {
+    this.#context.deadlines.cancel(`dormant:${name}`);
+    return this.#dormant.delete(name);
+  }
+
+  /** Any event about a member supersedes what the snapshot said. */
+  see(_now: Millis, event: ClusterEvent): void {
+    if (this.#dormant.size > 0 && 'members' in event) for (const { name } of event.members) this.drop(name);
+  }
+
+  /**
+   * Applies what a peer knows about the remembered members. Call it after the peer's state has been merged.
+   *
+   * @param tombstones members that the peer's SWIM table lists as left
+   * @param isOwnJoin this node has just joined the peer's cluster
+   */
+  reconcile(
+    now: Millis,
+    { statusLTimes }: PushPullState,
+    tombstones: readonly string[],
+    isOwnJoin: boolean,
+  ): void {
+    const { table, leaveIntent, recorder, wanted } = this.#parts;
+    // An exchange with ourselves confirms nothing.
+    if (this.#context.swim.members.size <= 1) return;
+    for (const [name, failure] of this.#dormant) {
+      if (!statusLTimes.has(name)) {
+        if (isOwnJoin) this.#unlist(name);
+      } else if (table.get(name) !== undefined || this.#list(now, failure)) {
+        this.drop(name);
+        wanted.add(now, 'failed', failure);
+        recorder.failedState(name, 'listed');
+      }
+    }
+    // A tombstone without a Serf record means that the member was pruned while this node was down.
+    for (const node of tombstones) {
+      const record = table.get(node);
+      if (
+        record?.status !== 'failed' ||
+        statusLTimes.has(node) ||
+        (record.leaveTime ?? now) > this.#startedAt
+      )
+        continue;
+      leaveIntent(now, { node, ltime: movedBy(record.statusLTime, 1), prune: true }, true);
+    }
+  }
+
+  /** Returns true if the member is now listed as failed. */
+  #list(now: Millis, failure: RememberedFailure): boolean {
+    const { config, self, deadlines } = this.#context;
+    const { table, recorder } = this.#parts;
+    const { name, address, meta, vsn, isDormant } = failure;
+    const facts = { name, address, meta, vsn, addr: ipBytes(address.ip) ?? NO_BYTES, port: address.port };
+    const failedAt = this.#startedAt - failure.ageMs;
+    const reapAt = failedAt + this.#timeoutMs(facts);
+    if (name === self || now > reapAt || this.#isTaken(facts) || table.size >= config.swim.membersLimit) {
+      if (!isDormant) recorder.failedState(name, 'reaped');
+      return false;
+    }
+    table.add(facts, 'failed').leaveTime = failedAt;
+    // The reaper would start a search for the member.
+    if (isDormant) deadlines.set(`dormant:${name}`, reapAt, () => this.#unlist(name));
+    return true;
+  }
+
+  #unlist(name: string): void {
+    const record = this.#parts.table.get(name);
+    if (record !== undefined) this.#parts.table.erase(record);
+  }
+
+  #timeoutMs(facts: MemberFacts): Millis {
+    const { reconnectTimeoutOverride, reconnectTimeoutMs } = this.#context.config;
+    const member = memberInfo(facts, decodeTags(facts.meta), 'failed');
+    return reconnectTimeoutOverride?.(member, reconnectTimeoutMs) ?? reconnectTimeoutMs;
+  }
+
+  /** True if this node now has the member's address, for example after it was renamed. */
+  #isTaken({ address }: MemberFacts): boolean {
+    return hostPort(address) === hostPort(this.#context.swim.self.facts.address);
+  }
+}

@@ -1,0 +1,151 @@
+import { hostPort } from '../../base/address.ts';
+import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
+import type { Address } from '../../base/machine.ts';
+import { PROTOCOL_MAX, type PreviousNode, type RememberedFailure } from '../config.ts';
+import { encodeTags } from '../members/tags.ts';
+import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
+
+/**
+ * Failed members in the snapshot (serf.md 16.1). Their lines are comments, so Serf skips all of them, and older releases skip
+ * those that they do not know.
+ */
+
+/** Failed members remembered; the oldest failure is evicted first. */
+export const SNAPSHOT_FAILED_LIMIT = 4_096;
+
+/** Empty metadata would be decoded as an empty `role` tag. */
+const NO_TAGS = encodeTags(new Map(), PROTOCOL_MAX);
+
+const FAILED = '# failed: ';
+const DETAILS = '# failed-details: ';
+const STATE = '# failed-state: ';
+
+/** `listed`: in the member list. `reaped`: only searched for. `dormant`: it was listed when this node left the cluster. */
+const STATES = ['listed', 'reaped', 'dormant'] as const;
+export type FailedState = (typeof STATES)[number];
+
+/** A member's protocol versions and encoded tags. */
+type Details = Pick<RememberedFailure, 'vsn' | 'meta'>;
+
+interface FailedNode {
+  readonly address: Address;
+  /** Unix seconds. */
+  readonly since: number;
+  state: FailedState;
+  /** Undefined for a reaped member, and in the files of older releases. */
+  details: Details | undefined;
+}
+
+/** Each function returns undefined for a name that would break its line. */
+export const failedLine = {
+  /** Without its time, which `stamped` adds: the protocol core has no calendar. */
+  failed: (name: string, address: Address) => whole(`${FAILED}${name} ${hostPort(address)}`),
+  failedDetails: (name: string, { vsn, meta }: Details) =>
+    whole(`${DETAILS}${encodeBase64(vsn)} ${encodeBase64(meta)} ${name}`),
+  failedState: (name: string, state: FailedState) => whole(`${STATE}${state} ${name}`),
+} as const;
+
+/** Appends the time in unix seconds to a line that needs one. */
+export function stamped(line: string, seconds: number): string {
+  return line.startsWith(FAILED) ? `${line} ${Math.floor(seconds)}` : line;
+}
+
+/** The failed members of a snapshot, in the order in which they failed. */
+export class FailedMembers {
+  readonly #nodes = new Map<string, FailedNode>();
+
+  /** The members to search for, the latest failure first. */
+  get wanted(): readonly PreviousNode[] {
+    const nodes = [...this.#nodes].filter(([, { state }]) => state !== 'dormant');
+    return nodes.map(([name, { address }]) => ({ name, address })).reverse();
+  }
+
+  /** The members that have not been reaped, as of a time in unix seconds. */
+  unreaped(seconds: number): RememberedFailure[] {
+    return [...this.#nodes].flatMap(([name, { address, since, state, details }]) => {
+      if (state === 'reaped') return [];
+      const ageMs = Math.max(0, seconds - since) * 1_000;
+      return {
+        name,
+        address,
+        ageMs,
+        isDormant: state === 'dormant',
+        vsn: NO_BYTES,
+        meta: NO_TAGS,
+        ...details,
+      };
+    });
+  }
+
+  /** Applies a comment line and ignores one of any other form. Returns true if the line added a member. */
+  apply(line: string, alive: ReadonlyMap<string, unknown>): boolean {
+    if (line.startsWith(DETAILS)) this.#applyDetails(line.slice(DETAILS.length));
+    if (line.startsWith(STATE)) this.#applyState(line.slice(STATE.length));
+    return line.startsWith(FAILED) && this.#applyFailed(line.slice(FAILED.length), alive);
+  }
+
+  delete(name: string): void {
+    this.#nodes.delete(name);
+  }
+
+  /** This node has left the cluster, so it must not contact any of these members. */
+  leave(): void {
+    for (const [name, node] of this.#nodes) {
+      if (node.state === 'reaped') this.#nodes.delete(name);
+      else node.state = 'dormant';
+    }
+  }
+
+  /** Forgets failures before a time in unix seconds, except those of members that are known to be listed still. */
+  forgetBefore(seconds: number): void {
+    for (const [name, { since, state, details }] of this.#nodes)
+      if (since < seconds && (state !== 'listed' || details === undefined)) this.#nodes.delete(name);
+  }
+
+  lines(): string[] {
+    return [...this.#nodes].flatMap(([name, { address, since, state, details }]) => {
+      const failed = failedLine.failed(name, address);
+      return [
+        failed && stamped(failed, since),
+        details && failedLine.failedDetails(name, details),
+        state === 'listed' ? undefined : failedLine.failedState(name, state),
+      ].filter((line) => line !== undefined);
+    });
+  }
+
+  /** NAME ADDRESS SECONDS */
+  #applyFailed(text: string, alive: ReadonlyMap<string, unknown>): boolean {
+    const space = text.lastIndexOf(' ');
+    const node = nodeOf(text.slice(0, Math.max(space, 0)));
+    const since = wholeNumber(text.slice(space + 1));
+    if (node === undefined || since === undefined || alive.has(node.name)) return false;
+    // Deleting first moves a known name to the end of the map.
+    this.#nodes.delete(node.name);
+    this.#nodes.set(node.name, { address: node.address, since, state: 'listed', details: undefined });
+    const [oldest] = this.#nodes.keys();
+    if (this.#nodes.size > SNAPSHOT_FAILED_LIMIT && oldest !== undefined) this.#nodes.delete(oldest);
+    return true;
+  }
+
+  /** VERSIONS TAGS NAME, the first two in base64 */
+  #applyDetails(text: string): void {
+    const [vsn = '', meta = '', ...name] = text.split(' ');
+    const node = this.#nodes.get(name.join(' '));
+    try {
+      if (node !== undefined) node.details = { vsn: decodeBase64(vsn), meta: decodeBase64(meta) };
+    } catch {
+      // A damaged line loses only the member's tags.
+    }
+  }
+
+  /** STATE NAME */
+  #applyState(text: string): void {
+    const [word, ...name] = text.split(' ');
+    const node = this.#nodes.get(name.join(' '));
+    const state = STATES.find((each) => each === word);
+    if (node === undefined || state === undefined) return;
+    node.state = state;
+    if (state === 'reaped') node.details = undefined;
+  }
+}

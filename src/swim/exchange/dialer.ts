@@ -1,0 +1,97 @@
+import { hostPort } from '../../base/address.ts';
+import type { Millis, StreamId } from '../../base/machine.ts';
+import type { SwimContext } from '../context.ts';
+import type { JoinTarget } from '../delegate.ts';
+import type { AckTable } from '../probe/pings.ts';
+import { type ExchangeFailure, explainTrouble } from './joins.ts';
+import type { StateExchange } from './push-pull.ts';
+import { type RemoteState, STATE_NUMBERS } from './state-codec.ts';
+import { exchangeRole, pingRole, previewRole } from './stream-roles.ts';
+import type { StreamRole, Streams } from './streams.ts';
+
+/** The failure code for an address that belongs to another agent than the expected member. */
+export const ADDRESS_REUSED = 'address-reused';
+
+type Done = (now: Millis, failure: ExchangeFailure | undefined) => void;
+
+export interface DialerParts {
+  readonly exchange: StateExchange;
+  readonly streams: Streams;
+  readonly acks: AckTable;
+  /** Called once for each `open`, with the ID that it returned. */
+  readonly ended: (now: Millis, id: StreamId, failure: ExchangeFailure | undefined) => void;
+}
+
+/**
+ * Opens push/pull exchanges. The request contains all of our members and the peer merges it unconditionally, so a peer's
+ * name must be verified before the request is sent. Every memberlist node answers a TCP ping only for its own name.
+ */
+export class Dialer {
+  readonly #context: SwimContext;
+  readonly #parts: DialerParts;
+
+  constructor(context: SwimContext, parts: DialerParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Returns the ID of the first stream, which identifies the whole exchange. */
+  open(now: Millis, target: JoinTarget, joining: boolean): StreamId {
+    const done: Done = (at, failure) => {
+      this.#context.counters.metrics?.sample('memberlist.pushPullNode', at - now);
+      this.#parts.ended(at, id, failure);
+    };
+    const exchange = exchangeRole(this.#context, this.#parts.exchange, joining, done);
+    const { name } = target;
+    const id = this.#dial(
+      now,
+      target,
+      name === undefined ? exchange : this.#verify(target, name, exchange, done),
+    );
+    return id;
+  }
+
+  #verify(target: JoinTarget, name: string, exchange: StreamRole, done: Done): StreamRole {
+    return pingRole(this.#context, name, this.#parts.acks.nextSeq(), {
+      answered: (now, stream) => {
+        stream.close();
+        this.#dial(now, target, exchange);
+      },
+      failed: (now, _isRefused, trouble) => {
+        const isUnreachable = trouble !== undefined && (!trouble.opened || trouble.type === 'timeout');
+        if (isUnreachable) done(now, explainTrouble(target.address, trouble));
+        else if (target.allowsReplacement) this.#dial(now, target, this.#preview(target, exchange, done));
+        else done(now, this.#reused(target, 'has another name, encryption key or label'));
+      },
+    });
+  }
+
+  #preview(target: JoinTarget, exchange: StreamRole, done: Done): StreamRole {
+    return previewRole(this.#context, (now, reply) => {
+      if ('code' in reply) done(now, reply);
+      else if (this.#isReplacement(reply)) this.#dial(now, target, exchange);
+      else done(now, this.#reused(target, "belongs to another cluster; 'reeve join' merges the two"));
+    });
+  }
+
+  /** True if the peer is alone, or if its cluster shares a member with ours. */
+  #isReplacement({ members }: RemoteState): boolean {
+    const live = members.filter(({ state }) => state <= STATE_NUMBERS.suspect);
+    return (
+      live.length <= 1 ||
+      live.some(({ facts }) => {
+        const known = this.#context.members.get(facts.name);
+        return known !== undefined && hostPort(known.facts.address) === hostPort(facts.address);
+      })
+    );
+  }
+
+  #reused({ address, name }: JoinTarget, reason: string): ExchangeFailure {
+    this.#context.counters.add('drop:address-reused');
+    return { code: ADDRESS_REUSED, text: `the agent at ${hostPort(address)} is not '${name}': it ${reason}` };
+  }
+
+  #dial(now: Millis, { address }: JoinTarget, role: StreamRole): StreamId {
+    return this.#parts.streams.open(address, role, now + this.#context.config.tcpTimeoutMs);
+  }
+}
