@@ -52,6 +52,8 @@ export interface RendererSpec {
   readonly fields: readonly FieldRule[];
   readonly vars: ReadonlyMap<string, string>;
   readonly commands: { readonly [S in Step]: readonly string[] | undefined };
+  /** If the check fails because of a few members, they are left out and the file is written for the others. */
+  readonly leaveOutRejected?: boolean;
   /** Longest run of one command. */
   readonly timeoutMs: Millis;
   /** Which members are listed, when the file is written, and what holds that back. */

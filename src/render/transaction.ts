@@ -18,6 +18,7 @@ import {
   type Target,
   withTarget,
 } from './file/target.ts';
+import { findRejected } from './rejected.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
 import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
@@ -105,6 +106,8 @@ class Run {
   readonly notes: string[] = [];
   readonly #transaction: Transaction;
   #leftOut: readonly LeftOut[] = [];
+  /** Members that make the check fail; see `leaveOutRejected`. */
+  #rejected: readonly LeftOut[] = [];
   #foreignLines = 0;
   #overwritten: Overwritten | undefined;
   /** Somebody may have the file open, so that it has to stay the same file. */
@@ -147,7 +150,7 @@ class Run {
     throw new CodedError('ERR_RENDER_TARGET', `${target.path}: others keep changing it`);
   }
 
-  /** Undefined when somebody else changed the file meanwhile. */
+  /** Undefined if the render must start again: another program changed the file, or the check rejected members. */
   async #round(target: Target): Promise<Rendered['outcome'] | undefined> {
     const { spec, env, others } = this.#transaction;
     const busy = spec.block === undefined ? undefined : await others?.quiet();
@@ -166,7 +169,7 @@ class Run {
     }
     const staged = await stage(target, bytes, known, spec.mode, env['PATH']);
     if (staged.warning !== undefined) this.notes.push(staged.warning);
-    await this.#check(target);
+    if (!(await this.#check(target, known, present))) return undefined;
     this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
     if (isChangedSince(target, known)) return undefined;
     const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
@@ -198,17 +201,37 @@ class Run {
   }
 
   async #compose(present: Uint8Array | undefined): Promise<Buffer> {
-    const steps = composeInSteps({ ...this.#transaction, present });
+    const members = this.#transaction.members.filter(
+      (member) => !this.#rejected.some(({ name }) => name === member.name),
+    );
+    const steps = composeInSteps({ ...this.#transaction, members, present });
     const { bytes, leftOut, foreignLines } = await runInSlices(steps, this.#transaction.signal);
-    this.#leftOut = leftOut;
+    this.#leftOut = [...leftOut, ...this.#rejected];
     this.#foreignLines = foreignLines;
     return bytes;
   }
 
-  async #check(target: Target): Promise<void> {
+  /** True if the check accepts the staged file, false if it would without the members now in `#rejected`. */
+  async #check(target: Target, known: FileState | undefined, present: Buffer | undefined): Promise<boolean> {
     const record = await this.#command('check', target);
-    if (record === undefined || record.ok) return;
-    throw new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
+    if (record === undefined || record.ok) return true;
+    const { spec, members, env, signal } = this.#transaction;
+    if (spec.leaveOutRejected !== true || this.#rejected.length > 0 || !isRejection(record))
+      throw checkFailure(record);
+    const rejected = await findRejected(members, present?.toString() ?? '', async (subset) => {
+      const steps = composeInSteps({ ...this.#transaction, members: subset, present, emptyApproved: true });
+      const { bytes } = await runInSlices(steps, signal);
+      await stage(target, bytes, known, spec.mode, env['PATH']);
+      const trial = await this.#command('check', target);
+      if (trial === undefined) return undefined;
+      if (!trial.ok && !isRejection(trial)) throw checkFailure(trial);
+      this.commands.pop();
+      return trial.ok ? undefined : described(trial);
+    });
+    if (rejected === undefined) throw checkFailure(record);
+    this.commands.pop();
+    this.#rejected = rejected;
+    return false;
   }
 
   async #afterSwap(target: Target, written: Buffer): Promise<void> {
@@ -282,6 +305,15 @@ const RECOVERY_WORDS = {
   whole: 'it had been complete',
   foreign: 'the file was changed by somebody else since, the journal is put aside',
 } as const;
+
+/** A timeout, a signal or a missing program is not a verdict on the file. */
+function isRejection({ outcome }: CommandRecord): boolean {
+  return outcome.startsWith('exit ');
+}
+
+function checkFailure(record: CommandRecord): CodedError {
+  return new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
+}
 
 /** How a command went, with the last line it printed. */
 function described({ argv, outcome, stdout, stderr }: CommandRecord): string {

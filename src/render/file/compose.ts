@@ -89,6 +89,9 @@ function* blockContent(block: BlockSpec, render: Steps<string>): Steps<string> {
   throw new BadValueError(error, `it ${problem}`);
 }
 
+/** RFC 1035, section 2.3.4: 255 bytes on the wire. */
+const MAX_DNS_NAME_LENGTH = 253;
+
 const NO_WORDS: readonly string[] = [];
 
 /**
@@ -119,7 +122,12 @@ function unique(
     const value = fieldOf(member, field) ?? '';
     const word = bare(value.toLowerCase());
     const other = spellings.get(word);
-    if (taken.has(word)) {
+    if (suffix !== '' && word.length + suffix.length > MAX_DNS_NAME_LENGTH) {
+      leftOut.push({
+        name: member.name,
+        why: `with the domain, its ${field} is longer than ${MAX_DNS_NAME_LENGTH} characters`,
+      });
+    } else if (taken.has(word)) {
       leftOut.push({
         name: member.name,
         why: `a line outside the block already has ${JSON.stringify(word)}`,

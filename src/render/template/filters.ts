@@ -1,6 +1,8 @@
 import { ipBytes, ipText } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
 import { compareText } from '../../base/text.ts';
+import type { MemberStatus } from '../../events/event.ts';
+import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../events/service.ts';
 import { addressAndPort } from './values.ts';
 
 /** Filters that templates have in addition to Liquid's: addresses, order, quoting. A wrong use is an error. */
@@ -9,6 +11,7 @@ import { addressAndPort } from './values.ts';
 interface HasAddress {
   readonly addr: string;
   readonly name: string;
+  readonly status: MemberStatus;
 }
 
 /** Every filter, by the name templates use. */
@@ -25,6 +28,12 @@ export const FILTERS = {
   /** The members with an IPv6 address. */
   ipv6: (value: unknown): readonly HasAddress[] =>
     listOf('ipv6', value).filter(({ addr }) => addr.includes(':')),
+  /** The members that may receive traffic: alive, not in maintenance, and without failing checks. */
+  in_service: (value: unknown): readonly HasAddress[] =>
+    listOf('in_service', value).filter((member) => {
+      const tags = new Map([MAINT_TAG, HEALTH_TAG].map((tag) => [tag, tagOf(member, tag)]));
+      return outOfService({ status: member.status, tags }) === undefined;
+    }),
   /** By address in the order of numbers, not of text: 10.0.0.9 before 10.0.0.10, IPv4 first. */
   sort_by_addr: (value: unknown): readonly HasAddress[] =>
     [...listOf('sort_by_addr', value)].sort(

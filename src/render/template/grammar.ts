@@ -20,6 +20,9 @@ const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/i;
 const RESERVED =
   /^(?:localhost[46]?|loopback|broadcasthost|ip6-.*)(?:\.localdomain[46]?)?$|\.localhost$|^localdomain[46]?$/i;
 
+/** fe80::/10. Such an address is unusable without an interface, which gossip does not carry. */
+const LINK_LOCAL = /^fe[89ab][0-9a-f]:/i;
+
 export interface Grammar {
   /** What fits, in words. */
   readonly means: string;
@@ -34,7 +37,10 @@ export const GRAMMARS = {
   },
   ip: { means: 'an IP address of a host', test: (text) => isHostIp(text) },
   ipv4: { means: 'an IPv4 address of a host', test: (text) => isHostIp(text) && !text.includes(':') },
-  ipv6: { means: 'an IPv6 address of a host', test: (text) => isHostIp(text) && text.includes(':') },
+  ipv6: {
+    means: 'an IPv6 address of a host (not link-local)',
+    test: (text) => isHostIp(text) && text.includes(':') && !LINK_LOCAL.test(text),
+  },
   port: {
     means: 'a port (1 to 65535)',
     test: (text) => /^[1-9]\d{0,4}$/.test(text) && Number(text) <= 65_535,
@@ -83,13 +89,22 @@ export function fieldRules(fields: ReadonlyMap<string, string>): readonly FieldR
 }
 
 /**
- * The grammar that a configuration names: one of `GRAMMARS`, or a regular expression between slashes.
+ * The grammar that a configuration names: one of `GRAMMARS`, a regular expression between slashes, or
+ * `NAME except /REGEXP/`.
  *
  * @param field whose grammar it is, for messages
  * @throws CodedError `ERR_RENDERER`
  */
 export function grammarOf(field: string, text: string): Grammar {
   if (Object.hasOwn(GRAMMARS, text)) return GRAMMARS[text as keyof typeof GRAMMARS];
+  const [, name, excluded] = /^([a-z0-9]+) except (\/.+\/)$/s.exec(text) ?? [];
+  if (name !== undefined && excluded !== undefined) {
+    const [base, exception] = [grammarOf(field, name), grammarOf(field, excluded)];
+    return {
+      means: `${base.means}, except ${exception.means}`,
+      test: (value) => base.test(value) && !exception.test(value),
+    };
+  }
   const expression = /^\/(.+)\/$/s.exec(text)?.[1];
   if (expression === undefined) {
     const known = Object.keys(GRAMMARS).join(', ');

@@ -78,6 +78,11 @@ export const RENDERER_FIELDS = {
     defaultText: 'none',
     doc: 'Program and arguments that must accept the new file (`{staged}`) before it is put in place.',
   },
+  leave_out_rejected: {
+    type: 'bool',
+    default: false,
+    doc: 'If `check` fails, run it on subsets of the members, leave out those that make it fail (at most 16), and write the file for the others.',
+  },
   reload: {
     type: 'strings',
     defaultText: 'none',

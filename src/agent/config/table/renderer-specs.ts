@@ -47,6 +47,7 @@ function rendererSpec(name: string, block: Block): RendererSpec {
       reload: commandOf(renderer, 'reload'),
       verify: commandOf(renderer, 'verify'),
     },
+    leaveOutRejected: renderer.leave_out_rejected,
     timeoutMs: renderer.timeout,
     policy: {
       filter: { ...viewFilter(renderer.members), refuse: (member) => misfit(fields, member) },

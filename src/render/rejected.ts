@@ -1,0 +1,46 @@
+import type { MemberInfo } from '../events/event.ts';
+import type { LeftOut } from '../events/renders.ts';
+
+/** Finds the members whose lines make a renderer's check fail, so that the file can be written for the others. */
+
+/** If the check rejects more members than this, the cause is unlikely to be a value of each member. */
+export const MAX_REJECTED = 16;
+
+/** The limit while the check has not accepted any file yet: the program or the rest of its configuration may be broken. */
+const MAX_REJECTED_BEFORE_SUCCESS = 4;
+
+/** Runs the check on a file with these members. Resolves with its error message, or undefined if it accepts the file. */
+export type Trial = (members: readonly MemberInfo[]) => Promise<string | undefined>;
+
+/**
+ * Bisects `members`, which the check has rejected together. Returns undefined if no few members explain the failure.
+ *
+ * @param present the current file. The search starts from the members that it names, because other configuration may
+ * refer to them, and the check would then reject every file without them.
+ */
+export async function findRejected(
+  members: readonly MemberInfo[],
+  present: string,
+  trial: Trial,
+): Promise<readonly LeftOut[] | undefined> {
+  const accepted = new Set<MemberInfo>();
+  const rejected: LeftOut[] = [];
+  const isHopeless = (): boolean =>
+    rejected.length > (accepted.size === 0 ? MAX_REJECTED_BEFORE_SUCCESS : MAX_REJECTED);
+  const add = async (group: readonly MemberInfo[]): Promise<void> => {
+    const [first] = group;
+    if (first === undefined || isHopeless()) return;
+    const tried = new Set([...accepted, ...group]);
+    const message = await trial(members.filter((member) => tried.has(member)));
+    if (message === undefined) for (const member of group) accepted.add(member);
+    else if (group.length === 1) rejected.push({ name: first.name, why: `the check rejects it: ${message}` });
+    else {
+      await add(group.slice(0, group.length >> 1));
+      await add(group.slice(group.length >> 1));
+    }
+  };
+  const words = new Set(present.split(/[^\w.-]+/));
+  await add(members.filter(({ name }) => words.has(name)));
+  await add(members.filter(({ name }) => !words.has(name)));
+  return isHopeless() || accepted.size === 0 || rejected.length === 0 ? undefined : rejected;
+}
