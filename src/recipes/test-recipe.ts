@@ -57,6 +57,10 @@ export interface TestReport {
   readonly lacks: readonly string[];
   /** How an edited copy differs from the recipe, for information. */
   readonly differences: readonly string[];
+  /** The command that updates a copy installed by an older version of the recipe. */
+  readonly update?: string;
+  /** Fixtures that an outdated copy fails and the current version passes. */
+  readonly fixedByUpdate?: readonly FixtureReport[];
 }
 
 /** Where tested recipes pretend to be installed. Nothing is written there. */
@@ -125,6 +129,25 @@ export async function testInstalled(request: TestRequest, copy: InstalledCopy): 
   };
   const report = await tested(request, readFixtures(recipe), run);
   return { ...report, name: copy.name, installed: recipe.name, differences };
+}
+
+/**
+ * Tests an unedited copy that an older version of the recipe installed. Newer fixtures find the bugs that have been fixed
+ * since, so the copy passes if the current version passes with the same options.
+ */
+export async function testOutdated(request: TestRequest, copy: InstalledCopy): Promise<TestReport> {
+  const { recipe } = request;
+  const report = await testInstalled(request, copy);
+  if (report.ok || recipe.renderer === undefined) return report;
+  const fragment = fragmentOf({ ...copy, recipe });
+  const updated = await testInstalled(request, { ...copy, fragment, template: templateText(recipe) });
+  if (!updated.ok) return report;
+  return {
+    ...report,
+    ok: true,
+    fixtures: updated.fixtures,
+    fixedByUpdate: report.fixtures.filter(({ problems }) => problems.length > 0),
+  };
 }
 
 /** What the recipe makes of a fixture with these options; blocks with the markers of `copy`. */

@@ -1,14 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { plural } from '../../../base/text.ts';
+import { plural, shellWord } from '../../../base/text.ts';
+import { isOutdated } from '../../../recipes/install.ts';
 import { installedPath } from '../../../recipes/options.ts';
 import { findRecipe, isFolder, type JsonObject, recipeNames } from '../../../recipes/recipe.ts';
-import { type Installed, installedIn } from '../../../recipes/record.ts';
+import { editedFiles, type Installed, installedIn } from '../../../recipes/record.ts';
 import {
   type TestReport,
   type TestRequest,
   testInstalled,
+  testOutdated,
   testRecipe,
 } from '../../../recipes/test-recipe.ts';
 import { decodeText } from '../../../system/decode-text.ts';
@@ -35,7 +37,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Each recipe has fixtures: members, and the file that must come out of them. They are rendered and compared, and the program that reads such a file is asked about each where it is installed.',
-    'An installed copy is tested with its options and your edits: it must render, its program must accept it, and it may list nobody whom the recipe leaves out. Exits 1 if anything is wrong. Nothing outside a temporary directory is written.',
+    'An installed copy is tested with its options and your edits: it must render, its program must accept it, and it may list nobody whom the recipe leaves out. An unedited copy from an older release passes, and the command that updates it is printed. Exits 1 if anything is wrong. Nothing outside a temporary directory is written.',
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,
@@ -65,7 +67,7 @@ async function tests(
   words: readonly string[],
   directory: string,
   update: boolean,
-  { env }: CommandContext,
+  { env, program }: CommandContext,
 ): Promise<readonly TestReport[]> {
   const installed = installedIn(directory);
   const reports: TestReport[] = [];
@@ -76,7 +78,7 @@ async function tests(
   for (const one of recipes) reports.push(await testRecipe({ ...base, ...one, update }));
   const named = (copy: Installed): boolean =>
     words.length === 0 || words.includes(copy.name) || words.includes(copy.recipe);
-  for (const copy of installed.filter(named)) reports.push(await testCopy(copy, directory, base));
+  for (const copy of installed.filter(named)) reports.push(await testCopy(copy, directory, base, program));
   return reports;
 }
 
@@ -85,6 +87,7 @@ async function testCopy(
   copy: Installed,
   directory: string,
   base: Pick<TestRequest, 'load' | 'path'>,
+  program: string,
 ): Promise<TestReport> {
   try {
     const recipe = findRecipe(recipeDirectory(), copy.recipe);
@@ -94,7 +97,18 @@ async function testCopy(
       template:
         template === undefined ? '' : readCopy(installedPath(directory, copy.name, template), (text) => text),
     };
-    return await testInstalled({ ...base, recipe }, { ...copy, ...files, directory });
+    const request = { ...base, recipe };
+    const installed = { ...copy, ...files, directory };
+    if (!isOutdated(recipe, copy, directory)) return await testInstalled(request, installed);
+    const isEdited = editedFiles(copy).length > 0;
+    const report = await (isEdited ? testInstalled : testOutdated)(request, installed);
+    const words = [
+      copy.recipe,
+      ...(copy.name === recipe.name ? [] : [`-name=${copy.name}`]),
+      `-config-dir=${directory}`,
+      ...(isEdited ? ['-force'] : []),
+    ];
+    return { ...report, update: `${program} recipe add ${words.map(shellWord).join(' ')}` };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     const problem = { fixture: 'files', what: 'what is installed can be read', problems: [error.message] };
@@ -149,11 +163,28 @@ function show(report: TestReport, verbose: boolean, { out, screen }: CommandCont
     );
     if (verbose) for (const diff of report.differences) out.line(diff.replace(/^/gm, '      '));
   }
+  if (report.update !== undefined) out.line(updateText(report, verbose).replace(/^/gm, MARGIN));
   if (skipped)
     out.error(`${paint.yellow('SKIPPED')}: the checker of ${report.name} was not run: ${checker.text}`);
 }
 
-function record({ name, installed, ok, fixtures, checker, lacks, differences }: TestReport): Json {
+function updateText({ update = '', fixedByUpdate = [] }: TestReport, verbose: boolean): string {
+  const names = fixedByUpdate.map(({ fixture }) => fixture).join(', ');
+  return [
+    'An older version of the recipe installed this copy. To update it and keep its options, run:',
+    `  ${update}`,
+    ...(update.endsWith(' -force')
+      ? ['This replaces the files that you edited, and saves each as FILE.old.']
+      : []),
+    ...(names === '' ? [] : [`The update fixes these fixtures: ${names}`]),
+    ...(verbose ? fixedByUpdate : []).flatMap(({ fixture, problems }) =>
+      problems.map((problem) => `  ${fixture}: ${problem}`),
+    ),
+  ].join('\n');
+}
+
+function record(report: TestReport): Json {
+  const { name, installed, ok, fixtures, checker, lacks, differences, update, fixedByUpdate = [] } = report;
   return {
     name,
     installed: installed ?? null,
@@ -162,5 +193,7 @@ function record({ name, installed, ok, fixtures, checker, lacks, differences }: 
     checker,
     lacks,
     differences,
+    update: update ?? null,
+    fixed_by_update: fixedByUpdate.map(({ fixture, what, problems }) => ({ fixture, what, problems })),
   };
 }

@@ -226,6 +226,24 @@ describe('recipe list, show, test and remove', () => {
     expect((await run(['recipe', 'list', ...conf()])).stdout).toMatch(/^hosts .* hosts$/m);
   });
 
+  it('test passes an unedited copy from an older release, and prints the command that updates it', async () => {
+    await run(['recipe', 'add', 'memcached', '-name', 'cache', ...conf(), '-target', files.path('servers')]);
+    const older = JSON.parse(files.text('conf/cache.json'));
+    delete older.renderers.cache.members.service;
+    const path = files.put('conf/cache.json', JSON.stringify(older));
+    const test = () => run(['recipe', 'test', 'cache', ...conf()]);
+    expect((await test()).code, 'the same change made by hand').toBe(1);
+    const record = JSON.parse(files.text('conf/cache.recipe'));
+    record.files[path] = createHash('sha256').update(JSON.stringify(older)).digest('hex');
+    files.put('conf/cache.recipe', JSON.stringify(record));
+    const { code, stdout } = await test();
+    const update = `recipe add memcached -name=cache -config-dir=${files.path('conf')}`;
+    expect(code).toBe(0);
+    expect(stdout).toContain(`reeve ${update}\n      The update fixes these fixtures: service`);
+    await run(update.split(' '));
+    expect(await test()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('recipe add') });
+  });
+
   it('test goes on when one copy cannot be read', async () => {
     await add();
     await add('-name', 'other', '-tag', 'role=db');
