@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -11,14 +11,26 @@ import { until } from '../support/until.ts';
 const SCRIPT = join(import.meta.dirname, '../../handlers-examples/haproxy/haproxy-runtime.sh');
 
 let folder = '';
-let haproxy: ChildProcess | undefined;
 beforeEach(async () => {
   folder = folderOfTest();
   write('new', THREE);
-  haproxy = spawn(HAPROXY_BIN ?? 'haproxy', ['-db', '-f', join(folder, 'new')], { stdio: 'ignore' });
-  await until(() => existsSync(join(folder, 'socket')));
+  execFileSync('sh', ['-c', startCommand()]);
+  await until(() => ask('show info').includes('Pid:'));
 });
-afterEach(() => void haproxy?.kill('SIGKILL'));
+afterEach(stop);
+
+const pidFile = (): string => join(folder, 'pid');
+
+/** Starts a daemon. With `-sf`, it replaces the running one, which is how HAProxy reloads without a master process. */
+function startCommand(options = ''): string {
+  return `${HAPROXY_BIN} -D -f ${join(folder, 'new')} -p ${pidFile()} ${options} > /dev/null 2>&1`;
+}
+
+function stop(): void {
+  if (!existsSync(pidFile())) return;
+  process.kill(Number.parseInt(readFileSync(pidFile(), 'utf8'), 10), 'SIGKILL');
+  rmSync(pidFile());
+}
 
 const THREE = ['a 127.0.0.1:81', 'b 127.0.0.2:81', 'c [::1]:81 weight 7'];
 
@@ -40,7 +52,7 @@ ${lines.join('\n')}
 }
 
 /** Puts a version in force; true when it took a reload. */
-function change(servers: readonly string[], more?: string): boolean {
+function change(servers: readonly string[], more?: string, reload = 'true'): boolean {
   writeFileSync(join(folder, 'old'), readFileSync(join(folder, 'new')));
   write('new', servers, more);
   const env = {
@@ -50,23 +62,37 @@ function change(servers: readonly string[], more?: string): boolean {
   };
   const mark = join(folder, 'reloaded');
   rmSync(mark, { force: true });
-  expect(spawnSync('sh', [SCRIPT, 'web', 'touch', mark], { env, encoding: 'utf8' })).toMatchObject({
+  const command = ['sh', '-c', `touch "$0"; ${reload}`, mark];
+  expect(spawnSync('sh', [SCRIPT, 'web', ...command], { env, encoding: 'utf8' })).toMatchObject({
     status: 0,
     stderr: '',
   });
   return existsSync(mark);
 }
 
+function ask(command: string): string {
+  const client = 'my $s = IO::Socket::UNIX->new(Peer => $ARGV[0]); print $s "$ARGV[1]\\n"; print while <$s>';
+  const words = ['-MIO::Socket::UNIX', '-e', client, join(folder, 'socket'), command];
+  return spawnSync('perl', words, { encoding: 'utf8' }).stdout;
+}
+
+const serverRows = (): string[][] =>
+  ask('show servers state web')
+    .split('\n')
+    .map((line) => line.split(' '));
+
+const STATES: Readonly<Record<string, string>> = { 0: 'ready', 1: 'maint', 8: 'drain' };
+
+/** The name, admin state and weight of every server. */
+function states(): string[] {
+  return serverRows()
+    .filter(([, backend]) => backend === 'web')
+    .map(([, , , name, , , admin = '', weight]) => `${name} ${STATES[admin]} ${weight}`);
+}
+
 /** Servers that the running haproxy sends requests to, with address, port and weight. */
 function serving(): string[] {
-  const ask =
-    'my $s = IO::Socket::UNIX->new(Peer => $ARGV[0]); print $s "show servers state web\\n"; print while <$s>';
-  const { stdout } = spawnSync('perl', ['-MIO::Socket::UNIX', '-e', ask, join(folder, 'socket')], {
-    encoding: 'utf8',
-  });
-  return stdout
-    .split('\n')
-    .map((line) => line.split(' '))
+  return serverRows()
     .filter(([, backend, , , , , admin]) => backend === 'web' && admin === '0')
     .map((words) => `${words[3]} ${words[4]} ${words[18]} ${words[7]}`);
 }
@@ -90,9 +116,47 @@ describeWithHaproxy('a running haproxy', () => {
   });
 
   it('that does not run gets its command', async () => {
-    const gone = new Promise((resolve) => haproxy?.once('exit', resolve));
-    haproxy?.kill('SIGKILL');
-    await gone;
+    stop();
+    await until(() => ask('show info') === '');
     expect(change(THREE.slice(1))).toBe(true);
+  });
+});
+
+describeWithHaproxy('settings that an operator made on the socket', () => {
+  const D = 'd 127.0.0.4:81';
+  const MANUAL = ['a drain 1', 'b maint 1', 'c ready 20'];
+  const reload = (): string => startCommand(`-sf $(cat ${pidFile()})`);
+  beforeEach(() => {
+    ask('set server web/a state drain; set server web/b state maint; set server web/c weight 20');
+  });
+
+  it('stay when another server leaves, or the file changes an address or a weight', () => {
+    expect(change(['a 127.0.0.9:81 weight 2', 'c [::1]:81 weight 9'])).toBe(false);
+    expect(states()).toEqual(['a drain 2', 'b maint 1', 'c ready 20']);
+  });
+
+  it('stay when the server itself leaves and returns', () => {
+    expect(change(THREE.slice(2))).toBe(false);
+    expect(states()).toEqual(['a maint 1', 'b maint 1', 'c ready 20']);
+    expect(change(THREE.slice(0, 1))).toBe(false);
+    expect(change(THREE)).toBe(false);
+    expect(states()).toEqual(MANUAL);
+  });
+
+  it('are restored after a reload, also for a server that was absent during it', () => {
+    expect(change([...THREE.slice(1), D], undefined, reload())).toBe(true);
+    expect(states()).toEqual([...MANUAL.slice(1), 'd ready 1']);
+    expect(change([...THREE.slice(1), 'd 127.0.0.5:81'])).toBe(false);
+    expect(change([...THREE, D], undefined, reload())).toBe(true);
+    expect(states()).toEqual([...MANUAL, 'd ready 1']);
+  });
+
+  it('are forgotten once the operator undoes them', () => {
+    expect(change(THREE.slice(1))).toBe(false);
+    expect(change(THREE)).toBe(false);
+    ask('set server web/a state ready; set server web/c weight 7');
+    expect(change(THREE.slice(1))).toBe(false);
+    expect(change([...THREE.slice(0, 2), 'c [::1]:81 weight 9'])).toBe(false);
+    expect(states()).toEqual(['a ready 1', 'b maint 1', 'c ready 9']);
   });
 });
