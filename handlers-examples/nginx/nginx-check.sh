@@ -1,10 +1,10 @@
 #!/bin/sh
-# Does nginx accept this file within http? Its own configuration cannot tell: it still includes the old version.
+# Checks a staged file inside a minimal http block. The real configuration cannot be used: it still includes the old file.
 set -e
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cat > "$work/nginx.conf" <<END
-pid $work/pid;
+pid "$work/pid";
 error_log stderr;
 events {}
 http {
@@ -12,4 +12,6 @@ http {
     include "$1";
 }
 END
-nginx -t -q -e stderr -c "$work/nginx.conf"
+# -e keeps the check out of the host's error log. nginx before 1.19.5 lacks it, and only warns if it cannot open that log.
+if nginx -e stderr -v 2> /dev/null; then set -- -e stderr; else set --; fi
+nginx -t -q "$@" -c "$work/nginx.conf"

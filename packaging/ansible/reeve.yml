@@ -1,6 +1,7 @@
 # An agent on every host, and the same again for a new release:
 #   ansible-playbook -i hosts.ini reeve.yml
 # Beside this file: the package as reeve.deb, and the key of the cluster as reeve.key.
+# For Debian and Ubuntu hosts, with Ansible 2.9 or newer.
 - name: One cluster of all hosts
   hosts: all
   become: true
@@ -11,7 +12,10 @@
     reeve_package: "{{ playbook_dir }}/reeve.deb"
     reeve_key: "{{ playbook_dir }}/reeve.key"
     # Any three hosts are enough for the others to find the cluster.
-    reeve_seeds: "{{ groups['all'][:3] | map('extract', hostvars, ['ansible_host']) | list }}"
+    # A host without ansible_host is reached by its inventory name.
+    reeve_seeds: >-
+      {{ groups['all'][:3] | map('extract', hostvars) | selectattr('ansible_host', 'defined') | map(attribute='ansible_host') | list
+       + groups['all'][:3] | map('extract', hostvars) | rejectattr('ansible_host', 'defined') | map(attribute='inventory_hostname') | list }}
     reeve_config:
       retry_join: "{{ reeve_seeds }}"
       encrypt_key_file: /etc/reeve/key

@@ -80,6 +80,8 @@ describeWithHaproxy('haproxy handler', () => {
     ['a', '10.0.0.1', 'role=web,port=80\\n    server evil 6.6.6.6:80'],
     ['a', '10.0.0.1', 'role=web,port='],
     ['a', '10.0.0.1', 'note=x,port=81,role=web,port=80'],
+    ['a', '10.0.0.1', 'role=web,maint=new disk'],
+    ['a', '10.0.0.1', 'role=web,health=failing'],
     ['a b', '10.0.0.1', 'role=web'],
     ['a"', '10.0.0.1', 'role=web'],
     ['@SERVERS@', '10.0.0.1', 'role=web'],

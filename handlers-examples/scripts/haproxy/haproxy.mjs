@@ -50,6 +50,10 @@ function presentServers(text) {
 function targetOf({ name, address, role, tags, status }) {
   const values = settings.tag === 'role' ? [role] : (tags.get(settings.tag) ?? []);
   if (status !== 'alive' || !values.includes(settings.value)) return undefined;
+  if (tags.get('maint')?.some((reason) => reason !== '') || tags.get('health')?.includes('failing')) {
+    report(`left out ${quoted(name)}: it is in maintenance, or its checks fail`);
+    return undefined;
+  }
   const ports = tags.get(settings.portTag) ?? [settings.port];
   const [port] = ports;
   if (values.length > 1 || ports.length > 1)

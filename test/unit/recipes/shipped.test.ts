@@ -73,6 +73,7 @@ describe('the recipes of the package', () => {
     const page = readFileSync(join(folder, 'README.md'), 'utf8');
     expect(page.split('\n').length).toBeLessThanOrEqual(45);
     expect(page).toContain(`reeve recipe add ${name}`);
+    expect(page).toContain('**Supported versions:**');
     expect(summary.length).toBeLessThanOrEqual(60);
   });
 });
