@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../base/errors.ts';
-import { runInSlices, type Steps } from '../system/time-slices.ts';
+import { runInSlices, type Steps, yieldToEventLoop } from '../system/time-slices.ts';
 import type { AgentSettings, CheckedConfig } from './config/settings.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from './config/table/table.ts';
 import { oneLine } from './log/log-flood.ts';
@@ -77,6 +77,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   let checked: CheckedConfig;
   try {
     checked = await load();
+    await yieldToEventLoop();
     await agent.check(checked.settings);
   } catch (error) {
     ui.error(messageOf(error));

@@ -13,16 +13,15 @@ export async function yieldToEventLoop(): Promise<void> {
   await setImmediate();
 }
 
-/** Runs a computation, and yields to the event loop after each time slice. */
+/** Runs a computation in time slices. It yields to the event loop before each, because the caller may have been busy too. */
 export async function runInSlices<T>(steps: Steps<T>): Promise<T> {
-  let sliceEnd = performance.now() + SLICE_MS;
   for (;;) {
-    const step = steps.next();
-    if (performance.now() >= sliceEnd) {
-      await yieldToEventLoop();
-      sliceEnd = performance.now() + SLICE_MS;
-    }
-    if (step.done) return step.value;
+    await yieldToEventLoop();
+    const sliceEnd = performance.now() + SLICE_MS;
+    do {
+      const step = steps.next();
+      if (step.done) return step.value;
+    } while (performance.now() < sliceEnd);
   }
 }
 

@@ -48,10 +48,10 @@ export async function readConfiguration(
   const fromFlags = layerOf('the command line', () => layerFromFlags(flags));
   const paths = configPaths(flags);
   const files = await readSources(paths);
+  await yieldToEventLoop();
   const fromFiles = files.map(({ read }) => ('error' in read ? refuse(read) : read.layer));
   const fromEnvironment = layerOf('the environment', () => layerFromEnvironment(env));
   const merged = mergeLayers([...fromFiles, fromEnvironment, fromFlags]);
-  await yieldToEventLoop();
   const checked = await checkConfig(merged, host);
   if ('error' in checked) refuse(checked);
   return {

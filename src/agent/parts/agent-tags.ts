@@ -1,4 +1,5 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
+import { TAGS_SIZE_LIMIT } from '../../serf/config.ts';
 import { encodeTags } from '../../serf/members/tags.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import { writeTagsFile } from '../system/tags-file.ts';
@@ -63,6 +64,8 @@ export class AgentTags {
    * set at run time stays. Undefined when the configured tags are the same. Throws a CodedError when they are too big.
    */
   reconfigured(before: Tags, after: Tags): Tags | undefined {
+    // Rejects a set that cannot possibly fit before it is copied and compared.
+    if (after.size > TAGS_SIZE_LIMIT) this.#encode(after);
     const removed = [...before.keys()].filter((key) => !after.has(key));
     const changed = [...after].filter(([key, value]) => before.get(key) !== value);
     if (removed.length === 0 && changed.length === 0) return undefined;

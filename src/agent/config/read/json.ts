@@ -1,4 +1,5 @@
 import { CodedError } from '../../../base/errors.ts';
+import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 
 /** JSON that remembers where everything was, so that a mistake in a file can be pointed at. */
 export type JsonNode =
@@ -49,6 +50,11 @@ const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
  * @throws JsonError `ERR_JSON` in Go's words with line and column
  */
 export function parseJson(text: string): JsonNode {
+  return runAtOnce(parseJsonSteps(text));
+}
+
+/** `parseJson` as an interruptible computation. */
+export function parseJsonSteps(text: string): Steps<JsonNode> {
   return new JsonReader(text, true).root();
 }
 
@@ -61,7 +67,7 @@ export interface Overlooked {
 /** What `parseJson` passes over, as Serf does: keys that stand twice in an object, and whatever follows the value. */
 export function overlookedIn(text: string): readonly Overlooked[] {
   const reader = new JsonReader(text, true);
-  const found = [...repeatedKeys(reader.root())];
+  const found = [...repeatedKeys(runAtOnce(reader.root()))];
   const { rest } = reader;
   if (rest < text.length) found.push({ offset: rest, text: 'this and what follows is not read' });
   return found;
@@ -86,7 +92,7 @@ function* repeatedKeys(node: JsonNode): Generator<Overlooked> {
 export function parseWholeJson(text: string): JsonNode {
   if (text.trim() === '') throw new CodedError('ERR_JSON', 'unexpected end of JSON input');
   const reader = new JsonReader(text, false);
-  const node = reader.root();
+  const node = runAtOnce(reader.root());
   reader.end();
   return node;
 }
@@ -118,11 +124,11 @@ class JsonReader {
     this.#isLoose = isLoose;
   }
 
-  root(): JsonNode {
-    return this.rest === this.#text.length ? { kind: 'null', at: 0 } : this.#value(0);
+  *root(): Steps<JsonNode> {
+    return this.rest === this.#text.length ? { kind: 'null', at: 0 } : yield* this.#value(0);
   }
 
-  #value(depth: number): JsonNode {
+  *#value(depth: number): Steps<JsonNode> {
     this.#skip();
     const at = this.#at;
     const char = this.#text[at];
@@ -130,7 +136,7 @@ class JsonReader {
     if (char === '{' || char === '[') {
       if (depth >= DEPTH_LIMIT) throw this.#wrong('exceeded max depth');
       this.#at += 1;
-      return char === '{' ? this.#object(at, depth) : this.#array(at, depth);
+      return yield* char === '{' ? this.#object(at, depth) : this.#array(at, depth);
     }
     for (const [word, value] of WORDS) {
       if (!this.#text.startsWith(word, at)) continue;
@@ -154,27 +160,29 @@ class JsonReader {
     if (this.#at < this.#text.length) throw this.#unexpected('after top-level value');
   }
 
-  #object(at: number, depth: number): JsonNode {
+  *#object(at: number, depth: number): Steps<JsonNode> {
     const entries: JsonEntry[] = [];
     if (this.#take('}')) return { kind: 'object', at, entries };
     for (;;) {
+      yield;
       this.#skip();
       const keyAt = this.#at;
       if (this.#text[keyAt] !== '"') throw this.#unexpected('looking for beginning of object key string');
       const key = this.#string();
       if (!this.#take(':')) throw this.#unexpected('after object key');
-      entries.push({ key, at: keyAt, value: this.#value(depth + 1) });
+      entries.push({ key, at: keyAt, value: yield* this.#value(depth + 1) });
       if (this.#take('}')) return { kind: 'object', at, entries };
       if (!this.#take(',')) throw this.#unexpected('after object key:value pair');
       if (this.#isLoose && this.#take('}')) return { kind: 'object', at, entries };
     }
   }
 
-  #array(at: number, depth: number): JsonNode {
+  *#array(at: number, depth: number): Steps<JsonNode> {
     const items: JsonNode[] = [];
     if (this.#take(']')) return { kind: 'array', at, items };
     for (;;) {
-      items.push(this.#value(depth + 1));
+      yield;
+      items.push(yield* this.#value(depth + 1));
       if (this.#take(']')) return { kind: 'array', at, items };
       if (!this.#take(',')) throw this.#unexpected('after array element');
       if (this.#isLoose && this.#take(']')) return { kind: 'array', at, items };

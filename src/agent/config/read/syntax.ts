@@ -1,5 +1,5 @@
 import type { Steps } from '../../../system/time-slices.ts';
-import { type JsonNode, parseJson } from './json.ts';
+import { type JsonNode, parseJsonSteps } from './json.ts';
 
 /** How a configuration file is written. */
 export interface Syntax {
@@ -10,14 +10,7 @@ export interface Syntax {
 }
 
 /** JSON, in which comments may stand. */
-export const JSON_SYNTAX: Syntax = {
-  *parse(text) {
-    const root = parseJson(text);
-    yield;
-    return root;
-  },
-  object: 'it starts with {',
-};
+export const JSON_SYNTAX: Syntax = { parse: parseJsonSteps, object: 'it starts with {' };
 
 const YAML_OBJECT = "its lines are like 'bind: 10.0.0.5', with a blank after the colon";
 
