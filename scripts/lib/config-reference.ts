@@ -42,19 +42,20 @@ An agent reads its configuration from four sources, each over the one before it:
 
 1. built-in defaults;
 2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. A directory stands
-   for its files \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, in order of their names, so keyring, tags file and schema
-   are called otherwise;
+   for its files \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, in order of their names. The extension may be in any
+   case, and names that start with \`._\` or \`.#\` are ignored. Give a keyring, tags file or schema another extension;
 3. the environment, for the keys that name a variable;
 4. command-line flags.
 
 \`reeve config check FILE\` finds every mistake before an agent meets it; \`reeve config show -origin FILE\` prints the
-effective values and where each came from. Both take every flag of \`reeve run\`. Editors complete and check files with
+effective values and where each came from. \`config check\` also warns when one file overrides a value from another.
+Both take every flag of \`reeve run\`. Editors complete and check files with
 [configuration.schema.json](configuration.schema.json) (\`reeve config schema\` prints it): name it in the file with the
 key \`$schema\`, which the agent ignores.
 
 A file holds one object, in JSON or, where its name ends in \`.yaml\` or \`.yml\`, in YAML. Both may have comments. Keys match
 in any case, an unknown key is an error, and types are strict. Durations are texts such as \`300ms\`, \`1m30s\` or \`1.5h\`. A
-configuration of Serf works as it is.
+configuration of Serf works as it is. A file that is empty or has only comments sets nothing.
 
 \`\`\`jsonc
 {
@@ -80,11 +81,28 @@ encrypt_key_file: /etc/reeve/key
 \`\`\`
 
 YAML turns \`80\` into a number and \`true\` into a truth, so a tag needs quotes there: \`port: "80"\`. An editor finds the schema by a
-line \`# yaml-language-server: $schema=FILE\`.
+line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge keys (\`<<: *base\`) work within one file.
 
 SIGHUP reads all sources again. If anything is wrong nothing changes; otherwise keys marked *reload* are applied at
 once, and the log names changed keys that need a restart. Tags set at run time stay as they are unless the
 configuration changed them.
+
+## File encodings and limits
+
+These rules apply to configuration files, templates, key and token files, keyrings, tags files, seed lists, scenarios, member
+lists and recipes:
+
+- A file is UTF-8 or UTF-16, with or without a byte order mark. Any other encoding, or a NUL byte, is an error that names the
+  file, the line and the likely encoding. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
+- Lines may end in LF, CRLF or CR. A template's line endings are copied to its output.
+
+| Input | Limit |
+| --- | --- |
+| Configuration file | 1 MiB |
+| YAML configuration file | 128 KiB |
+| YAML with its aliases expanded | 100,000 values and 4 MiB of text |
+| Nesting | 32 levels |
+| Errors reported per file | 50 |
 `;
 
 /** The whole page, as Markdown. */

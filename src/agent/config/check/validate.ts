@@ -12,7 +12,7 @@ import type { AgentSettings, CheckedConfig } from '../settings.ts';
 import { checkSpecs, checkTheirTags, tagsOfChecks } from '../table/check-specs.ts';
 import { checkDutyRoom, dutySpecs } from '../table/duty-specs.ts';
 import { type SpecSources, supervisedSpecs } from '../table/handler-specs.ts';
-import { rendererSpecs } from '../table/renderer-specs.ts';
+import { rendererSpecSteps } from '../table/renderer-specs.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
 import { httpSettings } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
@@ -77,7 +77,7 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
     ).flat(),
     duties: checks.run(['duties'], [], () => checkedDuties(values, otherTags, sources)),
     checks: ownChecks,
-    renderers: checks.run(['renderers'], [], () => rendererSpecs(values.renderers)),
+    renderers: await checks.wait(['renderers'], [], runInSlices(rendererSpecSteps(values.renderers))),
     tags,
     snapshotPath,
     logLevel: checks.run(['log_level'], 'INFO', () => parseLogLevel(values.log_level)),

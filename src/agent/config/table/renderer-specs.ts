@@ -4,6 +4,7 @@ import { DEFAULT_RETRY } from '../../../policy/config.ts';
 import { viewFilter } from '../../../policy/view.ts';
 import { commandFault, type ManagedBlock, type RendererSpec, type Step } from '../../../render/spec.ts';
 import { fieldRules, misfit } from '../../../render/template/grammar.ts';
+import { mapSteps, runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { RENDERER_FIELDS } from './keys-renderers.ts';
 import { policyOf } from './policy-fields.ts';
 import { BLOCKS, type Block, type KeySpec, type Stated, stated } from './spec.ts';
@@ -14,7 +15,12 @@ type Renderer = Stated<typeof RENDERER_FIELDS>;
 
 /** @throws CodedError `ERR_RENDERER` naming the renderer */
 export function rendererSpecs(blocks: ReadonlyMap<string, Block>): readonly RendererSpec[] {
-  const specs = [...blocks].map(([name, block]) => {
+  return runAtOnce(rendererSpecSteps(blocks));
+}
+
+/** `rendererSpecs` as an interruptible computation. */
+export function* rendererSpecSteps(blocks: ReadonlyMap<string, Block>): Steps<readonly RendererSpec[]> {
+  const specs = yield* mapSteps(blocks, ([name, block]) => {
     try {
       return rendererSpec(name, block);
     } catch (error) {
@@ -91,8 +97,10 @@ function commandOf(renderer: Renderer, step: Step): readonly string[] | undefine
 
 /** Two renderers of one file would undo each other; blocks of their own may share it. */
 function refuseSharedTargets(specs: readonly RendererSpec[]): void {
-  for (const [index, spec] of specs.entries()) {
-    const other = specs.slice(0, index).find(({ target }) => target === spec.target);
+  const firstByTarget = new Map<string, RendererSpec>();
+  for (const spec of specs) {
+    const other = firstByTarget.get(spec.target);
+    firstByTarget.set(spec.target, other ?? spec);
     if (other === undefined) continue;
     const apart =
       other.block !== undefined && spec.block !== undefined && other.block.begin !== spec.block.begin;
