@@ -16,6 +16,7 @@ function node() {
     addresses: ['10.0.0.1'],
     unjoined: [] as string[],
     behind: 0,
+    heardAt: 0 as number | undefined,
     suspects: new Set<string>(),
     detours: new Map<string, 'others' | 'tcp'>(),
     flapping: new Set<string>(),
@@ -36,7 +37,7 @@ function node() {
       stats: () => new Map([['health_score', world.score]]),
       counters: () => new Map([['snapshot-behind', world.behind]]),
       peerHealth: () => ({
-        heardAt: undefined,
+        heardAt: world.heardAt,
         suspects: world.suspects,
         detours: world.detours,
         flapping: world.flapping,
@@ -50,6 +51,7 @@ function node() {
     },
     settings: () => ({
       profile: 'lan',
+      bind: { ip: '10.0.0.9', port: 7946 },
       config: { values: { start_join: [], retry_join: world.addresses, anchors: [], discover: '' } },
     }),
     network: { problems: () => world.network },
@@ -68,6 +70,15 @@ function node() {
 
 const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
   problems.map(({ what, severity }) => `${severity} ${what}`);
+
+describe('a restarted node that lists only a remembered failure', () => {
+  it('is reported as alone until a peer answers', () => {
+    const { world, health } = node();
+    world.members = [member('self'), member('other', { status: 'failed' })];
+    world.heardAt = undefined;
+    expect(whats(health())).toEqual(['warning alone']);
+  });
+});
 
 describe('a member that comes and goes', () => {
   it('is named, since it is listed as alive and missing in files', () => {

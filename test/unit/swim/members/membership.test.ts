@@ -55,7 +55,11 @@ function queued(node: LoneSwim): number[] {
 /** The messages sent, after answering the pings that gossip for suspect and dead members waits for. */
 function gossiped(node: LoneSwim): ReturnType<LoneSwim['said']> {
   const said = node.said();
-  const pings = said.filter(({ message }) => message[0] === MessageType.ping);
+  const pings = said.filter(
+    ({ message }) =>
+      message[0] === MessageType.ping &&
+      member(node, decodePing(message.subarray(1)).node)?.status !== 'alive',
+  );
   for (const { to, message } of pings)
     node.hear(encodeAck({ seqNo: decodePing(message.subarray(1)).seqNo, payload: null }), to);
   return [...said.filter((each) => !pings.includes(each)), ...node.said()];
