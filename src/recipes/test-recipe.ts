@@ -112,7 +112,8 @@ export interface InstalledCopy extends Installed {
 export async function testInstalled(request: TestRequest, copy: InstalledCopy): Promise<TestReport> {
   const { recipe } = request;
   const differences: string[] = [];
-  const run = (fixture: Fixture): FixtureRun => {
+  const run = (shipped: Fixture): FixtureRun => {
+    const fixture = withMarkersOf(copy, request, shipped);
     const reference = asShipped(request, fixture, { values: copy.choice.values, tags: undefined }, copy);
     const outcome = asInstalled(request, fixture, copy);
     const name = `${copy.name} (${fixture.name})`;
@@ -146,8 +147,23 @@ export async function testOutdated(request: TestRequest, copy: InstalledCopy): P
     ...report,
     ok: true,
     fixtures: updated.fixtures,
+    checker: updated.checker,
     fixedByUpdate: report.fixtures.filter(({ problems }) => problems.length > 0),
   };
+}
+
+/** A copy with another name has other markers. It would otherwise add a second block to the fixture's file. */
+function withMarkersOf(copy: InstalledCopy, { recipe, load }: TestRequest, fixture: Fixture): Fixture {
+  if (recipe.renderer === undefined || fixture.before === undefined) return fixture;
+  const fragment = fragmentOf({ recipe, name: recipe.name, directory: NOWHERE, choice: copy.choice });
+  const from = load.renderer(fragment, recipe.name).block;
+  const to = load.renderer(copy.fragment, copy.name).block;
+  if (from === undefined || to === undefined) return fixture;
+  const before = fixture.before
+    .toString('latin1')
+    .replace(from.begin, () => to.begin)
+    .replace(from.end, () => to.end);
+  return { ...fixture, before: Buffer.from(before, 'latin1') };
 }
 
 /** What the recipe makes of a fixture with these options; blocks with the markers of `copy`. */

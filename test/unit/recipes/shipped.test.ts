@@ -56,12 +56,13 @@ describe('the recipes of the package', () => {
   // Their files are pieces of an operator's own, so that options of a copy must fit what stands around them.
   test.each([
     ['haproxy', {}],
+    ['second', {}],
     ['haproxy', { backend: 'app', mode: 'tcp', bind: ':8081' }],
-  ])('%s installed with %j is accepted by its program, too', async (name, options) => {
-    const recipe = findRecipe(recipeDirectory(), name);
+  ])('haproxy installed as %s with %j is accepted by its program', async (name, options) => {
+    const recipe = findRecipe(recipeDirectory(), 'haproxy');
     const choice = { values: new Map(Object.entries(options)), tags: undefined };
     const fragment = fragmentOf({ recipe, name, directory: '/etc/reeve', choice });
-    const record = { name, recipe: name, choice, target: '', files: new Map<string, string>() };
+    const record = { name, recipe: recipe.name, choice, target: '', files: new Map<string, string>() };
     const copy = { ...record, directory: '/etc/reeve', fragment, template: templateText(recipe) };
     const report = await testInstalled({ recipe, load: LOADER, path }, copy);
     expect(report.fixtures.flatMap(({ problems }) => problems)).toEqual([]);
