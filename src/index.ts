@@ -5,7 +5,7 @@ export type { Address } from './base/machine.ts';
 export type { Trace, TraceLevel, TraceRecord } from './base/trace.ts';
 export type { Coordinate } from './coordinates/coordinate.ts';
 export { distance } from './coordinates/coordinate.ts';
-export type { SubscribeOptions } from './events/bus.ts';
+export type { PublicSubscribeOptions as SubscribeOptions } from './events/bus.ts';
 export type { CoalesceOptions } from './events/coalesce.ts';
 export type {
   ClusterEvent,

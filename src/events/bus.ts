@@ -1,11 +1,14 @@
-import type { ClusterEvent } from './event.ts';
+import type { ClusterEvent, WithAnyTime } from './event.ts';
 import { type EventFilter, matchesAny } from './filter.ts';
 import { type BufferOptions, Subscription } from './subscription.ts';
 
-export interface SubscribeOptions extends BufferOptions<ClusterEvent> {
+export interface SubscribeOptions<E = ClusterEvent> extends BufferOptions<E> {
   /** Only events that match one of these; absent means all. */
   readonly filter?: readonly EventFilter[] | undefined;
 }
+
+/** What the library exports as `SubscribeOptions`. */
+export type PublicSubscribeOptions = SubscribeOptions<WithAnyTime<ClusterEvent>>;
 
 /** Counts since the bus was made; `subscribers` is the present number. */
 export interface BusStats {

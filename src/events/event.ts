@@ -62,6 +62,13 @@ export interface EventTime {
   readonly exactLtime?: bigint;
 }
 
+/**
+ * An event in a position where a program may pass either kind of `ltime`. One release typed it `number | bigint` and the others
+ * `number`, and only `any` lets a program both pass a bigint and calculate with the value.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: no other type is compatible with both releases
+export type WithAnyTime<E> = E extends EventTime ? Omit<E, 'ltime'> & { readonly ltime: any } : E;
+
 export function eventTime(time: LamportTime): EventTime {
   return typeof time === 'number' ? { ltime: time } : { ltime: Number(time), exactLtime: time };
 }

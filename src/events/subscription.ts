@@ -1,3 +1,4 @@
+import type { CodedError } from '../base/errors.ts';
 import { Ring } from '../base/ring.ts';
 
 /** Declared as a method, so that a listener may name only the item types that its filter lets through. */
@@ -82,7 +83,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   }
 
   /** @deprecated Use `close`. */
-  end(failure?: Error): void {
+  end(failure?: CodedError): void {
     this.close(failure);
   }
 

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { CodedError } from '../../base/errors.ts';
 import type { Coordinate } from '../../coordinates/coordinate.ts';
-import type { MemberInfo } from '../../events/event.ts';
+import type { MemberInfo, WithAnyTime } from '../../events/event.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../events/renders.ts';
 import type { KeyReport, KeyRequest } from '../../events/requests.ts';
 import { Subscription } from '../../events/subscription.ts';
@@ -40,6 +40,8 @@ const DEFAULT_LONG_TIMEOUT_MS = 300_000;
 
 /** Records held for a reader that is slower than the agent; the oldest go first. */
 export const CLIENT_STREAM_CAPACITY = 1024;
+
+type EventStream = { offer(item: WithAnyTime<StreamedEvent>): void } & Subscription<StreamedEvent>;
 
 export interface ConnectOptions {
   readonly address: RpcAddress;
@@ -238,8 +240,8 @@ export class RpcClient {
   }
 
   /** Events that match `filter` (agent.md 14.1), from now on. */
-  async stream(filter = '*'): Promise<Subscription<StreamedEvent>> {
-    return this.#subscribe('stream', { Type: filter }, (stream, fields) =>
+  async stream(filter = '*'): Promise<EventStream> {
+    return this.#subscribe<StreamedEvent>('stream', { Type: filter }, (stream, fields) =>
       stream.offer(streamedEvent(fields)),
     );
   }

@@ -45,10 +45,11 @@ assert.match((await client.previewRenderer('hosts')).target, /hosts$/);
 
 const stream = await client.stream('user:none');
 stream.offer({ type: 'gap', dropped: 2 });
+stream.offer({ type: 'user', name: 'far', ltime: 2n ** 60n, payload: null, coalesce: false });
 stream.close();
 const rest: string[] = [];
 for await (const { type } of stream) rest.push(type);
-assert.deepEqual([rest, stream.ended], [['gap'], true]);
+assert.deepEqual([rest, stream.ended], [['gap', 'user'], true]);
 
 await client.close();
 await cluster.shutdown();

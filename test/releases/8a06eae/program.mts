@@ -66,6 +66,7 @@ assert.equal(suspects.has('program'), false);
 
 const nextTime = (event: UserEvent | QueryEvent): number => Math.max(0, event.ltime) + 1;
 const subscription: SubscribeOptions = { capacity: 64, overflow: 'drop-newest', onDrop: undefined };
+export const logging: SubscribeOptions = { ...subscription, onDrop: (event) => void (event.type === 'user' && event.ltime + 1) };
 const events: AsyncIterable<ClusterEvent> = cluster.subscribe(subscription);
 cluster.userEvent('deploy', Buffer.from('v1'));
 for await (const event of events) {

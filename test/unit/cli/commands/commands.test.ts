@@ -344,7 +344,14 @@ describe('keygen', () => {
 });
 
 describe('keys', () => {
-  const report = { messages: new Map(), keys: new Map(), numNodes: 3, numErr: 0, numResp: 3 };
+  const report = {
+    messages: new Map(),
+    keys: new Map(),
+    primaryKeys: new Map(),
+    numNodes: 3,
+    numErr: 0,
+    numResp: 3,
+  };
 
   it('-list --json prints one object, after a failure too', async () => {
     const found = { ...report, keys: new Map([['b==', 3]]), messages: new Map([['n', 'locked']]) };

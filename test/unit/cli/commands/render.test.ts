@@ -19,6 +19,7 @@ function file(name: string, content: string): string {
 }
 
 const PREVIEW: PreviewRecord = {
+  isPublic: true,
   target: '/etc/hosts',
   same: false,
   members: 1,

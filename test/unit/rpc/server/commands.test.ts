@@ -239,6 +239,7 @@ describe('keys', () => {
     numNodes: 3,
     numErr: 1,
     numResp: 3,
+    primaryKeys: new Map(),
     error: '1/3 nodes reported failure',
   };
 
