@@ -2,7 +2,8 @@ import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { runCommand } from '../render/file/command.ts';
-import { type Recipe, recipeText } from './recipe.ts';
+import { recipeText } from './files.ts';
+import type { Recipe } from './recipe.ts';
 
 /** Asks the program that reads a file whether it accepts it. */
 

@@ -5,8 +5,9 @@ import { makeDirectories } from '../base/make-directories.ts';
 import { NAME } from '../base/text.ts';
 import { codeOf } from '../system/errors.ts';
 import { replaceFile } from '../system/files.ts';
+import { recipeFile } from './files.ts';
 import { type Choice, fragmentOf, installedPath, optionValues } from './options.ts';
-import { type JsonObject, type JsonValue, type Recipe, recipeFile } from './recipe.ts';
+import type { JsonObject, JsonValue, Recipe } from './recipe.ts';
 import { digest, type Installed, readRecord, recordPath, recordText } from './record.ts';
 
 /** Installs a recipe in a configuration directory. */

@@ -1,10 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { basename, extname, join, resolve } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/nearest.ts';
 import { NAME } from '../base/text.ts';
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
-import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readText } from '../system/read-text.ts';
 
 /** A recipe: a folder of plain files that makes one file, one handler or one duty follow the cluster. */
@@ -111,33 +110,6 @@ export function readRecipe(folder: string): Recipe {
   const name = basename(folder);
   if (!NAME.test(name)) throw wrong(`'${name}' is no name: up to 64 letters, digits, '_', '-' and '.'`);
   return new Reader(wrong).recipe(name, folder, value);
-}
-
-/**
- * The bytes of a file of the recipe.
- *
- * @throws CodedError `ERR_RECIPE` when it is not there
- */
-export function recipeFile({ name, folder }: Pick<Recipe, 'name' | 'folder'>, file: string): Buffer {
-  try {
-    return readFileSync(join(folder, file));
-  } catch (error) {
-    throw new CodedError('ERR_RECIPE', `recipe ${name}: ${messageOf(error)}`, { cause: error });
-  }
-}
-
-/**
- * The text of a file of the recipe.
- *
- * @throws CodedError `ERR_RECIPE` when it is missing or is not text
- */
-export function recipeText(recipe: Pick<Recipe, 'name' | 'folder'>, file: string): string {
-  const bytes = recipeFile(recipe, file);
-  try {
-    return decodeKeepingLineEnds(bytes);
-  } catch (error) {
-    throw new CodedError('ERR_RECIPE', `${join(recipe.folder, file)}: ${messageOf(error)}`, { cause: error });
-  }
 }
 
 /** Reads one recipe's fields. `wrong` makes the error for a bad one. */

@@ -7,8 +7,9 @@ import { unifiedDiff } from '../render/diff.ts';
 import { compose, holdsContent } from '../render/file/compose.ts';
 import type { RendererSpec } from '../render/spec.ts';
 import { compileTemplate } from '../render/template/template.ts';
+import { recipeText } from './files.ts';
 import type { Fixture } from './fixtures.ts';
-import { type JsonObject, type Recipe, recipeText } from './recipe.ts';
+import type { JsonObject, Recipe } from './recipe.ts';
 
 /** Reads the renderer `name` of a piece of configuration, as an agent would. */
 export type RendererLoader = (fragment: JsonObject, name: string) => RendererSpec;

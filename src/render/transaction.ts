@@ -1,9 +1,8 @@
-import { existsSync, type Stats, statSync } from 'node:fs';
+import { type Stats, statSync } from 'node:fs';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { CommandRecord, LeftOut } from '../events/renders.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
-import { runCommand } from './file/command.ts';
 import { composeInSteps } from './file/compose.ts';
 import { asContinued, type Overwritten } from './file/continued.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
@@ -19,7 +18,8 @@ import {
   withTarget,
 } from './file/target.ts';
 import { findRejected } from './rejected.ts';
-import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
+import type { RendererSpec, Step } from './spec.ts';
+import { checkFailure, described, isRejection, runStep } from './step-command.ts';
 import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 
@@ -262,27 +262,8 @@ class Run {
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {
-    const { spec, env, signal, self } = this.#transaction;
-    const argv = spec.commands[step];
-    if (argv === undefined) return undefined;
-    const values = { staged: target.stagedPath, target: target.path, name: spec.name };
-    const variables: Record<string, string> = {
-      ...env,
-      REEVE_STEP: step,
-      REEVE_SELF_NAME: self.name,
-      [VARIABLES.target]: values.target,
-      [VARIABLES.name]: values.name,
-    };
-    if (step === 'check') variables[VARIABLES.staged] = values.staged;
-    if (step === 'reload' && existsSync(target.old)) variables['REEVE_OLD'] = target.oldPath;
-    const record = await runCommand({
-      step,
-      argv: fillArguments(argv, values),
-      env: variables,
-      timeoutMs: spec.timeoutMs,
-      signal,
-    });
-    this.commands.push(record);
+    const record = await runStep(this.#transaction, step, target);
+    if (record !== undefined) this.commands.push(record);
     return record;
   }
 
@@ -305,18 +286,3 @@ const RECOVERY_WORDS = {
   whole: 'it had been complete',
   foreign: 'the file was changed by somebody else since, the journal is put aside',
 } as const;
-
-/** A timeout, a signal or a missing program is not a verdict on the file. */
-function isRejection({ outcome }: CommandRecord): boolean {
-  return outcome.startsWith('exit ');
-}
-
-function checkFailure(record: CommandRecord): CodedError {
-  return new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
-}
-
-/** How a command went, with the last line it printed. */
-function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
-  const said = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
-  return `${argv[0]}: ${outcome}${said === '' ? '' : `: ${said}`}`;
-}

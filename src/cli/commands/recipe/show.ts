@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { findRecipe, type Recipe, recipeText } from '../../../recipes/recipe.ts';
+import { recipeText } from '../../../recipes/files.ts';
+import { findRecipe, type Recipe } from '../../../recipes/recipe.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { FORMAT_FLAGS, outputFormat } from '../../flags.ts';

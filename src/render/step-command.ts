@@ -1,0 +1,58 @@
+import { existsSync } from 'node:fs';
+import { CodedError } from '../base/errors.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { CommandRecord } from '../events/renders.ts';
+import { runCommand } from './file/command.ts';
+import type { Target } from './file/target.ts';
+import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
+
+/** Runs a renderer's check, reload and verify commands, and describes their results. */
+
+interface StepContext {
+  readonly spec: RendererSpec;
+  readonly self: MemberInfo;
+  readonly env: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Resolves with undefined if the renderer has no command for this step. */
+export async function runStep(
+  { spec, env, signal, self }: StepContext,
+  step: Step,
+  target: Target,
+): Promise<CommandRecord | undefined> {
+  const argv = spec.commands[step];
+  if (argv === undefined) return undefined;
+  const values = { staged: target.stagedPath, target: target.path, name: spec.name };
+  const variables: Record<string, string> = {
+    ...env,
+    REEVE_STEP: step,
+    REEVE_SELF_NAME: self.name,
+    [VARIABLES.target]: values.target,
+    [VARIABLES.name]: values.name,
+  };
+  if (step === 'check') variables[VARIABLES.staged] = values.staged;
+  if (step === 'reload' && existsSync(target.old)) variables['REEVE_OLD'] = target.oldPath;
+  return await runCommand({
+    step,
+    argv: fillArguments(argv, values),
+    env: variables,
+    timeoutMs: spec.timeoutMs,
+    signal,
+  });
+}
+
+/** A timeout, a signal or a missing program is not a verdict on the file. */
+export function isRejection({ outcome }: CommandRecord): boolean {
+  return outcome.startsWith('exit ');
+}
+
+export function checkFailure(record: CommandRecord): CodedError {
+  return new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
+}
+
+/** How a command went, with the last line it printed. */
+export function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
+  const said = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
+  return `${argv[0]}: ${outcome}${said === '' ? '' : `: ${said}`}`;
+}
