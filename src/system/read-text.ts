@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { setTimeout } from 'node:timers/promises';
 import { decodeText } from './decode-text.ts';
 import { codeOf } from './errors.ts';
+import { pause } from './timers.ts';
 
 /** How long the writer of a pipe may stay silent. */
 const PIPE_TIMEOUT_MS = 1_000;
@@ -28,7 +28,7 @@ export async function readTextAsync(path: string, limitBytes: number): Promise<s
   for (;;) {
     const step = reading.next();
     if (step.done) return step.value;
-    await setTimeout(PIPE_POLL_MS);
+    await pause(PIPE_POLL_MS);
   }
 }
 

@@ -1,5 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
-
 /** Cooperative scheduling for long computations, so that gossip continues while they run. */
 
 /** A computation that yields wherever it may be interrupted. */
@@ -9,8 +7,8 @@ const SLICE_MS = 10;
 
 /** Lets timers and sockets be served. One `setImmediate` can return before either, depending on the current phase. */
 export async function yieldToEventLoop(): Promise<void> {
-  await setImmediate();
-  await setImmediate();
+  await new Promise((resolve) => setImmediate(resolve));
+  await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Runs a computation in time slices. It yields to the event loop before each, because the caller may have been busy too. */
