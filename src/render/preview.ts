@@ -2,11 +2,11 @@ import { constants } from 'node:fs';
 import { asBuffer } from '../base/bytes.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { LeftOut, Preview } from '../events/renders.ts';
+import { runInSlices } from '../system/time-slices.ts';
 import { unifiedDiff } from './diff.ts';
 import { composeInSteps } from './file/compose.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import type { RendererSpec } from './spec.ts';
-import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 
 export interface PreviewInput {

@@ -9,6 +9,7 @@ import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/place.ts';
+import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
 import { SYSTEM_CLOCK, startTimer } from '../system/timers.ts';
 import { AttemptNote } from './attempt-note.ts';
 import type { RenderContext } from './context.ts';
@@ -21,7 +22,6 @@ import { preview } from './preview.ts';
 import { attemptOf, reportOf } from './report.ts';
 import { RendererReporter } from './reporter.ts';
 import type { RendererSpec } from './spec.ts';
-import { nextTurn, runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 import { type Rendered, render } from './transaction.ts';
 
@@ -45,7 +45,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   // Loaded where there is a renderer: an agent without one starts faster.
   const { compileInSteps, LONGEST_TEMPLATE } = await import('./template/template.ts');
   // A reload prepares all renderers at once.
-  await nextTurn();
+  await yieldToEventLoop();
   let text: string;
   try {
     // A link of another user's could lead to a secret of root's, and the target be read by everybody.

@@ -3,6 +3,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { CommandRecord, LeftOut } from '../events/renders.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
+import { runInSlices } from '../system/time-slices.ts';
 import { composeInSteps } from './file/compose.ts';
 import { asContinued, type Overwritten } from './file/continued.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
@@ -20,7 +21,6 @@ import {
 import { findRejected } from './rejected.ts';
 import type { RendererSpec, Step } from './spec.ts';
 import { checkFailure, described, isRejection, runStep } from './step-command.ts';
-import { runInSlices } from './steps.ts';
 import type { Template } from './template/template.ts';
 
 /** How often a render starts again because others write the file at the same time. */

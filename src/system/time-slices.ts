@@ -3,16 +3,24 @@
 /** A computation that yields wherever it may be interrupted. */
 export type Steps<T> = Generator<void, T, void>;
 
-const SLICE_MS = 10;
+const SLICE_MS = 5;
+
+/** All computations share one queue, so a turn of the event loop runs one slice, however many are waiting. */
+let lastTurn: Promise<void> = Promise.resolve();
+
+const immediate = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Lets timers and sockets be served. One `setImmediate` can return before either, depending on the current phase. */
-export async function yieldToEventLoop(): Promise<void> {
-  await new Promise((resolve) => setImmediate(resolve));
-  await new Promise((resolve) => setImmediate(resolve));
+export function yieldToEventLoop(): Promise<void> {
+  lastTurn = lastTurn.then(immediate).then(immediate);
+  return lastTurn;
 }
 
-/** Runs a computation in time slices. It yields to the event loop before each, because the caller may have been busy too. */
-export async function runInSlices<T>(steps: Steps<T>): Promise<T> {
+/**
+ * Runs a computation in time slices. It yields to the event loop before each, because the caller may have been busy too.
+ * If `signal` aborts while slices remain, it rejects with the signal's reason.
+ */
+export async function runInSlices<T>(steps: Steps<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
     await yieldToEventLoop();
     const sliceEnd = performance.now() + SLICE_MS;
@@ -20,6 +28,7 @@ export async function runInSlices<T>(steps: Steps<T>): Promise<T> {
       const step = steps.next();
       if (step.done) return step.value;
     } while (performance.now() < sliceEnd);
+    signal?.throwIfAborted();
   }
 }
 

@@ -6,6 +6,7 @@ import { type DutyList, type DutyPhase, dutiesOf } from '../../events/duties.ts'
 import type { QueryEvent } from '../../events/event.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
 import type { SupervisedSpec } from '../../handlers/supervised.ts';
+import { withoutRefusalPrefix } from '../../serf/queries/answer.ts';
 import { pause, repeat, within } from '../../system/timers.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
@@ -151,7 +152,11 @@ export class DutyKeeper {
     try {
       this.#running?.context.cluster.respond(id, bytesOfText(JSON.stringify({ error })));
     } catch (thrown) {
-      log.write('WARN', 'agent', oneLine(`No answer to ${sourceNode}: ${messageOf(thrown)}`));
+      log.write(
+        'WARN',
+        'agent',
+        oneLine(`No answer to ${sourceNode}: ${messageOf(withoutRefusalPrefix(thrown))}`),
+      );
     }
   }
 

@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../events/event.ts';
 import type { LeftOut } from '../../events/renders.ts';
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../../system/time-slices.ts';
 import { BadValueError } from '../template/bad-value.ts';
 
 /** Names and tags come from other hosts, so a member whose values break a render must not block the file for the others. */

@@ -1,5 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../../system/time-slices.ts';
 
 /** Generators are resumed this many times between two pauses, because reading the clock costs more than resuming one. */
 const RESUMES_PER_STEP = 512;

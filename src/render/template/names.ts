@@ -1,5 +1,5 @@
 import { type Template, type Token, TypeGuards, Value } from 'liquidjs';
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../../system/time-slices.ts';
 import { evaluate } from './evaluate.ts';
 
 /** A variable that a template reads. */

@@ -10,7 +10,7 @@ import {
   type TopLevelToken,
   TypeGuards,
 } from 'liquidjs';
-import type { Steps } from '../steps.ts';
+import type { Steps } from '../../system/time-slices.ts';
 
 /**
  * Runs the liquidjs parser in small steps and in linear time. `Liquid.parse` cannot be paused, and it takes each token off the

@@ -1,6 +1,6 @@
 import { Liquid, LiquidError, type Template as LiquidTemplate, UndefinedVariableError } from 'liquidjs';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { runAtOnce, type Steps } from '../steps.ts';
+import { runAtOnce, type Steps } from '../../system/time-slices.ts';
 import { BadValueError } from './bad-value.ts';
 import { evaluate } from './evaluate.ts';
 import { FILTERS } from './filters.ts';

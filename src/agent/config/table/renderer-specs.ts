@@ -97,14 +97,16 @@ function commandOf(renderer: Renderer, step: Step): readonly string[] | undefine
 
 /** Two renderers of one file would undo each other; blocks of their own may share it. */
 function refuseSharedTargets(specs: readonly RendererSpec[]): void {
-  const firstByTarget = new Map<string, RendererSpec>();
+  const targets = new Map<string, { first: RendererSpec; byMarker: Map<string, RendererSpec> }>();
   for (const spec of specs) {
-    const other = firstByTarget.get(spec.target);
-    firstByTarget.set(spec.target, other ?? spec);
-    if (other === undefined) continue;
-    const apart =
-      other.block !== undefined && spec.block !== undefined && other.block.begin !== spec.block.begin;
-    if (apart && other.block?.end !== spec.block?.end) continue;
+    const target = targets.get(spec.target) ?? { first: spec, byMarker: new Map<string, RendererSpec>() };
+    targets.set(spec.target, target);
+    const { first, byMarker } = target;
+    const markers = spec.block === undefined ? [] : [`begin ${spec.block.begin}`, `end ${spec.block.end}`];
+    const isWholeFile = first.block === undefined || spec.block === undefined;
+    const other = isWholeFile ? first : markers.map((marker) => byMarker.get(marker)).find(Boolean);
+    for (const marker of markers) byMarker.set(marker, spec);
+    if (other === undefined || other === spec) continue;
     throw wrong(
       `Renderers '${other.name}' and '${spec.name}' both keep ${spec.target}: give each a 'block' with markers of its own`,
     );

@@ -1,6 +1,5 @@
 import { Liquid, Token } from 'liquidjs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { runAtOnce, runInSlices, type Steps } from '../../../../src/render/steps.ts';
 import { MAX_NESTING, parse } from '../../../../src/render/template/parse.ts';
 import {
   compileInSteps,
@@ -8,6 +7,7 @@ import {
   LONGEST_TEMPLATE,
 } from '../../../../src/render/template/template.ts';
 import { templateValues } from '../../../../src/render/template/values.ts';
+import { runAtOnce, runInSlices, type Steps } from '../../../../src/system/time-slices.ts';
 import { host } from '../samples.ts';
 
 const VALUES = templateValues({ self: host('a', 1), members: [host('a', 1)], vars: new Map() });
