@@ -513,8 +513,9 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
 describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
   'a silent member beside %s',
   (_name, binary, first) => {
-    it('is pinged, told of its suspicion, told of its death; and the node says when it leaves', async () => {
+    it('is pinged and told of its suspicion, gets gossip about its death only from Serf, and is told of a leave', async () => {
       const pair = await subjects(binary, first + 2);
+      const deaths = new Map<unknown, unknown>();
       const story = await same(pair, async (subject) => {
         const { peer } = subject;
         const plain = (heard: Heard | undefined): unknown => {
@@ -546,6 +547,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
           ({ type, body }) => type === m.MessageType.dead && body.node === 'raw',
           15_000,
         );
+        deaths.set(subject, plain(dead));
         const gone = await members(subject);
         await tell(subject, alive('raw', peer.ip, { incarnation: 2 }));
         peer.answers = true;
@@ -562,12 +564,14 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
           gossip: { ...gossip, wrap: undefined },
           suspect: { ...(plain(suspect) as object), wrap: suspect?.wrap, named },
           stream: { body: neutral(streamBody, subject), canonical: overStream?.canonical },
-          dead: plain(dead),
           left: plain(left),
           gone,
           back,
         };
       });
+      // reeve sends gossip to a dead member only after that member has answered a ping for its name.
+      expect(deaths.get(pair[0])).toMatchObject({ body: { from: NAME, incarnation: 1 } });
+      expect(deaths.get(pair[1])).toMatchObject({ type: undefined });
       expect(story).toMatchObject({
         ping: {
           type: m.MessageType.ping,
@@ -580,7 +584,6 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
           wrap: m.MessageType.crc,
         },
         stream: { canonical: true, body: { node: 'raw' } },
-        dead: { body: { from: NAME, incarnation: 1 } },
         left: { body: { from: NAME } },
         gone: [{ name: 'raw', state: 2 }, {}],
         back: [{ name: 'raw', state: 0 }, {}],

@@ -69,6 +69,8 @@ export interface Told {
   /** How often one of them heard that one faulty member failed, and that it is back; on average. */
   readonly fails: number;
   readonly returns: number;
+  /** Those of `fails` that repeat a failure after a held return (serf.md 15.4). */
+  readonly repeats: number;
 }
 
 type Rules = 'ours' | 'serf';
@@ -83,11 +85,16 @@ export function told(fault: Fault, members: number, seed: number, rules: Rules, 
   }));
   const bad = all.slice(0, faulty);
   const names = new Set(bad.map(({ name }) => name));
-  let [healthy, fails, returns] = [0, 0, 0];
+  let [healthy, fails, returns, repeats] = [0, 0, 0, 0];
+  const lastEvents = new Map<string, string>();
   cluster.watch({
     published(node, event) {
       if (names.has(node.name) || !('members' in event)) return;
       for (const { name } of event.members) {
+        const pair = `${node.name} ${name}`;
+        if (names.has(name) && event.type === 'member-failed' && lastEvents.get(pair) === event.type)
+          repeats += 1;
+        lastEvents.set(pair, event.type);
         if (event.type === 'member-failed' && !names.has(name)) healthy += 1;
         else if (event.type === 'member-failed') fails += 1;
         else if (event.type === 'member-join' && names.has(name)) returns += 1;
@@ -98,5 +105,5 @@ export function told(fault: Fault, members: number, seed: number, rules: Rules, 
   fault(cluster, bad, all);
   cluster.world.run(REST_MS);
   const pairs = bad.length * (members - bad.length);
-  return { healthy, fails: fails / pairs, returns: returns / pairs };
+  return { healthy, fails: fails / pairs, returns: returns / pairs, repeats: repeats / pairs };
 }
