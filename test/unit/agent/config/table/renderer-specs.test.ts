@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { mergeLayers } from '../../../../../src/agent/config/read/merge.ts';
 import { rendererSpecs } from '../../../../../src/agent/config/table/renderer-specs.ts';
 import { decodeConfig } from '../../../../support/decode-config.ts';
 
@@ -6,7 +7,8 @@ function specsOf(blocks: Record<string, object | undefined>) {
   const renderers = Object.fromEntries(
     Object.entries(blocks).map(([name, block]) => [name, { template: '/t', target: '/hosts', block }]),
   );
-  return rendererSpecs(decodeConfig('a.json', JSON.stringify({ renderers })).values.renderers!);
+  const layer = decodeConfig('a.json', JSON.stringify({ renderers }));
+  return rendererSpecs(mergeLayers([layer]).values.renderers);
 }
 
 describe('renderers that share a target', () => {
