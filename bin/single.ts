@@ -20,7 +20,7 @@ lendImport((url) => {
 });
 
 /** Undefined for what the build has not put there. */
-function carried(name: string): Buffer | undefined {
+function embedded(name: string): Buffer | undefined {
   try {
     return Buffer.from(getRawAsset(name) as ArrayBuffer);
   } catch {
@@ -30,8 +30,8 @@ function carried(name: string): Buffer | undefined {
 
 linker(
   (file) => {
-    const cachedData = carried(`${file}.${use}`);
-    return new Script((carried(file) as Buffer).toString('latin1'), {
+    const cachedData = embedded(`${file}.${use}`);
+    return new Script((embedded(file) as Buffer).toString('latin1'), {
       filename: file,
       ...(cachedData && { cachedData }),
       importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER,

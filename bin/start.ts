@@ -30,7 +30,7 @@ const IS_20 = process.version.startsWith('v20.');
  * more on optimizing it than that ever saves, so it is to wait fifteen times as long. Later releases count otherwise, and have a
  * cheaper compiler in between. It looks for garbage as soon as a start is over, and after a busy time once, not up to three times.
  */
-const FRUGAL = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000 --memory-reducer-single-gc' : ''}`;
+const LOW_MEMORY_FLAGS = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000 --memory-reducer-single-gc' : ''}`;
 /** What V8 has without them; the size follows from the first. */
 const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2 --gc-memory-reducer-start-delay-ms=8000${IS_20 ? ' --interrupt-budget=67584 --no-memory-reducer-single-gc' : ''}`;
 
@@ -52,7 +52,7 @@ function builtin(require: NodeJS.Require, name: string): unknown {
   try {
     return require(name);
   } finally {
-    setFlagsFromString(FRUGAL);
+    setFlagsFromString(LOW_MEMORY_FLAGS);
   }
 }
 
@@ -71,7 +71,7 @@ export function tune(): void {
   }
   // Sockets load these by themselves, when it is too late for what comes next.
   for (const name of ['cluster', 'dns', 'perf_hooks']) require(name);
-  setFlagsFromString(FRUGAL);
+  setFlagsFromString(LOW_MEMORY_FLAGS);
 }
 
 /** Handlers may be modules. Code that was compiled before cannot import by itself: it has lost where it belongs. */

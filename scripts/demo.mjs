@@ -6,12 +6,12 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { agent, Cast, installed, output } from './demo/cast.mjs';
+import { agent, DemoProcesses, installed, output } from './demo/cast.mjs';
 import { Show } from './demo/show.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main } from './lib/project.mjs';
 
 const ADDRESS = { alpha: '127.30.0.1', beta: '127.30.0.2', gamma: '127.30.0.3', delta: '127.30.0.4' };
-const EVERYBODY = Object.keys(ADDRESS);
+const ALL_NODES = Object.keys(ADDRESS);
 const NEW_ADDRESS = '127.30.0.5';
 const SEED = ADDRESS.alpha;
 /** Within this time every two nodes have exchanged all they know: the profile's push/pull interval twice, and some air. */
@@ -59,7 +59,7 @@ async function prepare() {
   chmodSync(files.reload, 0o755);
   process.env.PATH = `${process.env.PATH}:/usr/sbin`;
   const [serf, haproxy] = await Promise.all([installed('serf', 'version'), installed('haproxy', '-v')]);
-  return { folder, files, serf, haproxy, show: new Show(), cast: new Cast(folder) };
+  return { folder, files, serf, haproxy, show: new Show(), cast: new DemoProcesses(folder) };
 }
 
 /** The arguments that every node of the demo is started with, whichever program runs it. */
@@ -75,7 +75,7 @@ function nodeArgs({ files }, name, address, role) {
   ];
 }
 
-function startOurs(stage, name, address, role, more = []) {
+function startReeve(stage, name, address, role, more = []) {
   stage.show.command(
     `reeve run -node=${name} -bind=${address} -tag role=${role}${address === SEED ? '' : ` -join=${SEED}`}`,
   );
@@ -149,19 +149,19 @@ async function forming(stage) {
   const check = haproxy ? [] : ['-set', 'check=true'];
   const own = ['-set', 'max_removed=2', '-set', `reload=${files.reload}`, ...check];
   await addRecipe(stage, 'haproxy', `-target=${files.haproxy}`, ...own);
-  startOurs(stage, 'alpha', ADDRESS.alpha, 'lb', [`-config-dir=${files.conf}`]);
-  startOurs(stage, 'beta', ADDRESS.beta, 'web');
-  startOurs(stage, 'gamma', ADDRESS.gamma, 'web');
+  startReeve(stage, 'alpha', ADDRESS.alpha, 'lb', [`-config-dir=${files.conf}`]);
+  startReeve(stage, 'beta', ADDRESS.beta, 'web');
+  startReeve(stage, 'gamma', ADDRESS.gamma, 'web');
   show.line(`   To see it in a browser meanwhile: http://${SEED}:7470/`);
   if (serf) startSerf(stage, 'delta', ADDRESS.delta, 'web');
-  else startOurs(stage, 'delta', ADDRESS.delta, 'web');
-  const alive = Object.fromEntries(EVERYBODY.map((name) => [name, 'alive']));
+  else startReeve(stage, 'delta', ADDRESS.delta, 'web');
+  const alive = Object.fromEntries(ALL_NODES.map((name) => [name, 'alive']));
   // What gossip happens to miss among so few, the next push/pull brings.
-  await show.expect(`${EVERYBODY.length} members, all alive, as each sees it`, HEALED_S, async () => {
+  await show.expect(`${ALL_NODES.length} members, all alive, as each sees it`, HEALED_S, async () => {
     const views = await Promise.all(Object.values(ADDRESS).map((address) => membersAre(alive, address)));
     return views.every(Boolean);
   });
-  await show.expect('the hosts file lists every member', 15, lists(stage, 'hosts', ...EVERYBODY));
+  await show.expect('the hosts file lists every member', 15, lists(stage, 'hosts', ...ALL_NODES));
   await show.expect(
     'haproxy.cfg lists every web server',
     20,
@@ -176,7 +176,7 @@ async function telling(stage) {
   show.command(`reeve event -rpc-addr=${rpc(ADDRESS.beta)} -coalesce=false deploy v42`);
   show.output(await agent(rpc(ADDRESS.beta), 'event', '-coalesce=false', 'deploy', 'v42'));
   await Promise.all(
-    EVERYBODY.map((name) =>
+    ALL_NODES.map((name) =>
       show.expect(
         `the deploy handler of ${name} runs, with v42`,
         HEALED_S,
@@ -227,7 +227,7 @@ async function leaving(stage) {
 async function returning(stage) {
   const { show, files } = stage;
   show.section('It comes back at another address');
-  startOurs(stage, 'beta', NEW_ADDRESS, 'web');
+  startReeve(stage, 'beta', NEW_ADDRESS, 'web');
   // The name of a member that left is free at once; had it died, that would take half a minute.
   await show.expect('haproxy.cfg lists beta at its new address', 20, () =>
     textOf(files.haproxy).includes(`server beta ${NEW_ADDRESS}:`),
@@ -275,7 +275,7 @@ function summarise({ show, cast, files, serf, haproxy }) {
     `   ${show.results.length - failed.length} of ${show.results.length} expectations met in ${show.seconds().toFixed(0)} s.`,
   );
   if (failed.length === 0) return 0;
-  for (const name of EVERYBODY) {
+  for (const name of ALL_NODES) {
     show.section(`The last lines of ${name}`);
     show.output(cast.lastWords(name));
   }
@@ -294,7 +294,7 @@ await main(async () => {
     await leaving(stage);
     await returning(stage);
     await stage.show.expect('by now no deploy handler has run twice', 0, () =>
-      EVERYBODY.every((name) => textOf(stage.files.deploys(name)) === 'v42\n'),
+      ALL_NODES.every((name) => textOf(stage.files.deploys(name)) === 'v42\n'),
     );
     return summarise(stage);
   };

@@ -12,12 +12,12 @@ await main(async () => {
   await installIfNeeded();
   // Tests of the installed command run what is in dist/.
   await buildIfStale();
-  const words = process.argv.slice(2).filter((word) => word !== '--all');
-  const isChosen = words.some((word) => word.startsWith('--project') || existsSync(join(ROOT, word)));
+  const args = process.argv.slice(2).filter((word) => word !== '--all');
+  const isChosen = args.some((word) => word.startsWith('--project') || existsSync(join(ROOT, word)));
   const isAll = process.argv.includes('--all');
   return run(
     process.execPath,
-    [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...(isAll || isChosen ? [] : QUICK), ...words],
+    [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...(isAll || isChosen ? [] : QUICK), ...args],
     { env: { ...process.env, REEVE_TEST_BUILT: '1' } },
   );
 });

@@ -5,10 +5,10 @@ import { promisify } from 'node:util';
 import { AGENT } from '../lib/project.mjs';
 
 const execute = promisify(execFile);
-const COMMAND_LIMIT_MS = 10_000;
+const MAX_COMMAND_MS = 10_000;
 
 /** The processes of the demo: each started here, each ended here by its id. */
-export class Cast {
+export class DemoProcesses {
   #folder;
   #running = new Map();
 
@@ -68,7 +68,7 @@ export async function agent(rpcAddress, ...args) {
 /** What a program prints, whether it succeeds or not. */
 export async function output(program, args) {
   try {
-    return (await execute(program, args, { timeout: COMMAND_LIMIT_MS })).stdout;
+    return (await execute(program, args, { timeout: MAX_COMMAND_MS })).stdout;
   } catch (error) {
     return `${error.stdout ?? ''}${error.stderr ?? error.message}`;
   }
@@ -77,7 +77,7 @@ export async function output(program, args) {
 /** True when a program answers on this machine. */
 export async function installed(program, ...args) {
   try {
-    await execute(program, args, { timeout: COMMAND_LIMIT_MS });
+    await execute(program, args, { timeout: MAX_COMMAND_MS });
     return true;
   } catch {
     return false;

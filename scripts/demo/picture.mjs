@@ -17,8 +17,8 @@ const MARGIN = 18;
 const WIDTH = Math.ceil(COLUMNS * CHAR + 2 * MARGIN);
 const HEIGHT = ROWS * ROW + 2 * MARGIN;
 /** Waiting for something is shorter in the picture; reading is not. */
-const LONGEST_PAUSE_S = 1.6;
-const SHORTEST_PAUSE_S = 0.12;
+const MAX_PAUSE_S = 1.6;
+const MIN_PAUSE_S = 0.12;
 const LAST_S = 8;
 /** Where the demo keeps its files says nothing to those who watch. */
 const FOLDER = /\/\S*reeve-demo-\w+\//g;
@@ -57,7 +57,7 @@ function draw(lines) {
   let clock = 0;
   let before = shown[0]?.at ?? 0;
   const times = shown.map(({ at }) => {
-    clock += Math.min(Math.max(at - before, SHORTEST_PAUSE_S), LONGEST_PAUSE_S);
+    clock += Math.min(Math.max(at - before, MIN_PAUSE_S), MAX_PAUSE_S);
     before = at;
     return clock;
   });

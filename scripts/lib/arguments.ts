@@ -13,29 +13,29 @@ type Parsed<O extends Options> = ReturnType<
  *
  * @param words true where words that are no options make sense
  */
-export function readArguments<const O extends Options>(usage: string, options: O, words = false): Parsed<O> {
+export function readArguments<const O extends Options>(usage: string, options: O, args = false): Parsed<O> {
   const asked = process.argv.slice(2);
   if (asked.includes('--help') || asked.includes('-h')) {
     process.stdout.write(`${usage}\n`);
     process.exit(0);
   }
   try {
-    return parseArgs({ options, allowPositionals: words }) as Parsed<O>;
+    return parseArgs({ options, allowPositionals: args }) as Parsed<O>;
   } catch (error) {
     // What Node adds after the first sentence is about writing programs.
-    return misused(usage, messageOf(error).split('. ')[0] ?? '');
+    return exitWithUsage(usage, messageOf(error).split('. ')[0] ?? '');
   }
 }
 
-/** A whole number of at least `least`, or the end of the program with 2. */
-export function wholeNumber(usage: string, option: string, text: string, least: number): number {
+/** A whole number of at least `min`, or the end of the program with 2. */
+export function wholeNumber(usage: string, option: string, text: string, min: number): number {
   const value = Number(text);
-  if (text.trim() !== '' && Number.isSafeInteger(value) && value >= least) return value;
-  return misused(usage, `--${option} is a whole number from ${least} on, not '${text}'`);
+  if (text.trim() !== '' && Number.isSafeInteger(value) && value >= min) return value;
+  return exitWithUsage(usage, `--${option} is a whole number from ${min} on, not '${text}'`);
 }
 
 /** Says what is wrong with the arguments and how they are meant, and ends with 2. */
-export function misused(usage: string, why: string): never {
+export function exitWithUsage(usage: string, why: string): never {
   process.stderr.write(`${why}\n\n${usage}\n`);
   process.exit(2);
 }

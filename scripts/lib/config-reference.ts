@@ -11,7 +11,7 @@ import { formatDuration } from '../../src/base/duration.ts';
 
 /** The configuration reference page, made from the table so that it cannot be wrong. */
 
-const MERGE_WORDS: Readonly<Record<MergeRule, string>> = {
+const MERGE_LABELS: Readonly<Record<MergeRule, string>> = {
   'non-empty': 'a later value wins unless it is empty',
   'non-zero': 'a later value wins unless it is 0',
   positive: 'a later value above 0 wins',
@@ -21,7 +21,7 @@ const MERGE_WORDS: Readonly<Record<MergeRule, string>> = {
   last: 'the last value given wins',
 };
 
-const TYPE_WORDS: Readonly<Record<ValueType['type'], string>> = {
+const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
   string: 'text',
   bool: 'boolean',
   int: 'integer',
@@ -113,7 +113,7 @@ export function configReference(): string {
 function section(key: ConfigKey): readonly string[] {
   const spec = specOf(key);
   const facts = [
-    `- Type: ${TYPE_WORDS[spec.type]}. Default: ${defaultText(spec)}.`,
+    `- Type: ${TYPE_LABELS[spec.type]}. Default: ${defaultText(spec)}.`,
     ...(spec.choices === undefined
       ? []
       : [`- One of ${spec.choices.map((word) => `\`${word}\``).join(', ')}.`]),
@@ -121,7 +121,7 @@ function section(key: ConfigKey): readonly string[] {
       ? []
       : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (the opposite)' : ''}.`]),
     ...(spec.env === undefined ? [] : [`- Environment: \`${spec.env}\`.`]),
-    `- Several sources: ${MERGE_WORDS[spec.merge]}.`,
+    `- Several sources: ${MERGE_LABELS[spec.merge]}.`,
     ...(spec.reloadable ? ['- *Reload*: applied by SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
     ...(spec.own ? ['- Serf has no such key.'] : []),
@@ -147,7 +147,7 @@ function fieldRows(fields: BlockFields, prefix: string): readonly string[] {
     const type =
       field.type === 'string' && field.choices !== undefined
         ? field.choices.join(', ')
-        : TYPE_WORDS[field.type];
+        : TYPE_LABELS[field.type];
     return [`| \`${prefix}${name}\` | ${type} | ${fieldDefault(field)} | ${field.doc} |`, ...inner];
   });
 }

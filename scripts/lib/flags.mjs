@@ -36,7 +36,7 @@ function joined(host, port) {
  * An address for an agent bound to `bind`: the same loopback address, and as far from `usual` as its gossip port is from 7946,
  * so that agents that do not collide there do not collide here. Never an address other hosts reach.
  */
-function addressBeside(bind, usual) {
+function defaultAddressFor(bind, usual) {
   const { host, port } = hostAndPort(bind, GOSSIP_PORT);
   const own = usual + (port - GOSSIP_PORT);
   return joined(isLoopback(host) ? host : '127.0.0.1', own > 0 && own < 65_536 ? own : usual);
@@ -44,12 +44,12 @@ function addressBeside(bind, usual) {
 
 /** Where an agent bound to `bind` takes commands. */
 export function rpcAddress(bind) {
-  return addressBeside(bind, RPC_PORT);
+  return defaultAddressFor(bind, RPC_PORT);
 }
 
 /** Where it shows its page. */
 export function httpAddress(bind) {
-  return addressBeside(bind, HTTP_PORT);
+  return defaultAddressFor(bind, HTTP_PORT);
 }
 
 /** A name for an agent that was given none: `one` for the first, one made of its address for the others. */

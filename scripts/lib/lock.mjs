@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const RETRY_MS = 100;
-const SAY_SO_MS = 3_000;
-const GIVE_UP_MS = 10 * 60_000;
+const WAIT_NOTICE_MS = 3_000;
+const TIMEOUT_MS = 10 * 60_000;
 
 /** True while a process with this id exists, whoever owns it. */
 export function isRunning(pid) {
@@ -33,7 +33,7 @@ function holderOf(path) {
 export async function withLock(path, work) {
   mkdirSync(dirname(path), { recursive: true });
   const began = Date.now();
-  let said = false;
+  let hasWarned = false;
   for (;;) {
     try {
       writeFileSync(path, `${process.pid}\n`, { flag: 'wx' });
@@ -45,9 +45,9 @@ export async function withLock(path, work) {
     if (Number.isInteger(holder) && !isRunning(holder)) rmSync(path, { force: true });
     else {
       const waitedMs = Date.now() - began;
-      if (waitedMs > GIVE_UP_MS) throw new Error(`${path} is still held by process ${holder}`);
-      if (waitedMs > SAY_SO_MS && !said) {
-        said = true;
+      if (waitedMs > TIMEOUT_MS) throw new Error(`${path} is still held by process ${holder}`);
+      if (waitedMs > WAIT_NOTICE_MS && !hasWarned) {
+        hasWarned = true;
         process.stderr.write(
           `Waiting for process ${holder}, which builds or installs (or remove ${path})...\n`,
         );

@@ -29,7 +29,7 @@ interface Component {
   readonly [field: string]: unknown;
 }
 
-interface Bill {
+interface Sbom {
   readonly metadata: { readonly [field: string]: unknown };
   readonly components: readonly Component[];
   readonly dependencies: readonly { readonly ref: string; readonly dependsOn: readonly string[] }[];
@@ -41,7 +41,7 @@ export function billOfMaterials(runtime: Runtime, date: number): string {
   const words = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only'];
   const all = JSON.parse(
     execFileSync('npm', words, { cwd: ROOT, encoding: 'utf8', maxBuffer: 1 << 26 }),
-  ) as Bill;
+  ) as Sbom;
   const notices = readFileSync(join(ROOT, 'dist/LICENSES.txt'), 'utf8');
   const bundled = new Set(
     [...notices.matchAll(/^(\S+) (\d\S*) \(/gm)].map(([, name, version]) => `${name}@${version}`),

@@ -87,6 +87,6 @@ await main(async () => {
 function dateOfSources(): number {
   const given = process.env['SOURCE_DATE_EPOCH'];
   if (given !== undefined) return Number(given);
-  const words = ['log', '-1', '--format=%ct'];
-  return Number(execFileSync('git', words, { cwd: ROOT, encoding: 'utf8' }));
+  const args = ['log', '-1', '--format=%ct'];
+  return Number(execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }));
 }

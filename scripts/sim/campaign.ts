@@ -38,7 +38,7 @@ const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
 
 const PROGRESS_MS = 5_000;
 /** Failing seeds made smaller at the end. */
-const SHRINK_LIMIT = 5;
+const MAX_SHRUNK_SEEDS = 5;
 /** A query in the calm is not repeated, so gossip may miss a few. */
 const REACHED_SHARE = 0.98;
 
@@ -54,7 +54,7 @@ let asked = 0;
 let answered = 0;
 let faults: FaultCounts | undefined;
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
@@ -74,7 +74,7 @@ function take(report: SeedReport): void {
     `${JSON.stringify({ seed: report.seed, violations: report.violations })}\n`,
   );
   const [first] = report.violations;
-  say(`seed ${report.seed} (${report.size} nodes): ${first?.check}: ${first?.text.slice(0, 300)}`);
+  print(`seed ${report.seed} (${report.size} nodes): ${first?.check}: ${first?.text.slice(0, 300)}`);
 }
 
 function percentile(sorted: readonly number[], share: number): string {
@@ -90,30 +90,30 @@ function* seeds(): Generator<number, undefined> {
 function stop(): void {
   if (isStopped) return;
   isStopped = true;
-  say('ending with the seeds under way');
+  print('ending with the seeds under way');
 }
 
 /** How long the rest takes at this rate. */
-function rest(rate: number): string {
+function remainingTime(rate: number): string {
   if (count === Number.POSITIVE_INFINITY) return 'until Ctrl-C';
   return rate === 0 ? 'time to go unknown' : `${Math.round((count - done) / rate)} s to go`;
 }
 
 /** Every fault and how often it fired; returns those that never did. */
-function tellFaults(counts: FaultCounts): string[] {
-  say('\nfault              fired        what it is');
+function printFaults(counts: FaultCounts): string[] {
+  print('\nfault              fired        what it is');
   for (const name of FAULT_NAMES) {
-    say(`${name.padEnd(17)} ${String(counts[name]).padStart(8)}        ${FAULTS[name]}`);
+    print(`${name.padEnd(17)} ${String(counts[name]).padStart(8)}        ${FAULTS[name]}`);
   }
   return FAULT_NAMES.filter((name) => counts[name] === 0);
 }
 
-function tellSmall(report: SeedReport): void {
+function printShrunk(report: SeedReport): void {
   const small = shrink(scenarioOf(report.seed), failsLike(brokenChecks(report)));
-  say(
+  print(
     `\nseed ${report.seed} in short: ${small.size} nodes, ${small.steps.length} steps. Replay: npm run sim -- --seed ${report.seed}`,
   );
-  say(JSON.stringify(small));
+  print(JSON.stringify(small));
   appendFileSync(values.failures, `${JSON.stringify({ seed: report.seed, small })}\n`);
 }
 
@@ -123,26 +123,26 @@ async function main(): Promise<void> {
     const rate = (1000 * done) / (performance.now() - started);
     const share = count === Number.POSITIVE_INFINITY ? `${done}` : `${done} of ${count}`;
     process.stderr.write(
-      `${share} seeds, ${failures.length} failed, ${rate.toFixed(1)} a second, ${rest(rate)}\n`,
+      `${share} seeds, ${failures.length} failed, ${rate.toFixed(1)} a second, ${remainingTime(rate)}\n`,
     );
   }, PROGRESS_MS);
   await runSeeds(seeds(), jobs, take).finally(() => clearInterval(progress));
   takes.sort((a, b) => a - b);
   const seconds = (performance.now() - started) / 1000;
-  say(
+  print(
     `\n${done} seeds from ${from}, ${failures.length} failed; ${nodes} nodes, ${(virtualMs / 3_600_000).toFixed(1)} virtual hours ` +
       `in ${seconds.toFixed(0)} s (${(cpuMs / done / 1000).toFixed(3)} CPU s a seed)`,
   );
-  say(
+  print(
     `convergence after chaos: median ${percentile(takes, 0.5)}, 99 % ${percentile(takes, 0.99)}, ` +
       `longest ${percentile(takes, 1)}; queries in the calm answered: ${answered} of ${asked}`,
   );
-  const silent = faults === undefined ? ['every fault'] : tellFaults(faults);
-  if (silent.length > 0) say(`\nnever fired: ${silent.join(', ')}; a longer campaign is needed`);
+  const silent = faults === undefined ? ['every fault'] : printFaults(faults);
+  if (silent.length > 0) print(`\nnever fired: ${silent.join(', ')}; a longer campaign is needed`);
   if (answered < REACHED_SHARE * asked)
-    say(`\ntoo few queries in the calm were answered: ${answered} of ${asked}`);
-  if (!values['no-shrink']) for (const report of failures.slice(0, SHRINK_LIMIT)) tellSmall(report);
-  if (failures.length > 0) say(`\nfailing seeds: ${failures.map(({ seed }) => seed).join(' ')}`);
+    print(`\ntoo few queries in the calm were answered: ${answered} of ${asked}`);
+  if (!values['no-shrink']) for (const report of failures.slice(0, MAX_SHRUNK_SEEDS)) printShrunk(report);
+  if (failures.length > 0) print(`\nfailing seeds: ${failures.map(({ seed }) => seed).join(' ')}`);
   const isGood = failures.length === 0 && silent.length === 0 && answered >= REACHED_SHARE * asked;
   process.exitCode = isGood ? 0 : 1;
 }

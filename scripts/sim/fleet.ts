@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import type { SeedReport } from './seed.ts';
 
 /** Seeds a worker has in hand at a time: one to run, one to go on with. */
-const IN_HAND = 2;
+const SEEDS_IN_FLIGHT = 2;
 
 /**
  * Runs seeds in `jobs` processes and gives each report to `take`, in the order they end. Rejects when a worker dies; the
@@ -23,7 +23,7 @@ function runWorker(seeds: Iterator<number>, take: (report: SeedReport) => void):
   });
   const inHand = new Set<number>();
   const feed = (): void => {
-    while (inHand.size < IN_HAND) {
+    while (inHand.size < SEEDS_IN_FLIGHT) {
       const next = seeds.next();
       if (next.done === true) {
         worker.stdin.end();

@@ -4,7 +4,7 @@ import { scenarioOf } from '../../test/sim/campaign/generate.ts';
 import { narrate } from '../../test/sim/campaign/narrate.ts';
 import { runScenario } from '../../test/sim/campaign/run.ts';
 import type { Scenario } from '../../test/sim/campaign/scenario.ts';
-import { misused, readArguments, wholeNumber } from '../lib/arguments.ts';
+import { exitWithUsage, readArguments, wholeNumber } from '../lib/arguments.ts';
 
 /** Replays one run of a campaign, or a scenario in a file. Ends with 1 when a rule was broken. */
 
@@ -22,7 +22,7 @@ const { values } = readArguments(USAGE, {
   log: { type: 'boolean', default: false },
 });
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
@@ -30,7 +30,7 @@ function fromFile(path: string): Scenario {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as Scenario;
   } catch (error) {
-    return misused(USAGE, `--scenario ${path} cannot be read: ${messageOf(error)}`);
+    return exitWithUsage(USAGE, `--scenario ${path} cannot be read: ${messageOf(error)}`);
   }
 }
 
@@ -42,20 +42,21 @@ function chosen(): Scenario {
 
 const scenario = chosen();
 const { steps, ...rest } = scenario;
-say(JSON.stringify(rest));
-for (const { at, action } of steps) say(`${(at / 1000).toFixed(3).padStart(9)} ${JSON.stringify(action)}`);
+print(JSON.stringify(rest));
+for (const { at, action } of steps) print(`${(at / 1000).toFixed(3).padStart(9)} ${JSON.stringify(action)}`);
 const result = runScenario(scenario, {
   log: values.log,
   prepare: (stage) => {
-    if (values.trace || values.log) narrate(stage, say, values.log);
+    if (values.trace || values.log) narrate(stage, print, values.log);
   },
 });
 const { convergedMs, boundMs, violations, hash, virtualMs } = result;
 const converged = convergedMs === undefined ? 'never' : `${(convergedMs / 1000).toFixed(1)} s after calm`;
-say(
+print(
   `\nconverged ${converged} (bound ${(boundMs / 1000).toFixed(0)} s), ${(virtualMs / 1000).toFixed(0)} virtual seconds`,
 );
-say(`digest ${hash}`);
-for (const { at, check, text } of violations) say(`${(at / 1000).toFixed(3).padStart(9)} ${check}: ${text}`);
-say(violations.length === 0 ? 'no rule broken' : `${violations.length} violations`);
+print(`digest ${hash}`);
+for (const { at, check, text } of violations)
+  print(`${(at / 1000).toFixed(3).padStart(9)} ${check}: ${text}`);
+print(violations.length === 0 ? 'no rule broken' : `${violations.length} violations`);
 process.exitCode = violations.length === 0 ? 0 : 1;

@@ -44,7 +44,7 @@ export function addressOf(path: string): string {
 }
 
 /** The way from one page of the site to another file of it. */
-export function wayTo(from: string, to: string): string {
+export function relativePath(from: string, to: string): string {
   return posix.relative(posix.dirname(from), to) || posix.basename(to);
 }
 
@@ -91,13 +91,13 @@ function linkFrom(path: string, link: string, pages: ReadonlyMap<string, string>
   const file = posix.join(posix.dirname(path), decodeURI(name));
   const page = [file, posix.join(file, 'README.md')].find((each) => pages.has(each));
   const tail = anchor === undefined ? '' : `#${anchor}`;
-  if (page !== undefined) return `${wayTo(addressOf(path), addressOf(page))}${tail}`;
+  if (page !== undefined) return `${relativePath(addressOf(path), addressOf(page))}${tail}`;
   const place = join(ROOT, file);
   if (!existsSync(place) || statSync(place).isDirectory()) {
     throw new Error(`${path} links to ${link}, which the site does not have`);
   }
   files.push(file);
-  return `${wayTo(addressOf(path), file)}${tail}`;
+  return `${relativePath(addressOf(path), file)}${tail}`;
 }
 
 /** Gives each heading its anchor, and collects the text below it. */

@@ -1,6 +1,14 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { addressOf, type Rendered, ROOT, renderPage, type Section, type Source, wayTo } from './markdown.ts';
+import {
+  addressOf,
+  type Rendered,
+  ROOT,
+  relativePath,
+  renderPage,
+  type Section,
+  type Source,
+} from './markdown.ts';
 
 /**
  * The documentation as a site that needs neither a server nor a network: pages, one style, and a search that is loaded with the
@@ -103,7 +111,7 @@ function pageText(
   menu: ReadonlyMap<string, readonly Entry[]>,
 ): string {
   const address = addressOf(path);
-  const way = (to: string): string => wayTo(address, to);
+  const way = (to: string): string => relativePath(address, to);
   const title = sections[0]?.title ?? 'reeve';
   const groups = [...menu].map(([heading, entries]) => {
     const links = entries.map((entry) => {

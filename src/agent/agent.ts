@@ -9,15 +9,15 @@ import type { MetricsHub } from './metrics/hub.ts';
 import { startMetrics } from './metrics/start.ts';
 import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
-import { lookForMembers, placesToTry } from './search/search.ts';
+import { joinAddresses, startDiscovery } from './search/search.ts';
 import { type SignalSource, supervise } from './system/signals.ts';
-import { type AgentWorld, processWorld } from './world.ts';
+import { type ProcessHost, processHost } from './world.ts';
 
 /** What one run of the agent shares between its steps. */
 interface Run {
   /** As typed, so that a reload can read them again. */
   readonly flags: readonly GivenFlag[];
-  readonly world: AgentWorld;
+  readonly world: ProcessHost;
   readonly ui: Announcer;
   readonly log: AgentLog;
   readonly metrics: MetricsHub | undefined;
@@ -32,7 +32,7 @@ interface Run {
  */
 export async function runAgent(
   flags: readonly GivenFlag[],
-  world: AgentWorld = processWorld(),
+  world: ProcessHost = processHost(),
 ): Promise<number> {
   let ui = announcer(world.out, world.err);
   const controller = new AbortController();
@@ -52,7 +52,7 @@ export async function runAgent(
     closing.push(() => metrics?.close());
     return await runWith(checked.settings, { flags, world, ui, log, metrics, until: controller.signal });
   } catch (error) {
-    tell(error, world, ui);
+    reportError(error, world, ui);
     return 1;
   } finally {
     controller.abort();
@@ -63,7 +63,7 @@ export async function runAgent(
 /** The log goes to syslog too, from its first line on, where that is asked for. */
 function startSyslog({ syslogFacility: facility }: AgentSettings, log: AgentLog): Syslog | undefined {
   if (facility === undefined) return undefined;
-  const syslog = new Syslog({ facility, onTrouble: (text) => log.write('WARN', 'agent', text) });
+  const syslog = new Syslog({ facility, onError: (text) => log.write('WARN', 'agent', text) });
   log.tapInto(syslog);
   return syslog;
 }
@@ -80,11 +80,11 @@ async function runWith(settings: AgentSettings, run: Run): Promise<number> {
     background.abort();
     const stopped = agent.stop(code === 0).then(() => code);
     // Handlers may take long to finish. A further signal means that they shall not be waited for.
-    const impatient = signals.arrived().then(async () => {
-      await agent.endHandlers();
+    const secondSignal = signals.arrived().then(async () => {
+      await agent.stopHandlers();
       return 1;
     });
-    code = await (code === 0 ? Promise.race([stopped, impatient]) : stopped);
+    code = await (code === 0 ? Promise.race([stopped, secondSignal]) : stopped);
   }
   return code;
 }
@@ -103,7 +103,7 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
   log.open();
   void run.world.manager?.ready((text) => log.write('WARN', 'agent', text), run.until);
   run.world.tidy?.(() => agent.cluster.peerHealth().live, run.until);
-  lookForMembers(agent, run);
+  startDiscovery(agent, run);
   return await superviseAgent(agent, signals, run);
 }
 
@@ -113,7 +113,7 @@ async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   const { start_join: addresses, replay_on_join: replay } = agent.settings.config.values;
   if (addresses.length === 0) return;
   ui.heading(`Joining cluster...(replay: ${replay})`);
-  const count = await agent.join(await placesToTry(addresses, run), replay);
+  const count = await agent.join(await joinAddresses(addresses, run), replay);
   ui.detail(`Join completed. Synced with ${count} initial agents`);
 }
 
@@ -136,7 +136,7 @@ function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): P
     leave: () => agent.leave(),
     reload: () => reload({ agent, started, log, ui, load }),
     dumpMetrics: () => {
-      for (const [name, value] of agent.figures()) world.err.line(`${name}: ${value}`);
+      for (const [name, value] of agent.metrics()) world.err.line(`${name}: ${value}`);
       if (metrics !== undefined) world.err.line(`metrics-dropped: ${metrics.dropped}`);
     },
     sleep: (ms) => world.sleep(ms, until),
@@ -144,7 +144,7 @@ function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): P
 }
 
 /** A bad flag is reported in Go's words, everything else as an announcement. */
-function tell(error: unknown, world: AgentWorld, ui: Announcer): void {
+function reportError(error: unknown, world: ProcessHost, ui: Announcer): void {
   if (error instanceof CodedError && error.code === 'ERR_FLAG') world.err.line(error.message);
   else if (error instanceof CodedError) ui.error(error.message.replace(/\n+$/, '\n'));
   else ui.error(`internal error: ${error instanceof Error ? error.stack : messageOf(error)}`);

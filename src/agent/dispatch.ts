@@ -4,7 +4,7 @@ import { DUTY_QUERY } from '../events/duties.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { AgentContext } from './context.ts';
-import type { DutyKeeper } from './duties/keeper.ts';
+import type { DutyManager } from './duties/keeper.ts';
 import type { Renderers } from './parts/renderers.ts';
 import { answerMaint, maintQuery } from './service/maintenance.ts';
 
@@ -12,35 +12,35 @@ import { answerMaint, maintQuery } from './service/maintenance.ts';
 const EVENT_CAPACITY = 4_096;
 
 /** Who hears of events, or is woken by them. */
-interface EventTakers {
+interface EventConsumers {
   readonly handlers: HandlerRunner;
   readonly renderers: Renderers;
   readonly maintenance: Maintenance;
-  readonly duties: DutyKeeper;
+  readonly duties: DutyManager;
 }
 
 /** Hands every event of the cluster to the handlers, and wakes the renderers, until the cluster ends. */
 export async function dispatchEvents(
   context: AgentContext,
-  { handlers, renderers, maintenance, duties }: EventTakers,
+  { handlers, renderers, maintenance, duties }: EventConsumers,
 ): Promise<void> {
   const { cluster, log, history } = context;
-  const tell = (level: TraceLevel, what: string, event: ClusterEvent): void =>
+  const logEvent = (level: TraceLevel, what: string, event: ClusterEvent): void =>
     log.note({ level, source: 'agent', message: `${what}: ${describeEvent(event)}` });
   const events = cluster.subscribe({
     capacity: EVENT_CAPACITY,
     overflow: 'drop-oldest',
-    onDrop: (event) => tell('WARN', 'Dropped event', event),
+    onDrop: (event) => logEvent('WARN', 'Dropped event', event),
   });
   for await (const event of events) {
-    tell('INFO', 'Received event', event);
+    logEvent('INFO', 'Received event', event);
     history.event(event);
     const asked = maintQuery(event);
     if (asked !== undefined) void answerMaint(context, maintenance, asked);
     else if (event.type === 'query' && event.name === DUTY_QUERY) duties.answer(event);
     else handlers.dispatch(event);
     if (event.type === 'user' || event.type === 'query') continue;
-    renderers.poke();
-    duties.look();
+    renderers.wake();
+    duties.evaluate();
   }
 }

@@ -94,10 +94,10 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   } catch (error) {
     ui.error(`Failed to update tags: ${messageOf(error)}`);
   }
-  tell(plan, needsRestart, log);
+  logReload(plan, needsRestart, log);
 }
 
-function tell(plan: ReloadPlan, needsRestart: readonly ConfigKey[], log: Pick<AgentLog, 'write'>): void {
+function logReload(plan: ReloadPlan, needsRestart: readonly ConfigKey[], log: Pick<AgentLog, 'write'>): void {
   const applied = plan.applied.length === 0 ? 'nothing' : plan.applied.join(', ');
   log.write('INFO', 'agent', `reloaded: ${applied} (${plan.unchanged.length} keys unchanged)`);
   log.write('DEBUG', 'agent', `unchanged by the reload: ${plan.unchanged.join(', ')}`);

@@ -1,14 +1,14 @@
 import { messageOf } from '../base/errors.ts';
 import type { Maintenance } from '../checks/maintenance.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
-import { RollCall } from '../policy/roll-call.ts';
+import { ReachabilitySweep } from '../policy/roll-call.ts';
 import { type PreparedRenderer, prepareRenderer } from '../render/runner.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import type { AgentSettings } from './config/settings.ts';
 import type { AgentContext } from './context.ts';
 import { dispatchEvents } from './dispatch.ts';
-import { DutyKeeper } from './duties/keeper.ts';
+import { DutyManager } from './duties/keeper.ts';
 import type { Announcer } from './log/output.ts';
 import { AgentTags } from './parts/agent-tags.ts';
 import { agentBackend } from './parts/backend.ts';
@@ -18,7 +18,7 @@ import { startHandlers } from './parts/handlers.ts';
 import { HistoryRecorder } from './parts/history.ts';
 import { startHttp } from './parts/http.ts';
 import { httpBackend } from './parts/http-backend.ts';
-import { OwnNetwork } from './parts/own-network.ts';
+import { NetworkMonitor } from './parts/own-network.ts';
 import { Renderers } from './parts/renderers.ts';
 import { startRpc } from './parts/rpc.ts';
 import { type Mdns, startMdns } from './search/mdns/mdns.ts';
@@ -43,7 +43,7 @@ interface Lifecycle {
 }
 
 interface Served {
-  readonly duties: DutyKeeper;
+  readonly duties: DutyManager;
   readonly maintenance: Maintenance;
 }
 
@@ -107,8 +107,8 @@ export class RunningAgent {
   }
 
   /** Addresses of this cluster's agents that multicast DNS has found. */
-  heardNearby(): readonly string[] {
-    return this.#parts.mdns?.heard ?? [];
+  mdnsPeers(): readonly string[] {
+    return this.#parts.mdns?.discovered ?? [];
   }
 
   async leave(): Promise<void> {
@@ -122,7 +122,7 @@ export class RunningAgent {
   }
 
   /** Counters and statistics, for people. */
-  figures(): ReadonlyMap<string, string | number> {
+  metrics(): ReadonlyMap<string, string | number> {
     return new Map<string, string | number>([
       ...this.cluster.stats(),
       ...this.cluster.counters(),
@@ -159,7 +159,7 @@ export class RunningAgent {
     const { context, duties, checks, handlers, renderers, mdns } = this.#parts;
     // While the others can still hear who owns what.
     await duties.release();
-    const ended = graceful ? undefined : this.endHandlers();
+    const ended = graceful ? undefined : this.stopHandlers();
     context.log.write('INFO', 'agent', 'requesting serf shutdown');
     await mdns?.close();
     await checks.stop();
@@ -172,7 +172,7 @@ export class RunningAgent {
   }
 
   /** Ends the handlers that run, also while a graceful stop waits for them. */
-  async endHandlers(): Promise<void> {
+  async stopHandlers(): Promise<void> {
     this.#parts.duties.abandon();
     await this.#parts.handlers.abort();
   }
@@ -199,7 +199,7 @@ async function startNode(
   const tags = new AgentTags({ tags: state.tags, protocolVersion, file, warn });
   cleanups.push(() => tags.close());
   const maintenance = maintenanceOf(settings, { world, log, history }, tags);
-  const duties = new DutyKeeper(settings, { world, log, history }, tags);
+  const duties = new DutyManager(settings, { world, log, history }, tags);
   const checks = new AgentChecks(settings, { world, log, history }, tags);
   cleanups.push(
     () => maintenance.close(),
@@ -223,12 +223,12 @@ async function startNode(
     },
   );
   cleanups.push(() => cluster.shutdown());
-  const rollCall = new RollCall(
+  const reachability = new ReachabilitySweep(
     (name, answered) => cluster.ping(name, answered),
     () => cluster.peerHealth().detours,
   );
   const inForce = (): AgentSettings => lifecycle.settings;
-  const context: AgentContext = { world, log, metrics, cluster, rollCall, history, settings: inForce };
+  const context: AgentContext = { world, log, metrics, cluster, reachability, history, settings: inForce };
   tags.publishTo((changed) => cluster.setTags(changed));
   return { context, tags, maintenance, duties, checks };
 }
@@ -243,7 +243,7 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   void dispatchEvents(context, { handlers, renderers, maintenance, duties });
   duties.begin({ context, handlers });
   checks.start(handlers);
-  const network = new OwnNetwork(context);
+  const network = new NetworkMonitor(context);
   network.start();
   /** Servers that count what they drop, once they run. */
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];

@@ -1,5 +1,5 @@
 import type { Environment } from '../system/programs.ts';
-import { pause } from '../system/timers.ts';
+import { sleep } from '../system/timers.ts';
 import { type ConfigHost, systemHost } from './config/host.ts';
 import { isJournal } from './log/journal.ts';
 import { type LineWriter, processWriter, writerAfter } from './log/output.ts';
@@ -8,7 +8,7 @@ import { ServiceManager } from './system/service-manager.ts';
 import { processSignals, type SignalSource } from './system/signals.ts';
 
 /** What the agent takes from its process; tests bring their own. */
-export interface AgentWorld {
+export interface ProcessHost {
   readonly env: Environment;
   /** Numeric user id; -1 where there is none. */
   readonly uid: number;
@@ -31,7 +31,7 @@ export interface AgentWorld {
 }
 
 /** The process itself. */
-export function processWorld(page?: AgentWorld['page']): AgentWorld {
+export function processHost(page?: ProcessHost['page']): ProcessHost {
   const out = processWriter(process.stdout);
   const err = writerAfter(out, processWriter(process.stderr));
   // Also the last words of an agent that breaks.
@@ -46,7 +46,7 @@ export function processWorld(page?: AgentWorld['page']): AgentWorld {
     host: systemHost,
     now: () => new Date(),
     signals: processSignals,
-    sleep: (ms, signal) => pause(ms, { signal, ref: false }),
+    sleep: (ms, signal) => sleep(ms, { signal, ref: false }),
     tidy: collectWhenQuiet,
     manager: ServiceManager.take(process.env),
   };

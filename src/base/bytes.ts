@@ -23,7 +23,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
  */
 export function ownPages(length: number): Buffer<ArrayBuffer> {
   // The types of the language do not know the second argument yet.
-  const Growing = ArrayBuffer as new (length: number, most: { maxByteLength: number }) => ArrayBuffer;
+  const Growing = ArrayBuffer as new (length: number, max: { maxByteLength: number }) => ArrayBuffer;
   return Buffer.from(new Growing(length, { maxByteLength: length }));
 }
 

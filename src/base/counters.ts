@@ -34,7 +34,7 @@ export class Counters {
   }
 
   /** Adds one, and tells it as it happens: for counters that Serf's metrics have under the same name. */
-  tell(name: string): void {
+  addAndEmit(name: string): void {
     this.add(name);
     this.metrics?.count(name, 1);
   }

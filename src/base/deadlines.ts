@@ -20,7 +20,7 @@ export interface DeadlineSlot {
   cancel(): boolean;
 }
 
-const NOWHERE = -1;
+const NOT_IN_HEAP = -1;
 
 /**
  * An indexed binary heap of named deadlines. Cancelling really removes, so nothing stale ever fires; equal instants
@@ -48,7 +48,7 @@ export class Deadlines {
       this.#settle(known);
       return;
     }
-    const entry: Entry = { key, at, order: this.#order, due, index: NOWHERE };
+    const entry: Entry = { key, at, order: this.#order, due, index: NOT_IN_HEAP };
     this.#byKey.set(key, entry);
     this.#add(entry);
   }
@@ -56,22 +56,22 @@ export class Deadlines {
   /** Sets a deadline that nobody will move or cancel. */
   once(at: Millis, due: Deadline): void {
     this.#order += 1;
-    this.#add({ key: undefined, at, order: this.#order, due, index: NOWHERE });
+    this.#add({ key: undefined, at, order: this.#order, due, index: NOT_IN_HEAP });
   }
 
   /** A deadline without a name, not yet set. */
   slot(due: Deadline): DeadlineSlot {
-    const entry: Entry = { key: undefined, at: 0, order: 0, due, index: NOWHERE };
+    const entry: Entry = { key: undefined, at: 0, order: 0, due, index: NOT_IN_HEAP };
     return {
       set: (at) => {
         this.#order += 1;
         entry.at = at;
         entry.order = this.#order;
-        if (entry.index === NOWHERE) this.#add(entry);
+        if (entry.index === NOT_IN_HEAP) this.#add(entry);
         else this.#settle(entry);
       },
       cancel: () => {
-        if (entry.index === NOWHERE) return false;
+        if (entry.index === NOT_IN_HEAP) return false;
         this.#remove(entry);
         return true;
       },
@@ -108,35 +108,35 @@ export class Deadlines {
   #add(entry: Entry): void {
     entry.index = this.#heap.length;
     this.#heap.push(entry);
-    this.#rise(entry);
-    this.#look();
+    this.#siftUp(entry);
+    this.#updateNext();
   }
 
   #remove(entry: Entry): void {
     if (entry.key !== undefined) this.#byKey.delete(entry.key);
     const { index } = entry;
-    entry.index = NOWHERE;
+    entry.index = NOT_IN_HEAP;
     const last = this.#heap.pop() as Entry;
     if (last !== entry) {
       last.index = index;
       this.#heap[last.index] = last;
-      this.#rise(last);
-      this.#sink(last);
+      this.#siftUp(last);
+      this.#siftDown(last);
     }
-    this.#look();
+    this.#updateNext();
   }
 
-  #look(): void {
+  #updateNext(): void {
     this.#next = this.#heap[0]?.at ?? Number.POSITIVE_INFINITY;
   }
 
   #settle(entry: Entry): void {
-    this.#rise(entry);
-    this.#sink(entry);
-    this.#look();
+    this.#siftUp(entry);
+    this.#siftDown(entry);
+    this.#updateNext();
   }
 
-  #rise(entry: Entry): void {
+  #siftUp(entry: Entry): void {
     while (entry.index > 0) {
       const parent = this.#heap[(entry.index - 1) >> 1] as Entry;
       if (!isBefore(entry, parent)) return;
@@ -144,7 +144,7 @@ export class Deadlines {
     }
   }
 
-  #sink(entry: Entry): void {
+  #siftDown(entry: Entry): void {
     for (;;) {
       const left = this.#heap[2 * entry.index + 1];
       const right = this.#heap[2 * entry.index + 2];

@@ -14,7 +14,7 @@ const UNIT_MS = {
 } as const satisfies Record<string, number>;
 
 /** Go counts nanoseconds in a signed 64-bit integer. */
-const LARGEST_MS = 2 ** 63 / 1e6;
+const MAX_DURATION_MS = 2 ** 63 / 1e6;
 
 const PART = /^(\d+\.?\d*|\.\d+)([^\d.]*)/;
 
@@ -39,7 +39,7 @@ export function parseDuration(text: string): number {
     total += Number(part[1]) * UNIT_MS[unit as keyof typeof UNIT_MS];
     rest = rest.slice(part[0].length);
   }
-  if (total >= LARGEST_MS) throw invalid(text);
+  if (total >= MAX_DURATION_MS) throw invalid(text);
   return sign * total;
 }
 

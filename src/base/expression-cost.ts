@@ -2,7 +2,7 @@
  * Costly classes that expressions from outside may hold. Each takes up to eight milliseconds, in which the agent does nothing
  * else.
  */
-export const COSTLY_CLASSES_LIMIT = 8;
+export const MAX_COSTLY_CLASSES = 8;
 
 /**
  * How many parts of a regular expression take long to compile, whatever their length: Unicode classes (`\pL`), and ranges such as

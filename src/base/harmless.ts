@@ -6,12 +6,12 @@
 // Expressions with Unicode's classes stand in the functions that use them: making them is a part of every start.
 
 /** Text that may have several lines: newlines and tabs lay it out. */
-export function harmless(text: string): string {
+export function escapeForTerminal(text: string): string {
   return text.replace(/(?![\n\t])[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, escaped);
 }
 
 /** Text that stays on its line: a name with a newline must not look like two. */
-export function harmlessLine(text: string): string {
+export function escapeLineForTerminal(text: string): string {
   return text.replace(/[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, escaped);
 }
 

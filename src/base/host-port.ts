@@ -2,7 +2,7 @@ import { CodedError } from './errors.ts';
 
 /** `host:port` as people write it, read with the rules and the words of Go's `net` package. */
 
-export const HIGHEST_PORT = 65_535;
+export const MAX_PORT = 65_535;
 
 /**
  * Splits `host:port`. Both parts may be empty; an IPv6 address stands in brackets, as in `[::1]:7946`.
@@ -36,6 +36,6 @@ export function readPort(text: string): number {
   if (text === '') return 0;
   if (!/^[+-]?\d+$/.test(text)) throw new CodedError('ERR_ADDRESS', `address tcp/${text}: unknown port`);
   const port = Number(text);
-  if (port < 0 || port > HIGHEST_PORT) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
+  if (port < 0 || port > MAX_PORT) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
   return port;
 }

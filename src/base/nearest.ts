@@ -1,11 +1,11 @@
 /** The nearest of a few known words to a mistyped one. */
 
 /** Longer words are not compared: the cost is quadratic and nobody mistypes a name of that length into existence. */
-const LONGEST_WORD = 64;
+const MAX_WORD_LENGTH = 64;
 
 /** The candidate at most a third of its letters (and at least one edit) away, or undefined. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
-  if (word.length > LONGEST_WORD) return undefined;
+  if (word.length > MAX_WORD_LENGTH) return undefined;
   let best: string | undefined;
   let bestDistance = Number.POSITIVE_INFINITY;
   for (const candidate of candidates) {

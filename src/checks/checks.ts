@@ -1,8 +1,8 @@
-import type { CheckLook, CheckRecord, CheckResult } from '../events/checks.ts';
+import type { CheckRecord, CheckResult, CheckRun } from '../events/checks.ts';
 import type { Verdict } from '../events/service.ts';
 import type { Clock } from '../policy/loop.ts';
 import type { CheckSpec } from './spec.ts';
-import { after, needed, type Standing, tagsOf, UNKNOWN } from './standing.ts';
+import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './standing.ts';
 
 /**
  * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never queued,
@@ -12,9 +12,9 @@ const MAX_RUNNING_PROGRAMS = 32;
 /** Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst. */
 const START_GAP_MS = 2;
 /** The first look is soon, for others wait for it, and not at the same moment on all hosts. */
-const FIRST_LOOK_MS = 1_000;
+const FIRST_RUN_MS = 1_000;
 /** What cannot be ended, such as a program that waits for a dead disk, is started ever more rarely: up to so many intervals. */
-const MOST_STUCK_DOUBLINGS = 8;
+const MAX_STUCK_DOUBLINGS = 8;
 
 /** One look, and whether something of it is still there that nobody can end. */
 export interface Probed extends CheckResult {
@@ -34,16 +34,16 @@ export interface ChecksParts {
   /** A verdict has changed. */
   readonly onVerdict: (name: string, verdict: Verdict, text: string) => void;
   /** A look came to something else than the one before. */
-  readonly onLook: (spec: CheckSpec, look: CheckLook) => void;
+  readonly onRun: (spec: CheckSpec, run: CheckRun) => void;
 }
 
 interface Entry {
   readonly spec: CheckSpec;
-  standing: Standing;
+  status: CheckStatus;
   /** What others are told until the first result. */
   presumed: Verdict | undefined;
   since: string | null;
-  last: CheckLook | null;
+  last: CheckRun | null;
   stuck: number;
   isFirst: boolean;
   cancel: () => void;
@@ -57,7 +57,7 @@ export class Checks {
   #running = 0;
   #cancelGap: (() => void) | undefined;
   readonly #waiting: Entry[] = [];
-  readonly #looks = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
 
   /** @param presumed what the node says of each check before its first result */
   constructor(
@@ -72,7 +72,7 @@ export class Checks {
 
   /** Begins to look. */
   start(): void {
-    for (const entry of this.#entries) this.#plan(entry, this.#parts.random() * FIRST_LOOK_MS);
+    for (const entry of this.#entries) this.#plan(entry, this.#parts.random() * FIRST_RUN_MS);
   }
 
   /**
@@ -80,8 +80,8 @@ export class Checks {
    * said last: a service that fails must not be in use again for that moment. A new one says nothing until then.
    */
   replace(specs: readonly CheckSpec[]): void {
-    const said = new Map(
-      this.#entries.map(({ spec, standing, presumed }) => [spec.name, standing.verdict ?? presumed]),
+    const previousTags = new Map(
+      this.#entries.map(({ spec, status, presumed }) => [spec.name, status.verdict ?? presumed]),
     );
     const known = new Map(this.#entries.map((entry) => [entry.spec.fingerprint, entry]));
     const fresh: Entry[] = [];
@@ -89,28 +89,28 @@ export class Checks {
       const same = known.get(spec.fingerprint);
       known.delete(spec.fingerprint);
       if (same !== undefined) return same;
-      const made = entryOf(spec, said.get(spec.name));
+      const made = entryOf(spec, previousTags.get(spec.name));
       fresh.push(made);
       return made;
     });
     for (const gone of known.values()) end(gone);
-    for (const entry of fresh) this.#plan(entry, this.#parts.random() * FIRST_LOOK_MS);
+    for (const entry of fresh) this.#plan(entry, this.#parts.random() * FIRST_RUN_MS);
     this.#parts.onTags(this.#tags());
   }
 
   /** In the order of the configuration. */
   list(): readonly CheckRecord[] {
     const now = this.#parts.clock.now();
-    return this.#entries.map(({ spec, standing, since, last }) => ({
+    return this.#entries.map(({ spec, status, since, last }) => ({
       name: spec.name,
       kind: spec.kind,
       target: spec.target,
       tag: spec.tag.word === undefined ? spec.tag.name : `${spec.tag.name}=${spec.tag.word}`,
-      verdict: standing.verdict ?? null,
+      verdict: status.verdict ?? null,
       since,
       last,
-      against: standing.against,
-      needed: needed(standing, standing.towards ?? 'passing', now, spec),
+      against: status.against,
+      needed: needed(status, status.towards ?? 'passing', now, spec),
     }));
   }
 
@@ -119,7 +119,7 @@ export class Checks {
     for (const entry of this.#entries) end(entry);
     this.#waiting.length = 0;
     this.#cancelGap?.();
-    await Promise.all(this.#looks);
+    await Promise.all(this.#inFlight);
   }
 
   #plan(entry: Entry, ms: number): void {
@@ -131,7 +131,7 @@ export class Checks {
   #begin(entry: Entry): void {
     if (entry.ended.signal.aborted) return;
     if (entry.spec.kind === 'http' || entry.spec.kind === 'tcp') {
-      this.#track(this.#look(entry));
+      this.#track(this.#runCheck(entry));
       return;
     }
     this.#waiting.push(entry);
@@ -146,7 +146,7 @@ export class Checks {
     if (entry === undefined) return;
     this.#running += 1;
     this.#track(
-      this.#look(entry).then(() => {
+      this.#runCheck(entry).then(() => {
         this.#running -= 1;
         this.#startProgram();
       }),
@@ -158,12 +158,12 @@ export class Checks {
     });
   }
 
-  #track(look: Promise<void>): void {
-    this.#looks.add(look);
-    void look.then(() => this.#looks.delete(look));
+  #track(run: Promise<void>): void {
+    this.#inFlight.add(run);
+    void run.then(() => this.#inFlight.delete(run));
   }
 
-  async #look(entry: Entry): Promise<void> {
+  async #runCheck(entry: Entry): Promise<void> {
     const { clock, date, probe, random } = this.#parts;
     const { spec, ended } = entry;
     const at = date().toISOString();
@@ -172,30 +172,30 @@ export class Checks {
     if (ended.signal.aborted) return;
     const now = clock.now();
     this.#take(entry, { ...result, at, duration_ms: Math.round(now - beganAt) }, now);
-    entry.stuck = isStuck ? Math.min(entry.stuck + 1, MOST_STUCK_DOUBLINGS) : 0;
+    entry.stuck = isStuck ? Math.min(entry.stuck + 1, MAX_STUCK_DOUBLINGS) : 0;
     // The second look comes at any time within the interval, so that hosts that were started together part.
     const share = entry.isFirst ? random() : 1;
     entry.isFirst = false;
     this.#plan(entry, Math.max(0, beganAt + share * spec.intervalMs * 2 ** entry.stuck - now));
   }
 
-  #take(entry: Entry, look: CheckLook, now: number): void {
-    const { spec, last, standing: before } = entry;
-    entry.last = look;
-    entry.standing = after(before, look.verdict, now, spec);
-    if (last?.verdict !== look.verdict) this.#parts.onLook(spec, look);
-    const { verdict } = entry.standing;
+  #take(entry: Entry, run: CheckRun, now: number): void {
+    const { spec, last, status: before } = entry;
+    entry.last = run;
+    entry.status = after(before, run.verdict, now, spec);
+    if (last?.verdict !== run.verdict) this.#parts.onRun(spec, run);
+    const { verdict } = entry.status;
     if (verdict === undefined || verdict === before.verdict) return;
-    entry.since = look.at;
-    this.#parts.onVerdict(spec.name, verdict, look.text);
+    entry.since = run.at;
+    this.#parts.onVerdict(spec.name, verdict, run.text);
     this.#parts.onTags(this.#tags());
   }
 
   #tags(): ReadonlyMap<string, string> {
     return tagsOf(
-      this.#entries.map(({ spec, standing, presumed }) => ({
+      this.#entries.map(({ spec, status, presumed }) => ({
         tag: spec.tag,
-        verdict: standing.verdict ?? presumed,
+        verdict: status.verdict ?? presumed,
       })),
     );
   }
@@ -204,7 +204,7 @@ export class Checks {
 function entryOf(spec: CheckSpec, presumed: Verdict | undefined): Entry {
   return {
     spec,
-    standing: UNKNOWN,
+    status: UNKNOWN,
     presumed,
     since: null,
     last: null,

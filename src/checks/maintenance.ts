@@ -1,11 +1,11 @@
 import { messageOf } from '../base/errors.ts';
-import { type MaintRecord, type MaintRequest, plainReason } from '../events/maint.ts';
+import { type MaintRecord, type MaintRequest, sanitizeReason } from '../events/maint.ts';
 import { MAINT_TAG } from '../events/service.ts';
 import { StateFile } from '../system/state-file.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 
 /** The clock may be set, so the end is looked for again and again. */
-const LOOK_MS = 30_000;
+const POLL_INTERVAL_MS = 30_000;
 /** Tags are small, and all members keep those of all others. */
 const TAG_BYTES = 64;
 /** The name in it leaves room for the reason. */
@@ -26,7 +26,7 @@ export interface MaintenanceParts {
     flush(): Promise<void>;
   };
   /** For log and history: a phrase that follows "maintenance". */
-  readonly tell: (text: string, by?: string) => void;
+  readonly notify: (text: string, by?: string) => void;
   readonly warn: (text: string) => void;
 }
 
@@ -42,7 +42,7 @@ interface Kept {
 export class Maintenance {
   readonly #parts: MaintenanceParts;
   #kept: Kept | undefined;
-  #trouble = '';
+  #lastError = '';
   #timer: Timer | undefined;
 
   /** Goes on with the maintenance that an earlier run was in. The node need not run yet. */
@@ -52,7 +52,7 @@ export class Maintenance {
     if (this.#kept === undefined) return;
     if (this.#isOver()) {
       this.#forget();
-      parts.tell('has ended while the agent did not run: its time has passed');
+      parts.notify('has ended while the agent did not run: its time has passed');
       return;
     }
     try {
@@ -72,7 +72,7 @@ export class Maintenance {
     }
     const notes = [
       ...(path === '' ? ["a restart of the agent forgets it: there is no 'state_dir'"] : []),
-      ...(this.#trouble === '' ? [] : [`a restart of the agent forgets it: ${this.#trouble}`]),
+      ...(this.#lastError === '' ? [] : [`a restart of the agent forgets it: ${this.#lastError}`]),
     ];
     const { reason, by, since, until } = this.#kept;
     return { node, on: true, reason, by, since, ...(until !== undefined && { until }), notes };
@@ -84,11 +84,11 @@ export class Maintenance {
    * @throws CodedError `ERR_TAGS_SIZE` when there is no room for the tag; nothing has changed then
    */
   async set(request: MaintRequest): Promise<MaintRecord> {
-    const by = plainReason(request.by) || 'somebody';
-    if (request.on) this.#begin(plainReason(request.reason), by, request.forMs);
+    const by = sanitizeReason(request.by) || 'somebody';
+    if (request.on) this.#begin(sanitizeReason(request.reason), by, request.forMs);
     else if (this.#kept !== undefined) {
       this.#forget();
-      this.#parts.tell(`ends, by ${by}`, by);
+      this.#parts.notify(`ends, by ${by}`, by);
     }
     try {
       await this.#parts.tags.flush();
@@ -113,7 +113,7 @@ export class Maintenance {
     // Before anybody hears of it, so that no crash undoes what others have seen.
     this.#save();
     const why = reason === '' ? '' : `: ${reason}`;
-    this.#parts.tell(`begins, by ${by}${why}${endOf(kept)}`, by);
+    this.#parts.notify(`begins, by ${by}${why}${endOf(kept)}`, by);
     this.#watch();
   }
 
@@ -143,10 +143,10 @@ export class Maintenance {
         if (!this.#isOver()) this.#watch();
         else {
           this.#forget();
-          this.#parts.tell('ends: its time has passed');
+          this.#parts.notify('ends: its time has passed');
         }
       },
-      Math.max(0, Math.min(leftMs, LOOK_MS)),
+      Math.max(0, Math.min(leftMs, POLL_INTERVAL_MS)),
     ).unref();
   }
 
@@ -163,12 +163,12 @@ export class Maintenance {
     try {
       const file = new StateFile(path, warn);
       const kept = this.#kept;
-      this.#trouble = '';
+      this.#lastError = '';
       if (kept === undefined) file.remove();
-      else if (file.write(() => [kept]) === undefined) this.#trouble = `a newer release wrote '${path}'`;
+      else if (file.write(() => [kept]) === undefined) this.#lastError = `a newer release wrote '${path}'`;
     } catch (error) {
-      this.#trouble = messageOf(error);
-      warn(`The maintenance of this node cannot be kept over a restart: ${this.#trouble}`);
+      this.#lastError = messageOf(error);
+      warn(`The maintenance of this node cannot be kept over a restart: ${this.#lastError}`);
     }
   }
 
@@ -205,11 +205,11 @@ function endOf({ until }: Kept): string {
 }
 
 /** As much as has room, in whole characters. */
-function cut(text: string, most: number): string {
-  if (Buffer.byteLength(text) <= most) return text;
+function cut(text: string, max: number): string {
+  if (Buffer.byteLength(text) <= max) return text;
   let out = '';
   for (const character of text) {
-    if (Buffer.byteLength(`${out}${character}…`) > most) break;
+    if (Buffer.byteLength(`${out}${character}…`) > max) break;
     out += character;
   }
   return `${out}…`;

@@ -5,12 +5,12 @@ import type { CheckSpec, CheckTag } from './spec.ts';
 /** From single results to what a node says of itself. */
 
 /** A service that fails again within this time has to pass for longer before it is believed. */
-const RELAPSE_MS: Millis = 10 * 60_000;
+const FLAP_WINDOW_MS: Millis = 10 * 60_000;
 /** Each relapse doubles that, up to so many times: at 10 seconds and 2 passes this is 5 minutes. */
-const MOST_DOUBLINGS = 4;
+const MAX_DOUBLINGS = 4;
 
 /** What is known of a check. */
-export interface Standing {
+export interface CheckStatus {
   /** Undefined before the first result. */
   readonly verdict: Verdict | undefined;
   /** Results in a row that are all worse than the verdict, or all better. */
@@ -23,7 +23,7 @@ export interface Standing {
   readonly failedAt: Millis;
 }
 
-export const UNKNOWN: Standing = {
+export const UNKNOWN: CheckStatus = {
   verdict: undefined,
   against: 0,
   towards: undefined,
@@ -35,22 +35,22 @@ type Rule = Pick<CheckSpec, 'failures' | 'passes'>;
 
 /** How many results in a row it takes to leave the verdict for `result`. */
 export function needed(
-  { verdict, falls, failedAt }: Standing,
+  { verdict, falls, failedAt }: CheckStatus,
   result: Verdict,
   now: Millis,
   rule: Rule,
 ): number {
   if (verdict === undefined) return 1;
   if (rank(result) > rank(verdict)) return rule.failures;
-  const relapses = now - failedAt < RELAPSE_MS ? Math.max(0, falls - 1) : 0;
-  return rule.passes * 2 ** Math.min(relapses, MOST_DOUBLINGS);
+  const relapses = now - failedAt < FLAP_WINDOW_MS ? Math.max(0, falls - 1) : 0;
+  return rule.passes * 2 ** Math.min(relapses, MAX_DOUBLINGS);
 }
 
 /** The standing after one more result. The first one decides alone. */
-export function after(before: Standing, result: Verdict, now: Millis, rule: Rule): Standing {
+export function after(before: CheckStatus, result: Verdict, now: Millis, rule: Rule): CheckStatus {
   const { verdict } = before;
   const failedAt = result === 'failing' ? now : before.failedAt;
-  const falls = now - before.failedAt < RELAPSE_MS ? before.falls : 0;
+  const falls = now - before.failedAt < FLAP_WINDOW_MS ? before.falls : 0;
   if (result === verdict) return { verdict, against: 0, towards: undefined, falls, failedAt };
   const isWorse = verdict === undefined || rank(result) > rank(verdict);
   const { towards: last } = before;

@@ -20,11 +20,11 @@ export interface SplitLine {
 }
 
 /**
- * Splits `words` by the flags of a command.
+ * Splits `tokens` by the flags of a command.
  *
  * @param flagsAnywhere whether flags may follow arguments; in Serf's commands the first argument ends them
  */
-export function splitLine(words: readonly string[], table: FlagTable, flagsAnywhere: boolean): SplitLine {
+export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnywhere: boolean): SplitLine {
   const given: GivenFlag[] = [];
   const args: string[] = [];
   let pending: string | undefined;
@@ -34,7 +34,7 @@ export function splitLine(words: readonly string[], table: FlagTable, flagsAnywh
     if (known >= 0) given.splice(known, 1);
     given.push({ name, value });
   };
-  for (const word of words) {
+  for (const word of tokens) {
     if (pending !== undefined) {
       give(pending, word);
       pending = undefined;
@@ -70,7 +70,7 @@ export function flagOf(word: string): {
  *
  * @throws CodedError `ERR_USAGE` in Go's words for a value that Go would refuse
  */
-export function yargsWords({ given, args, pending }: SplitLine, table: FlagTable): string[] {
+export function yargsArgs({ given, args, pending }: SplitLine, table: FlagTable): string[] {
   const flags = given.map(({ name, value }) => {
     const text = valueFor(name, value, table[name]);
     // yargs removes a pair of quotes from values of an array.
@@ -94,9 +94,9 @@ function valueFor(name: string, value: string, flag: Flag | undefined): string {
     case 'number': {
       const number = parseInteger(value) ?? refuse('parse error', 'give a whole number');
       if (Number.isNaN(number)) refuse('value out of range', 'give a smaller one');
-      const [least, most] = flag.range ?? [-Infinity, Infinity];
-      if (number < least) refuse('value out of range', `give ${least} or more`);
-      if (number > most) refuse('value out of range', `give ${most} or less`);
+      const [min, max] = flag.range ?? [-Infinity, Infinity];
+      if (number < min) refuse('value out of range', `give ${min} or more`);
+      if (number > max) refuse('value out of range', `give ${max} or less`);
       return String(number);
     }
     default:
@@ -119,16 +119,16 @@ export const PARSER_CONFIGURATION = {
 const ZERO = { string: '', boolean: false, number: 0, array: [] } as const;
 
 /** Reads a command's flags with yargs' own parser. Undefined when something is wrong; yargs itself then says what. */
-export function parseFlags<F extends FlagTable>(words: string[], table: F): Arguments<F> | undefined {
+export function parseFlags<F extends FlagTable>(tokens: string[], table: F): Arguments<F> | undefined {
   const all = Object.entries(table);
   const defaults = (of: typeof all) => of.map(([name, flag]) => [name, flag.default ?? ZERO[flag.type]]);
   // The parser takes its time for each flag that it is told of, and an agent has a hundred.
-  const named = new Set(words.map((word) => flagOf(word).name));
+  const named = new Set(tokens.map((word) => flagOf(word).name));
   const flags = all.filter(([name, flag]) => named.has(name) || flag.coerce !== undefined);
   const ofType = (type: Flag['type']) => flags.filter(([, flag]) => flag.type === type).map(([name]) => name);
   const coerce = flags.flatMap(([name, flag]) => (flag.coerce === undefined ? [] : [[name, flag.coerce]]));
   const withValue = flags.filter(([, flag]) => flag.type !== 'boolean').map(([name]) => name);
-  const { argv, error } = parser.detailed(words, {
+  const { argv, error } = parser.detailed(tokens, {
     array: ofType('array'),
     boolean: ofType('boolean'),
     number: ofType('number'),
@@ -142,8 +142,8 @@ export function parseFlags<F extends FlagTable>(words: string[], table: F): Argu
   return error === null && isKnown ? { ...Object.fromEntries(defaults(all)), ...argv } : undefined;
 }
 
-/** True when a word before `--` is one of `words`: how Serf finds `-h` and `-v` anywhere in the arguments. */
-export function mentions(argv: readonly string[], words: readonly string[]): boolean {
+/** True when a word before `--` is one of `tokens`: how Serf finds `-h` and `-v` anywhere in the arguments. */
+export function mentions(argv: readonly string[], tokens: readonly string[]): boolean {
   const end = argv.indexOf('--');
-  return (end < 0 ? argv : argv.slice(0, end)).some((word) => words.includes(word));
+  return (end < 0 ? argv : argv.slice(0, end)).some((word) => tokens.includes(word));
 }

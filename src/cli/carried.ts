@@ -9,10 +9,10 @@ import { gunzipSync } from 'node:zlib';
 export type Files = ReadonlyMap<string, Uint8Array>;
 
 /** True in the program that is one file, with Node.js and all else inside. */
-export const isOneFile: () => boolean = isSea;
+export const isSingleExecutable: () => boolean = isSea;
 
 /** A folder that the program carries in itself. */
-export function carriedFiles(name: 'page' | 'recipes'): Files {
+export function embeddedFiles(name: 'page' | 'recipes'): Files {
   const packed = Buffer.from(getRawAsset(name) as ArrayBuffer);
   const texts = JSON.parse(gunzipSync(packed).toString('latin1')) as Readonly<Record<string, string>>;
   return new Map(Object.entries(texts).map(([path, text]) => [path, Buffer.from(text, 'latin1')]));
@@ -32,7 +32,7 @@ export function unpackedRecipes(): string {
   try {
     mkdirSync(parent, { recursive: true, mode: 0o755 });
     const stage = mkdtempSync(join(parent, '.new-'));
-    write(carriedFiles('recipes'), stage);
+    write(embeddedFiles('recipes'), stage);
     const old = readdirSync(parent).filter((name) => name.startsWith('recipes-'));
     for (const name of old) rmSync(join(parent, name), { recursive: true, force: true });
     renameSync(stage, folder);
@@ -43,7 +43,7 @@ export function unpackedRecipes(): string {
   }
   const temporary = mkdtempSync(join(tmpdir(), 'reeve-recipes-'));
   process.once('exit', () => rmSync(temporary, { recursive: true, force: true }));
-  write(carriedFiles('recipes'), temporary);
+  write(embeddedFiles('recipes'), temporary);
   return temporary;
 }
 

@@ -26,7 +26,7 @@ export interface Command<F extends FlagTable = FlagTable> {
    * For a command that takes no arguments: what to type instead when there are some. `ignored` accepts them, as Serf
    * does, because its scripts may rely on that; only a terminal shows a warning.
    */
-  readonly stray?: 'ignored' | ((words: readonly string[], program: string) => string);
+  readonly stray?: 'ignored' | ((args: readonly string[], program: string) => string);
   /** What a shell offers for each argument. The last one repeats where `command` ends in dots. */
   readonly offers?: readonly Offer[];
   /**
@@ -50,8 +50,8 @@ export interface CommandContext {
   readonly screen: Screen;
   /** Connects to the agent that the RPC flags, the environment or the defaults name. */
   connect(flags: FlagValues<typeof RPC_FLAGS>): Promise<AgentClient>;
-  /** What a shell may offer for the last of `words`, one a line (`completion`). */
-  complete(shell: Shell, words: readonly string[]): Promise<readonly string[]>;
+  /** What a shell may offer for the last of `args`, one a line (`completion`). */
+  complete(shell: Shell, args: readonly string[]): Promise<readonly string[]>;
   /** Aborts on the first INT or TERM after this call. Before it, these signals end the process. */
   interrupted(): AbortSignal;
 }
@@ -112,14 +112,14 @@ const STEPS: Readonly<Record<string, string>> = {
 };
 
 /** Reads `key=value` words into a map, as Serf does. */
-export function readTags(words: readonly string[]): Map<string, string> {
-  return readPairs(words, (word) => failure(`Error: Invalid tag: '${word}'`));
+export function readTags(args: readonly string[]): Map<string, string> {
+  return readPairs(args, (word) => failure(`Error: Invalid tag: '${word}'`));
 }
 
 /** Reads `key=value` words: the first `=` splits, and the key must not be empty. `wrong` makes the error for a bad word. */
-export function readPairs(words: readonly string[], wrong: (word: string) => Error): Map<string, string> {
+export function readPairs(args: readonly string[], wrong: (word: string) => Error): Map<string, string> {
   return new Map(
-    words.map((word) => {
+    args.map((word) => {
       const equals = word.indexOf('=');
       if (equals < 1) throw wrong(word);
       return [word.slice(0, equals), word.slice(equals + 1)];

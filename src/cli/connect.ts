@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { HIGHEST_PORT, splitHostPort } from '../base/host-port.ts';
+import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import { RPC_ERRORS, type RpcAddress } from '../rpc/protocol.ts';
 import type { Environment } from '../system/programs.ts';
 import { type AgentClient, failure } from './command.ts';
@@ -41,7 +41,7 @@ export async function connectToAgent(address: string, authKey: string, caller: C
         authKey: key,
         timeoutMs: CONNECT_TIMEOUT_MS,
         ...(named === '' && 'host' in target
-          ? { beforeKeys: (socket) => refuseStrangers(socket, caller) }
+          ? { beforeKeys: (socket) => refuseUntrustedListener(socket, caller) }
           : {}),
       });
     } catch (error) {
@@ -62,7 +62,7 @@ async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
  * While an agent is down, any user can listen on its port and pose as it. So a key goes to the default port only if root or
  * this user listens there.
  */
-async function refuseStrangers(socket: Socket, { uid }: Caller): Promise<void> {
+async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise<void> {
   if (process.platform !== 'linux') return;
   const { peerUser } = await import('../system/clients/socket-owner.ts');
   const user = await peerUser(socket);
@@ -128,7 +128,7 @@ export function parseRpcAddress(text: string): RpcAddress {
   try {
     const { host, port } = splitHostPort(text);
     const number = /^\d+$/.test(port) ? Number(port) : Number.NaN;
-    if (!(number <= HIGHEST_PORT)) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
+    if (!(number <= MAX_PORT)) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
     return { host: host === '' ? '127.0.0.1' : host, port: number };
   } catch (error) {
     throw failure(`${PREFIX}: dial tcp: ${messageOf(error)}`, error);

@@ -22,9 +22,9 @@ export function processContext(): CommandContext {
     out: streamOutput(process.stdout, process.stderr),
     screen: processScreen(process.env),
     connect: (flags) => connectToAgent(flags['rpc-addr'], flags['rpc-auth'], caller),
-    complete: async (shell, words) => {
+    complete: async (shell, args) => {
       const { answerShell } = await import('./commands/completion/complete.ts');
-      return answerShell(shell, words, context);
+      return answerShell(shell, args, context);
     },
     interrupted: () => {
       const controller = new AbortController();
@@ -42,16 +42,16 @@ export function processContext(): CommandContext {
  * The words after the program's name, with every byte as it was given. Node.js decodes arguments as UTF-8 and loses other
  * bytes, such as those of a payload in Latin-1. The kernel still has them until the process changes its name.
  */
-export function givenWords(
-  words: readonly string[] = process.argv.slice(2),
+export function rawArgs(
+  args: readonly string[] = process.argv.slice(2),
   readCommandLine = (): Uint8Array => readFileSync('/proc/self/cmdline'),
 ): readonly string[] {
-  if (!words.some((word) => word.includes('\ufffd'))) return words;
+  if (!args.some((word) => word.includes('\ufffd'))) return args;
   try {
     return textOfBytes(readCommandLine())
       .split('\0')
-      .slice(-1 - words.length, -1);
+      .slice(-1 - args.length, -1);
   } catch {
-    return words;
+    return args;
   }
 }

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { carriedFiles, type Files, isOneFile, unpackedRecipes } from './carried.ts';
+import { embeddedFiles, type Files, isSingleExecutable, unpackedRecipes } from './carried.ts';
 
 /**
  * Finds what belongs to the program: in the folders of the package, or in the program itself where that is one file. This file
@@ -13,12 +13,12 @@ function packageDirectory(path: string): string {
 
 /** Where the recipes of the package are. */
 export function recipeDirectory(): string {
-  return isOneFile() ? unpackedRecipes() : packageDirectory('handlers-examples/');
+  return isSingleExecutable() ? unpackedRecipes() : packageDirectory('handlers-examples/');
 }
 
 /** The page that the HTTP server shows, as the build has written it; an installation may have none. */
 export function pageFiles(): Files {
-  if (isOneFile()) return carriedFiles('page');
+  if (isSingleExecutable()) return embeddedFiles('page');
   const folder = packageDirectory('dist/page/');
   try {
     const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((each) =>

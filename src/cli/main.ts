@@ -1,14 +1,14 @@
 import { basename } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { mentions, parseFlags, splitLine, yargsWords } from './argv.ts';
+import { mentions, parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
 import type { Output } from './output.ts';
 
 /** The program: finds the command, reads its flags, runs it, and says what went wrong. */
 
-const HELP_WORDS = ['-h', '-help', '--help'];
-const VERSION_WORDS = ['-v', '--version'];
+const HELP_ARGS = ['-h', '-help', '--help'];
+const VERSION_ARGS = ['-v', '--version'];
 
 /** Names this program is installed under. Called by any other, as in a test, it uses the first. */
 const PROGRAM_NAMES = ['reeve', 'agent', 'serf'];
@@ -30,22 +30,22 @@ export async function main(argv: readonly string[], context: CommandContext): Pr
     code = EXIT.error;
   }
   await out.flush();
-  if (out.fault === undefined) return code;
-  out.error(`Cannot write the output, it is not complete: ${messageOf(out.fault)}`);
+  if (out.writeError === undefined) return code;
+  out.error(`Cannot write the output, it is not complete: ${messageOf(out.writeError)}`);
   await out.flush();
   return code === EXIT.ok ? EXIT.error : code;
 }
 
 async function dispatch(argv: readonly string[], context: CommandContext): Promise<number> {
   const asked = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
-  const words = mentions(argv, VERSION_WORDS) ? ['version'] : asked;
-  const name = nameOf(words);
-  const rest = name === '' ? words : words.slice(name.split(' ').length);
+  const args = mentions(argv, VERSION_ARGS) ? ['version'] : asked;
+  const name = nameOf(args);
+  const rest = name === '' ? args : args.slice(name.split(' ').length);
   const command = await loadCommand(name);
   if (command !== undefined) return runCommand(name, command, rest, context);
   const { helpText, unknownCommand } = await import('./program.ts');
   const [next = '-'] = rest;
-  if (HELP_WORDS.includes(next)) {
+  if (HELP_ARGS.includes(next)) {
     context.out.line(helpText(name, context));
     return EXIT.ok;
   }
@@ -56,7 +56,7 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
 async function runCommand(
   name: string,
   command: Command,
-  words: readonly string[],
+  args: readonly string[],
   context: CommandContext,
 ): Promise<number> {
   const { out } = context;
@@ -65,17 +65,17 @@ async function runCommand(
     const { helpText } = await import('./program.ts');
     out.line(helpText(name, context, command));
   };
-  if (mentions(words, HELP_WORDS)) {
+  if (mentions(args, HELP_ARGS)) {
     await showHelp();
     return EXIT.ok;
   }
   try {
-    const line = splitLine(words, builder, flagsAnywhere);
-    const ready = yargsWords(line, builder);
+    const line = splitLine(args, builder, flagsAnywhere);
+    const ready = yargsArgs(line, builder);
     const values = parseFlags(ready, builder);
     if (values === undefined) {
-      const { mistakeIn } = await import('./program.ts');
-      throw usageError(mistakeIn(name, context, command, ready));
+      const { usageErrorIn } = await import('./program.ts');
+      throw usageError(usageErrorIn(name, context, command, ready));
     }
     refuseStray(name, command, line.args, context);
     return await runLikeCalled(name, command.handler, [values, context, line.given]);
@@ -127,18 +127,18 @@ async function runLikeCalled(
 function refuseStray(
   name: string,
   { command, stray }: Command,
-  words: readonly string[],
+  args: readonly string[],
   { out, program, screen }: CommandContext,
 ): void {
-  if (words.length === 0 || /[<[]/.test(command) || name === 'run') return;
+  if (args.length === 0 || /[<[]/.test(command) || name === 'run') return;
   const what = `'${name}' takes no arguments`;
   if (stray !== 'ignored') {
-    const instead = stray?.(words, program);
+    const instead = stray?.(args, program);
     throw usageError(
-      `${what}, and ${words.length > 1 ? 'some were' : 'one was'} given: ${words.join(' ')}${instead === undefined ? '' : `; ${instead}`}`,
+      `${what}, and ${args.length > 1 ? 'some were' : 'one was'} given: ${args.join(' ')}${instead === undefined ? '' : `; ${instead}`}`,
     );
   }
-  if (screen.showsErrors) out.error(`${what}: ignored ${words.join(' ')}`);
+  if (screen.showsErrors) out.error(`${what}: ignored ${args.join(' ')}`);
 }
 
 /** A bug in this program, on one line: what happened, and where in the code. */

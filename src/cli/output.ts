@@ -19,7 +19,7 @@ export interface Output {
   /** Aborts when nobody reads stdout any more. */
   readonly broken: AbortSignal;
   /** Why stdout could not be written, unless its reader just left early. */
-  readonly fault?: Error | undefined;
+  readonly writeError?: Error | undefined;
 }
 
 /** A stream of the process knows whether it is a terminal. */
@@ -40,8 +40,8 @@ export function streamOutput(stdout: OutputStream, stderr: OutputStream): Output
     get broken() {
       return out.broken;
     },
-    get fault() {
-      return out.fault;
+    get writeError() {
+      return out.writeError;
     },
   };
 }
@@ -54,18 +54,18 @@ interface Sink {
   ready(): Promise<void>;
   flush(): Promise<void>;
   readonly broken: AbortSignal;
-  readonly fault: Error | undefined;
+  readonly writeError: Error | undefined;
 }
 
 /** After the first error (EPIPE: the reader has left; ENOSPC: the disk is full) every later byte is dropped. */
 function sink(stream: NodeJS.WritableStream): Sink {
   let isBroken = false;
-  let fault: Error | undefined;
+  let writeError: Error | undefined;
   // Made when first asked for: few commands need it, and loading the class makes a start slower.
   let broken: AbortController | undefined;
   let pending: Promise<void> = Promise.resolve();
   let full = false;
-  // Not a `fault`: a running agent writes its log to the same stream, and losing that does not change its exit code.
+  // Not a `writeError`: a running agent writes its log to the same stream, and losing that does not change its exit code.
   stream.on('error', () => {
     isBroken = true;
     broken?.abort();
@@ -75,7 +75,7 @@ function sink(stream: NodeJS.WritableStream): Sink {
       if (isBroken) return;
       pending = new Promise<void>((resolve) => {
         full = !stream.write(bytes, (error: NodeJS.ErrnoException | null | undefined) => {
-          if (error && !READER_LEFT.includes(error.code ?? '')) fault ??= error;
+          if (error && !READER_LEFT.includes(error.code ?? '')) writeError ??= error;
           resolve();
         });
       });
@@ -87,8 +87,8 @@ function sink(stream: NodeJS.WritableStream): Sink {
       if (isBroken) broken.abort();
       return broken.signal;
     },
-    get fault() {
-      return fault;
+    get writeError() {
+      return writeError;
     },
   };
 }

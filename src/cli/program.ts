@@ -13,7 +13,7 @@ import { palette } from './style.ts';
  */
 
 /** Longer lines are tiring to read. */
-const WIDEST = 100;
+const MAX_WIDTH = 100;
 
 const EXAMPLES: [string, string][] = [
   ['$0 run', 'Run an agent on this host'],
@@ -24,7 +24,7 @@ const EXAMPLES: [string, string][] = [
 ];
 
 /** What yargs says, in the words that scripts know from Go. */
-const WORDS = {
+const YARGS_MESSAGES = {
   'Unknown argument: %s': {
     one: 'flag provided but not defined: -%s',
     other: 'flags provided but not defined: -%s',
@@ -38,7 +38,7 @@ type HelpContext = Pick<CommandContext, 'program' | 'screen'>;
 /** All commands by name; the one called `name` with its flags, if it is given. */
 function program(name: string, { program: called, screen }: HelpContext, command?: Command): Argv {
   const [first = '', second] = name.split(' ');
-  const width = Math.min(screen.size().columns, WIDEST);
+  const width = Math.min(screen.size().columns, MAX_WIDTH);
   // The types of yargs do not know this setting yet.
   const bare = yargs([]) as Argv & { usageConfiguration(settings: { 'hide-types': boolean }): Argv };
   const cli = bare
@@ -47,7 +47,7 @@ function program(name: string, { program: called, screen }: HelpContext, command
     .usage('Usage: $0 <command>')
     .detectLocale(false)
     // Nor do they know that a text may have a plural.
-    .updateStrings(WORDS as unknown as Record<string, string>)
+    .updateStrings(YARGS_MESSAGES as unknown as Record<string, string>)
     .parserConfiguration(PARSER_CONFIGURATION)
     .wrap(width)
     .exitProcess(false)
@@ -82,14 +82,14 @@ function describeCommand(
   const { describe, builder, examples } = command;
   const [name = ''] = /^[a-z- ]*[a-z]/.exec(command.command) ?? [];
   const lines = examples.flatMap(([line, meaning]): [string, string][] => {
-    const words = `${called} ${name} ${line}`.trim();
+    const args = `${called} ${name} ${line}`.trim();
     // yargs breaks an example that is longer than half a line. In one piece it can be copied.
-    return words.length > width / 2
+    return args.length > width / 2
       ? [
-          [words, ''],
+          [args, ''],
           ['', meaning],
         ]
-      : [[words, meaning]];
+      : [[args, meaning]];
   });
   cli
     .usage(`Usage: $0 ${usageOf(command)}\n\n${describe}`)
@@ -125,9 +125,9 @@ function yargsOption({
 }
 
 /** What yargs prints for a command line. */
-function printed(cli: Argv, words: readonly string[]): string {
+function printed(cli: Argv, args: readonly string[]): string {
   let text = '';
-  cli.parse(words, {}, (_error, _argv, output) => {
+  cli.parse(args, {}, (_error, _argv, output) => {
     text += output;
   });
   return text;
@@ -141,22 +141,22 @@ export function helpText(name: string, context: HelpContext, command?: Command):
   return text.replace(/^ {2}--([\w-]+)/gm, '  -$1 ').replace(/^\S.*:$/gm, paint.bold);
 }
 
-/** What is wrong with a command's flags; `words` are spelled for yargs. */
-export function mistakeIn(
+/** What is wrong with a command's flags; `args` are spelled for yargs. */
+export function usageErrorIn(
   name: string,
   context: HelpContext,
   command: Command,
-  words: readonly string[],
+  args: readonly string[],
 ): string {
   try {
-    printed(program(name, context, command), [...name.split(' '), ...words.slice(0, words.indexOf('--'))]);
+    printed(program(name, context, command), [...name.split(' '), ...args.slice(0, args.indexOf('--'))]);
   } catch (error) {
     const text = messageOf(error);
     const unknown = /not defined: -(\S+)$/.exec(text)?.[1];
     const near = unknown === undefined ? undefined : nearest(unknown, Object.keys(command.builder));
     return near === undefined ? text : `${text}; did you mean -${near}?`;
   }
-  throw new Error(`yargs and its parser do not agree on: ${words.join(' ')}`);
+  throw new Error(`yargs and its parser do not agree on: ${args.join(' ')}`);
 }
 
 /** What to say about a word that is not a command of `group`. */
@@ -171,7 +171,7 @@ export function unknownCommand(group: string, word: string, context: HelpContext
 
 /** The words that yargs offers after others: commands, flags not given yet, choices. */
 export function completions(
-  words: readonly string[],
+  args: readonly string[],
   name: string,
   context: HelpContext,
   command?: Command,
@@ -179,7 +179,7 @@ export function completions(
   const lines = printed(program(name, context, command), [
     '--get-yargs-completions',
     context.program,
-    ...words,
+    ...args,
   ]);
   return lines.split('\n').filter((line) => line !== '');
 }

@@ -1,4 +1,4 @@
-import { harmless, harmlessLine } from '../base/harmless.ts';
+import { escapeForTerminal, escapeLineForTerminal } from '../base/harmless.ts';
 
 /** Colours and what a terminal shows of a text. */
 
@@ -33,13 +33,13 @@ export function palette(colours: boolean): Palette {
 
 /** A text as it is written. A terminal gets no control characters except those of our own colours. */
 export function shownText(text: string, isTerminal: boolean): string {
-  const shown = isTerminal ? harmless(text.replace(/(?!\ud9ff)\p{Surrogate}/gu, '\ufffd')) : text;
+  const shown = isTerminal ? escapeForTerminal(text.replace(/(?!\ud9ff)\p{Surrogate}/gu, '\ufffd')) : text;
   return shown.replaceAll(PAINT, '\u001b');
 }
 
 /** A peer's text as one line, for tables, which need to know its width. */
 export function printable(text: string): string {
-  return harmlessLine(text.replace(/\p{Surrogate}/gu, '\ufffd'));
+  return escapeLineForTerminal(text.replace(/\p{Surrogate}/gu, '\ufffd'));
 }
 
 /** A peer's name. Scripts get it as it is. For a person it is always one line. */

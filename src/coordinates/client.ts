@@ -81,13 +81,13 @@ export class CoordinateClient {
    * words; nothing has changed then.
    */
   update(node: string, other: Coordinate, rttMs: number): string | undefined {
-    const fault = this.#faultOf(other, rttMs);
-    if (fault !== undefined) {
-      this.#counters.tell('serf.coordinate.rejected');
-      return fault;
+    const problem = this.#validate(other, rttMs);
+    if (problem !== undefined) {
+      this.#counters.addAndEmit('serf.coordinate.rejected');
+      return problem;
     }
     const nanos = Math.round(rttMs * 1e6);
-    if (nanos === 0) this.#counters.tell('serf.coordinate.zero-rtt');
+    if (nanos === 0) this.#counters.addAndEmit('serf.coordinate.zero-rtt');
     this.#shown = undefined;
     const rtt = this.#median(node, other, secondsOfNanos(nanos));
     this.#move(other, rtt);
@@ -111,7 +111,7 @@ export class CoordinateClient {
     this.#resets += 1;
   }
 
-  #faultOf(other: Coordinate, rttMs: number): string | undefined {
+  #validate(other: Coordinate, rttMs: number): string | undefined {
     if (!isCompatible(this.#own, other)) return "dimensions aren't compatible";
     if (!isFiniteCoordinate(other)) return 'coordinate is invalid';
     if (rttMs >= 0 && rttMs <= MAX_RTT_MS) return undefined;

@@ -82,7 +82,7 @@ export function push(
   force: number,
   other: Coordinate,
 ): void {
-  const length = turnTo(own.vec, other.vec, random);
+  const length = setDirection(own.vec, other.vec, random);
   for (let i = 0; i < own.vec.length; i += 1) own.vec[i] = at(own.vec, i) + at(unit, i) * force;
   if (length <= ZERO_THRESHOLD) return;
   const height = ((own.height + other.height) * force) / length + own.height;
@@ -93,7 +93,7 @@ export function push(
 const unit: number[] = [];
 
 /** Sets `unit` to the direction from `b` to `a` and returns the length before; for points that coincide any, and 0. */
-function turnTo(a: readonly number[], b: readonly number[], random: Random): number {
+function setDirection(a: readonly number[], b: readonly number[], random: Random): number {
   assert(a.length === b.length, 'coordinates of one space');
   unit.length = a.length;
   for (let i = 0; i < a.length; i += 1) unit[i] = at(a, i) - at(b, i);

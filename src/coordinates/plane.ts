@@ -1,7 +1,7 @@
 /** Draws places of round-trip space on a plane, as flat as they lie: distances stay about what they are. */
 
 /** Turns of the axes for each drawing: enough to follow the places, and few enough that a picture does not jump. */
-const TURNS = 8;
+const ITERATIONS = 8;
 
 /** Shorter than any distance that was measured. */
 const NOTHING = 1e-12;
@@ -18,13 +18,13 @@ export class Plane {
     if (first === undefined) return [];
     const middle = first.map((_, i) => places.reduce((sum, place) => sum + at(place, i), 0) / places.length);
     const centred = places.map((place) => middle.map((value, i) => at(place, i) - value));
-    this.#turn(centred, first.length);
+    this.#rotateAxes(centred, first.length);
     const [x, y] = this.#axes;
     return centred.map((place) => [dot(place, x), dot(place, y)]);
   }
 
   /** Towards the two directions in which the places lie furthest apart (orthogonal iteration). */
-  #turn(places: readonly Axis[], dimensions: number): void {
+  #rotateAxes(places: readonly Axis[], dimensions: number): void {
     const spread = Array.from({ length: dimensions }, (_row, i) =>
       Array.from({ length: dimensions }, (_column, j) =>
         places.reduce((sum, place) => sum + at(place, i) * at(place, j), 0),
@@ -33,7 +33,7 @@ export class Plane {
     const stretch = (axis: Axis): Axis => spread.map((row) => dot(row, axis));
     let [x, y] = this.#axes;
     if (x.length !== dimensions) [x, y] = [slanted(dimensions, 1), slanted(dimensions, -1)];
-    for (let turn = 0; turn < TURNS; turn += 1) {
+    for (let turn = 0; turn < ITERATIONS; turn += 1) {
       x = straight(stretch(x), x);
       const next = stretch(y);
       const shared = dot(next, x);

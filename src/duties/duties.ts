@@ -1,54 +1,55 @@
 import type { Millis } from '../base/machine.ts';
 import { dutyTags } from '../events/duties.ts';
-import { ClusterMemory, type SeenLately } from '../policy/cluster-memory.ts';
+import { type RecentlySeen, RecentMembers } from '../policy/cluster-memory.ts';
 import type { ClusterFacts } from '../policy/governance.ts';
-import { Duty, type Footing } from './duty.ts';
-import type { DutyRule, Surroundings } from './outlook.ts';
+import { Duty, type ViewConfidence } from './duty.ts';
+import type { ClusterState, DutyRule } from './outlook.ts';
 
 /** How long a member counts as part of the cluster after it was last alive, unless it left in good order. */
 const QUORUM_WINDOW_MS: Millis = 3_600_000;
 /** Without a state exchange for this long, a node takes what it sees for the cluster. */
-const LONGEST_DOUBT_MS: Millis = 30_000;
+const MAX_SYNC_WAIT_MS: Millis = 30_000;
 /** For so many graces after a failure more of them are looked for: by then whoever would be next had its turn. */
-const LOOKED_FOR_GRACES = 3;
-/** How often `look` wants to be called, and also at every change of a member. */
-export const LOOK_EVERY_MS: Millis = 1_000;
+const SWEEP_GRACES = 3;
+/** How often `evaluate` wants to be called, and also at every change of a member. */
+export const POLL_INTERVAL_MS: Millis = 1_000;
 
 /** What one look goes by. */
-export interface Sight extends ClusterFacts {
+export interface ClusterView extends ClusterFacts {
   readonly self: string;
   /** The wall clock in milliseconds. */
   readonly wall: Millis;
 }
 
 /** What the next run of an agent should know. */
-export interface DutyMemory {
+export interface DutyState {
   /** Duties that this node owns or claims, with their epochs. */
   readonly held: ReadonlyMap<string, number>;
-  readonly seen: SeenLately;
+  readonly seen: RecentlySeen;
 }
 
 /** All duties of one node. It has no timer and runs nothing: its host looks, announces the tags, and tells the programs. */
 export class Duties {
   readonly #duties = new Map<string, Duty>();
-  readonly #memory = new ClusterMemory();
+  readonly #recentMembers = new RecentMembers();
   /** Members that do not answer, as of the last look. */
   #absent: ReadonlySet<string> = new Set();
   /** Members that failed, by name, with when that was first seen; the latest last. */
   readonly #failed = new Map<string, Millis>();
-  #around: Surroundings | undefined;
+  #clusterState: ClusterState | undefined;
   #isAlone = false;
   #settledAt: Millis | undefined;
   /** Nothing ran here for long, and there was no word of the others since. */
   #hasSlept = false;
   /** When this node began to wait for word of the others, and how many exchanges there had been. */
-  #doubtSince: Millis;
+  #awaitingSyncSince: Millis;
   #exchangesBefore = 0;
 
-  constructor(now: Millis, rules: readonly DutyRule[], memory?: DutyMemory) {
-    this.#doubtSince = now;
-    this.#memory.recall(now, memory?.seen ?? []);
-    for (const rule of rules) this.#duties.set(rule.name, new Duty(rule, now, memory?.held.get(rule.name)));
+  constructor(now: Millis, rules: readonly DutyRule[], savedState?: DutyState) {
+    this.#awaitingSyncSince = now;
+    this.#recentMembers.restore(now, savedState?.seen ?? []);
+    for (const rule of rules)
+      this.#duties.set(rule.name, new Duty(rule, now, savedState?.held.get(rule.name)));
   }
 
   /** In the order of the configuration; those taken out of it stay until their programs have been told. */
@@ -67,8 +68,8 @@ export class Duties {
     return dutyTags(new Map(offered.map(({ rule }) => [rule.name, rule.weight])), this.#held);
   }
 
-  memory(now: Millis): DutyMemory {
-    return { held: this.#held, seen: this.#memory.seenLately(now) };
+  savedState(now: Millis): DutyState {
+    return { held: this.#held, seen: this.#recentMembers.recentlySeen(now) };
   }
 
   /** Takes a changed configuration. */
@@ -90,23 +91,23 @@ export class Duties {
   }
 
   /** Looks at the cluster as it is now. Afterwards tags and news of each duty may be others. */
-  look(now: Millis, sight: Sight): void {
-    const { self, wall, members } = sight;
-    const before = this.#around;
+  evaluate(now: Millis, view: ClusterView): void {
+    const { self, wall, members } = view;
+    const before = this.#clusterState;
     // A machine that was suspended may have stopped one of its clocks.
     const sleptMs = before === undefined ? 0 : Math.max(now - before.now, wall - before.wall);
-    this.#noteFailures(now, sight);
-    this.#absent = this.#callRoll(now, sight);
-    const suspects = new Set([...sight.suspects, ...this.#absent]);
-    const cluster = this.#memory.observe(now, { ...sight, suspects }, QUORUM_WINDOW_MS);
+    this.#recordFailures(now, view);
+    this.#absent = this.#sweep(now, view);
+    const suspects = new Set([...view.suspects, ...this.#absent]);
+    const cluster = this.#recentMembers.observe(now, { ...view, suspects }, QUORUM_WINDOW_MS);
     const failedAt = (name: string): Millis | undefined => this.#failed.get(name);
-    this.#around = { now, wall, self, members, cluster, failedAt };
-    this.#isAlone = sight.nobodyToJoin && cluster.largest <= 1;
-    if (this.all.some(({ rule }) => sleptMs >= rule.graceMs)) this.#doubt(now, sight);
-    this.#settle(now, sight);
-    const footing = this.#footing(sleptMs);
+    this.#clusterState = { now, wall, self, members, cluster, failedAt };
+    this.#isAlone = view.nobodyToJoin && cluster.largest <= 1;
+    if (this.all.some(({ rule }) => sleptMs >= rule.graceMs)) this.#awaitSync(now, view);
+    this.#settle(now, view);
+    const confidence = this.#viewConfidence(sleptMs);
     for (const [name, duty] of this.#duties) {
-      duty.look(this.#around, footing);
+      duty.evaluate(this.#clusterState, confidence);
       if (duty.isOver) this.#duties.delete(name);
     }
   }
@@ -115,44 +116,44 @@ export class Duties {
   take(name: string): string | undefined {
     const duty = this.#duties.get(name);
     if (duty === undefined || duty.isRetired) return `this agent does not offer '${name}'`;
-    if (this.#around === undefined) return 'this agent has just started';
-    return duty.take(this.#around, this.#footing(0));
+    if (this.#clusterState === undefined) return 'this agent has just started';
+    return duty.take(this.#clusterState, this.#viewConfidence(0));
   }
 
   get #held(): ReadonlyMap<string, number> {
     return new Map(this.all.flatMap(({ rule, epoch }) => (epoch === 0 ? [] : [[rule.name, epoch] as const])));
   }
 
-  #footing(sleptMs: Millis): Footing {
+  #viewConfidence(sleptMs: Millis): ViewConfidence {
     return { settledAt: this.#settledAt, isAlone: this.#isAlone, sleptMs };
   }
 
-  #settle(now: Millis, { exchanges }: Sight): void {
+  #settle(now: Millis, { exchanges }: ClusterView): void {
     if (this.#settledAt !== undefined) return;
     const isInTouch = exchanges > this.#exchangesBefore || this.#isAlone;
-    if (!isInTouch && now - this.#doubtSince < LONGEST_DOUBT_MS) return;
+    if (!isInTouch && now - this.#awaitingSyncSince < MAX_SYNC_WAIT_MS) return;
     this.#settledAt = now;
     this.#hasSlept = false;
   }
 
   /** What this node knew may be long past: it waits for word of the others, as after its start. */
-  #doubt(now: Millis, { exchanges }: Sight): void {
+  #awaitSync(now: Millis, { exchanges }: ClusterView): void {
     this.#settledAt = undefined;
     this.#hasSlept = true;
-    this.#doubtSince = now;
+    this.#awaitingSyncSince = now;
     this.#exchangesBefore = exchanges;
   }
 
   /** Where somebody is missing, many may be. Whoever needs a quorum must know that before others act. */
-  #callRoll(now: Millis, { self, members, suspects, rollCall }: Sight): ReadonlySet<string> {
+  #sweep(now: Millis, { self, members, suspects, reachability }: ClusterView): ReadonlySet<string> {
     const isSomebodyMissing = suspects.size > 0 || this.#absent.size > 0;
     const failedAt = [...this.#failed.values()].at(-1) ?? Number.NEGATIVE_INFINITY;
     const isNeeded = ({ needsQuorum, rule }: Duty): boolean =>
-      needsQuorum && (isSomebodyMissing || now - failedAt <= LOOKED_FOR_GRACES * rule.graceMs);
-    return this.all.some(isNeeded) ? rollCall.call(now, self, members) : new Set();
+      needsQuorum && (isSomebodyMissing || now - failedAt <= SWEEP_GRACES * rule.graceMs);
+    return this.all.some(isNeeded) ? reachability.sweep(now, self, members) : new Set();
   }
 
-  #noteFailures(now: Millis, { members }: Sight): void {
+  #recordFailures(now: Millis, { members }: ClusterView): void {
     const failed = new Set(members.filter(({ status }) => status === 'failed').map(({ name }) => name));
     for (const name of failed) if (!this.#failed.has(name)) this.#failed.set(name, now);
     for (const name of this.#failed.keys()) if (!failed.has(name)) this.#failed.delete(name);

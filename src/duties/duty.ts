@@ -1,16 +1,16 @@
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
 import type { DutyPhase } from '../events/duties.ts';
-import { type DutyRule, hasQuorum, type Outlook, outlookOf, type Surroundings } from './outlook.ts';
+import { type ClusterState, type DutyRule, hasQuorum, type Ownership, ownershipOf } from './outlook.ts';
 
 /** What the program of a duty is told. */
-export type DutyNews = 'acquired' | 'lost';
+export type DutyTransition = 'acquired' | 'lost';
 
 /** How long a claim is known before it counts: another one made in the same moment is heard by then. */
 const CLAIM_MS: Millis = 1_000;
 
 /** Whether a node can trust what it sees. */
-export interface Footing {
+export interface ViewConfidence {
   /** Since when it has been in touch with the others; undefined while it is not yet. */
   readonly settledAt: Millis | undefined;
   /** Nobody else is to be expected. */
@@ -28,9 +28,9 @@ export class Duty {
   #phase: DutyPhase;
   #epoch: number;
   #since: Millis;
-  #told: DutyNews | undefined;
+  #notified: DutyTransition | undefined;
   /** Since when fewer members own it than should. */
-  #roomSince: Millis | undefined;
+  #vacantSince: Millis | undefined;
   /** Why it is as it is, in words. */
   #why = 'this agent has just started';
   #isRetired = false;
@@ -74,15 +74,15 @@ export class Duty {
   }
 
   /** What the program should be told now, if it has not been. */
-  get news(): DutyNews | undefined {
+  get pendingTransition(): DutyTransition | undefined {
     if (this.#phase === 'claiming') return undefined;
-    const news = this.#phase === 'owning' ? 'acquired' : 'lost';
-    return news === this.#told ? undefined : news;
+    const transition = this.#phase === 'owning' ? 'acquired' : 'lost';
+    return transition === this.#notified ? undefined : transition;
   }
 
   /** Nothing is left to be done, and nothing will be: it was retired. */
   get isOver(): boolean {
-    return this.#isRetired && this.#phase === 'free' && this.#told === 'lost';
+    return this.#isRetired && this.#phase === 'free' && this.#notified === 'lost';
   }
 
   /** The configuration has changed, or has this duty again. */
@@ -98,27 +98,28 @@ export class Duty {
   }
 
   /** The program begins to hear news. Until it is done nobody knows what is in force here. */
-  telling(): void {
-    this.#told = undefined;
+  beginNotify(): void {
+    this.#notified = undefined;
   }
 
   /** It has heard. */
-  heard(news: DutyNews): void {
-    this.#told = news;
-    if (news === 'lost' && this.#phase === 'releasing') this.#become('free', 0, this.#why);
+  endNotify(transition: DutyTransition): void {
+    this.#notified = transition;
+    if (transition === 'lost' && this.#phase === 'releasing') this.#become('free', 0, this.#why);
   }
 
   /** Takes the duty over by hand; a text says why that cannot be. */
-  take(around: Surroundings, footing: Footing): string | undefined {
+  take(cluster: ClusterState, confidence: ViewConfidence): string | undefined {
     const { name, sticky, quorum } = this.#rule;
-    const outlook = outlookOf(this.#rule, around, this.#epoch);
+    const ownership = ownershipOf(this.#rule, cluster, this.#epoch);
     if (this.#phase === 'owning') return undefined;
     if (!sticky) return `'${name}' goes where the members' names and weights send it: it is not sticky`;
-    if (!outlook.isFit) return `${around.self} is in maintenance, or its checks fail`;
-    if (footing.settledAt === undefined) return `${around.self} has not been in touch with the others yet`;
-    if (!hasQuorum(quorum, around.cluster)) return `${around.self} sees too few members`;
-    if (this.#phase === 'releasing') return `${around.self} is just giving it up`;
-    this.#claim(around, outlook, 'moved by hand');
+    if (!ownership.isFit) return `${cluster.self} is in maintenance, or its checks fail`;
+    if (confidence.settledAt === undefined)
+      return `${cluster.self} has not been in touch with the others yet`;
+    if (!hasQuorum(quorum, cluster.cluster)) return `${cluster.self} sees too few members`;
+    if (this.#phase === 'releasing') return `${cluster.self} is just giving it up`;
+    this.#claim(cluster, ownership, 'moved by hand');
     return undefined;
   }
 
@@ -128,36 +129,36 @@ export class Duty {
   }
 
   /** Looks at the cluster, and changes its mind where it must. */
-  look(around: Surroundings, footing: Footing): void {
+  evaluate(cluster: ClusterState, confidence: ViewConfidence): void {
     const { graceMs } = this.#rule;
-    const { sleptMs, settledAt } = footing;
+    const { sleptMs, settledAt } = confidence;
     if (this.#phase === 'releasing' || this.#isRetired) return;
     if (this.#phase === 'owning' && sleptMs >= graceMs) {
       this.#giveUp(`nothing ran here for ${Math.round(sleptMs / 1_000)}s, and another may have taken it`);
       return;
     }
     if (settledAt === undefined) return;
-    const outlook = outlookOf(this.#rule, around, this.#epoch, this.#passedOver(around.now));
-    const restedAt = footing.isAlone ? settledAt : settledAt + graceMs;
-    this.#isNear = outlook.wanted.includes(around.self) || outlook.next === around.self;
-    this.#roomSince = this.#hasRoom(outlook)
-      ? (this.#roomSince ?? Math.max(around.now, restedAt))
+    const ownership = ownershipOf(this.#rule, cluster, this.#epoch, this.#skippedCandidates(cluster.now));
+    const restedAt = confidence.isAlone ? settledAt : settledAt + graceMs;
+    this.#isNear = ownership.wanted.includes(cluster.self) || ownership.next === cluster.self;
+    this.#vacantSince = this.#hasVacancy(ownership)
+      ? (this.#vacantSince ?? Math.max(cluster.now, restedAt))
       : undefined;
-    const against = this.#against(around, outlook);
+    const against = this.#against(cluster, ownership);
     if (this.#phase === 'free') {
-      if (!this.#hasRoom(outlook)) this.#why = `${outlook.others.join(', ')} had it last`;
+      if (!this.#hasVacancy(ownership)) this.#why = `${ownership.others.join(', ')} had it last`;
       else if (against !== undefined) this.#why = against;
-      else if (around.now < restedAt) this.#why = 'it waits until the cluster is known';
-      else if (this.#told === 'lost') this.#claim(around, outlook, 'it had no owner');
+      else if (cluster.now < restedAt) this.#why = 'it waits until the cluster is known';
+      else if (this.#notified === 'lost') this.#claim(cluster, ownership, 'it had no owner');
       return;
     }
     if (against !== undefined) {
       this.#giveUp(against);
       return;
     }
-    if (!outlook.isAnnounced) this.#since = around.now;
-    const isKnown = around.now - Math.max(this.#since, settledAt) >= CLAIM_MS;
-    if (this.#phase === 'claiming' && isKnown && this.#hasRoom(outlook)) {
+    if (!ownership.isAnnounced) this.#since = cluster.now;
+    const isKnown = cluster.now - Math.max(this.#since, settledAt) >= CLAIM_MS;
+    if (this.#phase === 'claiming' && isKnown && this.#hasVacancy(ownership)) {
       this.#become('owning', this.#epoch, this.#why);
     }
   }
@@ -165,17 +166,17 @@ export class Duty {
   /**
    * How many members had their turn and did not take it: one may be unsure of its cluster for reasons that others do not see.
    */
-  #passedOver(now: Millis): number {
-    if (this.#phase !== 'free' || this.#roomSince === undefined) return 0;
-    return Math.max(0, Math.floor((now - this.#roomSince) / this.#rule.graceMs));
+  #skippedCandidates(now: Millis): number {
+    if (this.#phase !== 'free' || this.#vacantSince === undefined) return 0;
+    return Math.max(0, Math.floor((now - this.#vacantSince) / this.#rule.graceMs));
   }
 
-  #hasRoom({ others }: Outlook): boolean {
+  #hasVacancy({ others }: Ownership): boolean {
     return others.length < this.#rule.count;
   }
 
   /** Why this node should not own the duty, if so. */
-  #against({ self, cluster }: Surroundings, { isFit, wanted, above }: Outlook): string | undefined {
+  #against({ self, cluster }: ClusterState, { isFit, wanted, above }: Ownership): string | undefined {
     const { quorum, count } = this.#rule;
     if (!isFit) return `${self} is in maintenance, or its checks fail`;
     if (!hasQuorum(quorum, cluster)) {
@@ -186,7 +187,7 @@ export class Duty {
     return wanted.includes(self) ? undefined : `${wanted.join(', ')} should do it`;
   }
 
-  #claim({ now, wall }: Surroundings, { highest }: Outlook, why: string): void {
+  #claim({ now, wall }: ClusterState, { highest }: Ownership, why: string): void {
     // Of the wall clock, so that epochs grow even where nobody remembers one.
     this.#become('claiming', Math.max(Math.floor(wall), highest + 1), why);
     this.#since = now;
@@ -195,7 +196,7 @@ export class Duty {
   #giveUp(why: string): void {
     if (this.#phase === 'free') return;
     // A claim that never came into force leaves nothing to be told.
-    if (this.#phase === 'claiming' && this.#told === 'lost') this.#become('free', 0, why);
+    if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become('free', 0, why);
     else this.#become('releasing', this.#epoch, why);
   }
 

@@ -22,7 +22,7 @@ export interface DutyRule {
 }
 
 /** What a node knows of its cluster, for all its duties. */
-export interface Surroundings {
+export interface ClusterState {
   readonly now: Millis;
   /** The wall clock, from which epochs are made; in milliseconds. */
   readonly wall: Millis;
@@ -34,7 +34,7 @@ export interface Surroundings {
 }
 
 /** One duty as a node sees it. */
-export interface Outlook {
+export interface Ownership {
   /** This node is there, and may work. */
   readonly isFit: boolean;
   /** Those who should own it now, among all that are fit, this node included. */
@@ -66,9 +66,9 @@ interface Holder {
  * @param epoch this node's own, 0 while it neither owns nor claims the duty
  * @param more members that are wanted besides, for so many did not come when they should have
  */
-export function outlookOf(rule: DutyRule, around: Surroundings, epoch: number, more = 0): Outlook {
+export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number, more = 0): Ownership {
   const { name: duty, count, sticky, graceMs } = rule;
-  const { now, self, members, failedAt } = around;
+  const { now, self, members, failedAt } = cluster;
   const holders: Holder[] = epoch === 0 ? [] : [{ name: self, epoch }];
   const others: string[] = [];
   let highest = epoch;

@@ -16,7 +16,7 @@ export interface CheckResult {
 }
 
 /** The last look, with its time. */
-export interface CheckLook extends CheckResult {
+export interface CheckRun extends CheckResult {
   /** ISO 8601. */
   readonly at: string;
   readonly duration_ms: number;
@@ -34,7 +34,7 @@ export interface CheckRecord {
   readonly verdict: Verdict | null;
   /** Since when; ISO 8601. */
   readonly since: string | null;
-  readonly last: CheckLook | null;
+  readonly last: CheckRun | null;
   /** Results in a row that speak for another verdict, and how many it takes. */
   readonly against: number;
   readonly needed: number;

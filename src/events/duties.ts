@@ -11,8 +11,8 @@ const OWNED_PREFIX = 'duty.';
 /** A larger number could not be followed by another one. */
 const EPOCH = /^[1-9]\d{0,14}$/;
 /** What an epoch takes at most. */
-export const LONGEST_EPOCH = 999_999_999_999_999;
-export const LARGEST_WEIGHT = 1_000;
+export const MAX_EPOCH_LENGTH = 999_999_999_999_999;
+export const MAX_WEIGHT = 1_000;
 
 type Tagged = Pick<MemberInfo, 'tags' | 'agent'>;
 
@@ -43,7 +43,7 @@ export function offersOf({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   for (const word of text.split(',')) {
     const [name = '', weight = '1'] = word.split(':');
     const number = /^\d{1,4}$/.test(weight) ? Number(weight) : 0;
-    if (name !== '' && number >= 1 && number <= LARGEST_WEIGHT) offers.set(name, number);
+    if (name !== '' && number >= 1 && number <= MAX_WEIGHT) offers.set(name, number);
   }
   return offers;
 }
@@ -70,7 +70,7 @@ export const DUTY_PHASES = ['free', 'claiming', 'owning', 'releasing'] as const;
 export type DutyPhase = (typeof DUTY_PHASES)[number];
 
 /** How this agent stands to a duty that it offers. */
-export interface DutyStanding {
+export interface LocalDutyStatus {
   readonly phase: DutyPhase;
   /** Grows with each owner, so that what is written to can refuse an old one; 0 where it is `free`. */
   readonly epoch: number;
@@ -85,7 +85,7 @@ export interface DutyRecord {
   /** Live members that offer it, by name. */
   readonly offered: readonly { readonly node: string; readonly weight: number }[];
   /** Absent where this agent does not offer it. */
-  readonly here?: DutyStanding;
+  readonly here?: LocalDutyStatus;
 }
 
 export interface DutyList {

@@ -1,4 +1,4 @@
-import type { Load } from '../base/load.ts';
+import type { QueueUsage } from '../base/load.ts';
 import type { MemberInfo, MemberStatus } from './event.ts';
 
 /** What an agent says of itself and of the members; `reeve health -json` and the HTTP server print these shapes. */
@@ -61,11 +61,11 @@ export interface MemberListRecord {
 }
 
 /** Figures of a node, for metrics. */
-export interface NodeFigures {
+export interface NodeMetrics {
   readonly members: readonly MemberInfo[];
   /** Counts since the start, by name. */
   readonly counters: ReadonlyMap<string, number>;
   /** Serf's statistics. */
   readonly stats: ReadonlyMap<string, string>;
-  readonly loads: readonly Load[];
+  readonly loads: readonly QueueUsage[];
 }

@@ -147,13 +147,13 @@ export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
     (until === undefined || entry.at <= until) &&
     (types === undefined ||
       types.includes(entry.type) ||
-      saysAlso(entry).some((type) => types.includes(type))) &&
+      impliedTypes(entry).some((type) => types.includes(type))) &&
     (node === undefined || [entry.node, entry.by].some((name) => name !== undefined && node(name)))
   );
 }
 
 /** Of other members, maintenance and checks are known by their tags. */
-function saysAlso({ type, changed = [] }: HistoryEntry): readonly HistoryType[] {
+function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryType[] {
   if (type !== 'update') return [];
   return [
     ...(changed.includes(MAINT_TAG) ? (['maint'] as const) : []),
@@ -175,7 +175,7 @@ export interface History {
 }
 
 /** Since when a member has its status, and who told of that, where it is on record. */
-export interface Standing {
+export interface StatusOrigin {
   /** ISO 8601, UTC. */
   readonly since?: string;
   readonly reportedBy?: string;
@@ -188,10 +188,10 @@ const TYPE_OF: Readonly<Partial<Record<MemberInfo['status'], HistoryType>>> = {
   left: 'leave',
 };
 
-export function standingOf(
+export function statusOriginOf(
   history: Pick<History, 'statusOf'>,
   { name, status }: Pick<MemberInfo, 'name' | 'status'>,
-): Standing {
+): StatusOrigin {
   const entry = history.statusOf(name);
   if (entry === undefined || entry.type !== TYPE_OF[status]) return {};
   const reporter = entry.by === name ? undefined : entry.by;

@@ -30,13 +30,13 @@ export interface MaintRecord {
 export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: string };
 
 /** What is kept of a reason, or of a name. */
-const MOST_CHARS = 200;
+const MAX_TEXT_CHARS = 200;
 
 /** One line without control characters, in whole characters: it goes into files, packets and onto screens. */
-export function plainReason(text: string): string {
+export function sanitizeReason(text: string): string {
   return text
     .replace(/[\p{C}\p{Z}]+/gu, ' ')
     .trim()
-    .slice(0, MOST_CHARS)
+    .slice(0, MAX_TEXT_CHARS)
     .replace(/\p{Cs}$/u, '');
 }

@@ -20,14 +20,14 @@ export interface ShownRecord {
 }
 
 /** One of `GET v1/handlers`. */
-export interface HandlerForReaders extends ShownRecord {
+export interface PublicHandlerStatus extends ShownRecord {
   readonly kind: string;
   readonly queued: number;
   readonly dropped: number;
 }
 
 /** One of `GET v1/renderers`. */
-export interface RendererForReaders extends ShownRecord {
+export interface PublicRendererStatus extends ShownRecord {
   /** The file it keeps. */
   readonly target: string;
   /** Members in the file. */

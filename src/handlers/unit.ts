@@ -16,7 +16,7 @@ import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 /** What all kinds of handlers have in common, as the runner sees them. */
 
 /** What a handler would do with an event: nothing is run for it. */
-export interface Rehearsal {
+export interface DryRun {
   /** Whether it would run, in a sentence. */
   readonly verdict: string;
   readonly runs: boolean;
@@ -47,7 +47,7 @@ export interface HandlerUnit {
     event: ClusterEvent | undefined,
     cause: 'rerun' | 'test' | 'interrupted',
   ): Promise<RunOutcome | undefined>;
-  rehearse(event: ClusterEvent | undefined): Rehearsal;
+  dryRun(event: ClusterEvent | undefined): DryRun;
   /** Lets what is held go ahead once; false when nothing is. Absent where nothing ever is. */
   approve?(): boolean;
   /** Takes no more events and ends once its work is done; resolves then. */
@@ -77,7 +77,7 @@ export function recordedRun(
   const { id, saved } = history.begin(start);
   let run: HandlerRun | undefined;
   let stopGraceMs: number | undefined;
-  const carryOut = async (): Promise<RunOutcome> => {
+  const execute = async (): Promise<RunOutcome> => {
     await saved;
     if (stopGraceMs !== undefined) return plainOutcome(false, 'not started because the agent stops');
     run = await begin();
@@ -88,7 +88,7 @@ export function recordedRun(
     history.end(start.handler, id, outcome);
     return outcome;
   };
-  const done = carryOut().then(note, (error: unknown) => note(plainOutcome(false, messageOf(error))));
+  const done = execute().then(note, (error: unknown) => note(plainOutcome(false, messageOf(error))));
   return {
     done,
     stop(graceMs) {

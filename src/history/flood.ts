@@ -12,7 +12,7 @@ interface Window {
 }
 
 /** Keeps floods of events and runs from wearing out the disk: many of a kind at once are counted, not listed. */
-export class Flood {
+export class HistoryRateLimiter {
   readonly #windows = new Map<string, Window>();
 
   /** True when another of this kind is to be kept. `over` is told how many were not, as soon as their window ends. */

@@ -97,7 +97,7 @@ export class Journal implements History {
       const first = entries.keys().next();
       if (first.done === true) continue;
       oldest.push(first.value);
-      if (entries.size >= this.#room(part)) full.push(first.value);
+      if (entries.size >= this.#capacity(part)) full.push(first.value);
     }
     if (full.length > 0) return Math.max(...full);
     return oldest.length === 0 ? 0 : Math.min(...oldest);
@@ -145,7 +145,7 @@ export class Journal implements History {
     this.#last = Math.max(this.#last, entry.id);
     const part = PART_OF[entry.type];
     const entries = this.#part(part);
-    keepNewest(entries, entry.id, entry, this.#room(part));
+    keepNewest(entries, entry.id, entry, this.#capacity(part));
     const { node, type } = entry;
     if (node === undefined) return;
     if (type === 'reap') this.#statuses.delete(node);
@@ -172,7 +172,7 @@ export class Journal implements History {
     return this.#parts.get(part) as Map<number, HistoryEntry>;
   }
 
-  #room(part: Part): number {
+  #capacity(part: Part): number {
     return Math.max(1, Math.floor(PARTS[part] * this.#limits.entries));
   }
 }

@@ -4,7 +4,7 @@ import type { Fact } from './journal.ts';
 import { span } from './words.ts';
 
 /** What an entry says of itself: a phrase that follows the name of the member, event or handler. */
-export function phraseOf(fact: Fact, self: string): string | undefined {
+export function describeEntry(fact: Fact, self: string): string | undefined {
   switch (fact.type) {
     case 'join':
       return `at ${fact.address}`;
@@ -12,12 +12,12 @@ export function phraseOf(fact: Fact, self: string): string | undefined {
       if (fact.proof === 'told') return 'has left, as others say';
       return fact.proof === 'force-leave' ? 'declared gone by force-leave' : 'left in good order';
     case 'failed':
-      return deathPhrase(fact, self);
+      return describeDeath(fact, self);
     case 'update':
-      return updatePhrase(fact);
+      return describeUpdate(fact);
     case 'suspect':
     case 'confirm':
-      return doubtPhrase(fact, self);
+      return describeSuspicion(fact, self);
     case 'refute':
       return 'objects: it lives';
     case 'accused':
@@ -32,13 +32,13 @@ export function phraseOf(fact: Fact, self: string): string | undefined {
       return `asked by ${fact.by}`;
     case 'handler':
     case 'renderer':
-      return runPhrase(fact);
+      return describeRun(fact);
     default:
       return fact.text;
   }
 }
 
-function deathPhrase({ node, proof, by, confirmations = 0, tookMs }: Fact, self: string): string {
+function describeDeath({ node, proof, by, confirmations = 0, tookMs }: Fact, self: string): string {
   switch (proof) {
     case 'process-gone':
       return by === self ? 'its host answers, its process is gone' : `${by} found its process gone`;
@@ -53,28 +53,28 @@ function deathPhrase({ node, proof, by, confirmations = 0, tookMs }: Fact, self:
   }
 }
 
-function updatePhrase({ changed = [], address, tags = {} }: Fact): string {
-  const told: Readonly<Record<string, string>> = {
+function describeUpdate({ changed = [], address, tags = {} }: Fact): string {
+  const descriptions: Readonly<Record<string, string>> = {
     [MAINT_TAG]: tags[MAINT_TAG] ? `in maintenance: ${tags[MAINT_TAG]}` : 'out of maintenance',
     [HEALTH_TAG]: tags[HEALTH_TAG] ? `its checks: ${tags[HEALTH_TAG]}` : 'no checks any more',
   };
-  const rest = changed.filter((tag) => !Object.hasOwn(told, tag));
+  const rest = changed.filter((tag) => !Object.hasOwn(descriptions, tag));
   const what = [
-    ...changed.flatMap((tag) => (Object.hasOwn(told, tag) ? [told[tag] ?? ''] : [])),
+    ...changed.flatMap((tag) => (Object.hasOwn(descriptions, tag) ? [descriptions[tag] ?? ''] : [])),
     ...(rest.length === 0 ? [] : [`${rest.length === 1 ? 'tag' : 'tags'} ${rest.join(', ')}`]),
     ...(address === undefined ? [] : [`address ${address}`]),
   ];
   return what.length === 0 ? 'versions' : what.join('; ');
 }
 
-function doubtPhrase({ type, by, asked, tcp }: Fact, self: string): string {
+function describeSuspicion({ type, by, asked, tcp }: Fact, self: string): string {
   if (by !== self) return type === 'suspect' ? `${by} gets no answer` : `${by} gets no answer either`;
   if (asked === undefined) return "another member's list has it as suspected or failed";
   const others = asked === 0 ? '' : `, nor to ${plural(asked, 'other')} that tried`;
   return `gives no answer${others}${tcp === 'refused' ? '; its host refuses connections' : ''}`;
 }
 
-function runPhrase({ ok, exit, duration_ms: ms, event }: Fact): string {
+function describeRun({ ok, exit, duration_ms: ms, event }: Fact): string {
   const how = ok === true ? 'ok' : `failed${exit === undefined ? '' : ` (${exit})`}`;
   return `${how} on ${event}${ms === undefined ? '' : `, ${span(ms)}`}`;
 }

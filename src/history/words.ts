@@ -22,21 +22,21 @@ export function clock(at: string | Date, now: Date): string {
 
 /** `0.4s`, `12s`, `3m`, `2h 5m`, `3 days`. */
 export function span(ms: number): string {
-  const most = Math.max(0, ms);
-  if (most < 10 * SECOND) return `${Math.round(most / 100) / 10}s`;
-  if (most < 2 * MINUTE) return `${Math.round(most / SECOND)}s`;
-  if (most < HOUR) return `${Math.floor(most / MINUTE)}m`;
-  const minutes = Math.floor((most % HOUR) / MINUTE);
-  if (most < DAY) return `${Math.floor(most / HOUR)}h${minutes === 0 ? '' : ` ${minutes}m`}`;
-  return plural(Math.floor(most / DAY), 'day');
+  const clamped = Math.max(0, ms);
+  if (clamped < 10 * SECOND) return `${Math.round(clamped / 100) / 10}s`;
+  if (clamped < 2 * MINUTE) return `${Math.round(clamped / SECOND)}s`;
+  if (clamped < HOUR) return `${Math.floor(clamped / MINUTE)}m`;
+  const minutes = Math.floor((clamped % HOUR) / MINUTE);
+  if (clamped < DAY) return `${Math.floor(clamped / HOUR)}h${minutes === 0 ? '' : ` ${minutes}m`}`;
+  return plural(Math.floor(clamped / DAY), 'day');
 }
 
 /** Names in a list before the others are only counted. */
-const MOST_NAMES = 5;
+const MAX_NAMES = 5;
 
 /** `a`, `a and b`, `a, b, c, d, e and 12 others`. */
 export function listed(names: readonly string[]): string {
-  const shown = names.slice(0, MOST_NAMES);
+  const shown = names.slice(0, MAX_NAMES);
   const more = names.length - shown.length;
   const words = more === 0 ? shown : [...shown, plural(more, 'other')];
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP, type Socket } from 'node:net';
-import { sameText } from '../system/clients/same-text.ts';
+import { constantTimeEqual } from '../system/clients/same-text.ts';
 import type { Refusal } from './reply.ts';
 
 /** Who may read what the server tells. */
@@ -41,7 +41,7 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
 export async function isReader(request: IncomingMessage, { token, mayRead }: AccessRules): Promise<boolean> {
   if (token === '') return await mayRead(request.socket);
   const [, shown = ''] = /^bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
-  return sameText(shown, token);
+  return constantTimeEqual(shown, token);
 }
 
 function unauthorized({ token }: AccessRules): Refusal {

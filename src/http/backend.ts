@@ -1,6 +1,6 @@
 import type { CheckRecord } from '../events/checks.ts';
 import type { DutyList } from '../events/duties.ts';
-import type { HealthRecord, MemberListRecord, NodeFigures } from '../events/health.ts';
+import type { HealthRecord, MemberListRecord, NodeMetrics } from '../events/health.ts';
 import type { History, MemberDetail } from '../events/history.ts';
 import type { RendererRecord } from '../events/renders.ts';
 import type { HandlerRecord } from '../events/runs.ts';
@@ -15,6 +15,6 @@ export interface HttpBackend {
   checks(): readonly CheckRecord[];
   handlers(): readonly HandlerRecord[];
   renderers(): readonly RendererRecord[];
-  figures(): NodeFigures;
+  nodeMetrics(): NodeMetrics;
   readonly history: History;
 }

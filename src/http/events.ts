@@ -22,7 +22,7 @@ const DEFAULT_LIMIT = 1_000;
 const BUFFERED = 1_000;
 
 /** A client sees by this that the agent is there though nothing happens. */
-const SIGN_OF_LIFE_MS = 10_000;
+const HEARTBEAT_MS = 10_000;
 
 /** Entries written at once. */
 const BATCH = 200;
@@ -38,7 +38,8 @@ export function filterOf(search: Search, now: Date): HistoryFilter {
   const { node, type } = search;
   const types = type?.split(',');
   const unknown = types?.find((text) => !HISTORY_TYPES.some((known) => known === text));
-  if (unknown !== undefined) throw wrong('type', unknown, `give some of ${HISTORY_TYPES.join(', ')}`);
+  if (unknown !== undefined)
+    throw invalidParameter('type', unknown, `give some of ${HISTORY_TYPES.join(', ')}`);
   return {
     after: numberOf('after', search['after']),
     since: timeOf(search['since'], now),
@@ -97,7 +98,7 @@ export async function streamEvents(
       last = missed.at(-1)?.id ?? last;
     }
   };
-  repeat(() => response.writableNeedDrain || response.write(':\n\n'), SIGN_OF_LIFE_MS, gone.signal);
+  repeat(() => response.writableNeedDrain || response.write(':\n\n'), HEARTBEAT_MS, gone.signal);
   try {
     await send(':\n\n');
     if (seen > last) await send(gapText(seen));
@@ -126,14 +127,18 @@ function numberOf(name: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(value)) return value;
-  throw wrong(name, text, 'give a whole number');
+  throw invalidParameter(name, text, 'give a whole number');
 }
 
 function timeOf(text: string | undefined, now: Date): string | undefined {
   if (text === undefined) return undefined;
   const time = /^\d{4}-/.test(text) ? Date.parse(text) : now.getTime() - agoOf(text);
   if (Math.abs(time) < 8.64e15 && !text.startsWith('-')) return new Date(time).toISOString();
-  throw wrong('since', text, 'give a time such as 2026-12-22T20:00:00Z, or how long ago, such as 6h');
+  throw invalidParameter(
+    'since',
+    text,
+    'give a time such as 2026-12-22T20:00:00Z, or how long ago, such as 6h',
+  );
 }
 
 function agoOf(text: string): number {
@@ -144,6 +149,6 @@ function agoOf(text: string): number {
   }
 }
 
-function wrong(name: string, text: string, next: string): CodedError {
+function invalidParameter(name: string, text: string, next: string): CodedError {
   return new CodedError('ERR_HTTP_QUERY', `${name}=${text} cannot be read: ${next}`);
 }

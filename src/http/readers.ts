@@ -1,5 +1,5 @@
 import type { CheckRecord } from '../events/checks.ts';
-import type { HandlerForReaders, RendererForReaders } from '../events/readers.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../events/readers.ts';
 import type { RendererRecord } from '../events/renders.ts';
 import { type HandlerRecord, shownHandler } from '../events/runs.ts';
 
@@ -8,19 +8,19 @@ import { type HandlerRecord, shownHandler } from '../events/runs.ts';
  * what these printed, for there may be a password in both.
  */
 
-export type CheckForReaders = Omit<CheckRecord, 'target' | 'last'> & {
+export type PublicCheckStatus = Omit<CheckRecord, 'target' | 'last'> & {
   readonly last: Omit<NonNullable<CheckRecord['last']>, 'output'> | null;
 };
 
-export function checksForReaders(checks: readonly CheckRecord[]): readonly CheckForReaders[] {
+export function redactChecks(checks: readonly CheckRecord[]): readonly PublicCheckStatus[] {
   return checks.map(({ target: _target, last, ...check }) => {
     if (last === null) return { ...check, last };
-    const { output: _output, ...look } = last;
-    return { ...check, last: look };
+    const { output: _output, ...run } = last;
+    return { ...check, last: run };
   });
 }
 
-export function handlersForReaders(handlers: readonly HandlerRecord[]): readonly HandlerForReaders[] {
+export function redactHandlers(handlers: readonly HandlerRecord[]): readonly PublicHandlerStatus[] {
   const names = namesOf(handlers);
   return handlers.map(({ kind, state, queued, runs, failures, dropped, holds, last }, index) => ({
     name: names[index] ?? '',
@@ -53,7 +53,7 @@ function namesOf(handlers: readonly HandlerRecord[]): readonly string[] {
   return names;
 }
 
-export function renderersForReaders(renderers: readonly RendererRecord[]): readonly RendererForReaders[] {
+export function redactRenderers(renderers: readonly RendererRecord[]): readonly PublicRendererStatus[] {
   return renderers.map((renderer) => {
     const { name, state, target, members, leftOut, holds, heldMs, counters, attempts } = renderer;
     const last = attempts.at(-1);

@@ -9,7 +9,7 @@ import type { HttpBackend } from './backend.ts';
 import { eventList, filterOf, type Search, streamEvents } from './events.ts';
 import { metricsText } from './metrics/page.ts';
 import { OPENAPI } from './openapi.ts';
-import { checksForReaders, handlersForReaders, renderersForReaders } from './readers.ts';
+import { redactChecks, redactHandlers, redactRenderers } from './readers.ts';
 import { send, sendJson, sendRefusal, sendText } from './reply.ts';
 import { targetsOf } from './targets.ts';
 
@@ -27,7 +27,7 @@ export interface RouteParts {
 }
 
 /** Longest part of a path: a node's name, each byte written as `%xx`, and some air. */
-const LONGEST_PART = 1_024;
+const MAX_SEGMENT_LENGTH = 1_024;
 
 interface Asked {
   readonly search: Search;
@@ -41,9 +41,9 @@ const JSON_PAGES: Readonly<Record<string, (backend: HttpBackend, asked: Asked) =
   '/v1/members': (backend) => backend.members(),
   '/v1/members/:name': (backend, { name }) => backend.member(name),
   '/v1/duties': (backend) => backend.duties(),
-  '/v1/checks': (backend) => ({ checks: checksForReaders(backend.checks()) }),
-  '/v1/handlers': (backend) => ({ handlers: handlersForReaders(backend.handlers()) }),
-  '/v1/renderers': (backend) => ({ renderers: renderersForReaders(backend.renderers()) }),
+  '/v1/checks': (backend) => ({ checks: redactChecks(backend.checks()) }),
+  '/v1/handlers': (backend) => ({ handlers: redactHandlers(backend.handlers()) }),
+  '/v1/renderers': (backend) => ({ renderers: redactRenderers(backend.renderers()) }),
   '/v1/health': (backend) => backend.health(),
   '/v1/sd': (backend, { search, port }) => targetsOf(backend.members().members, search, port),
   '/v1/openapi.json': () => OPENAPI,
@@ -53,7 +53,7 @@ const JSON_PAGES: Readonly<Record<string, (backend: HttpBackend, asked: Asked) =
 export function routesOf(parts: RouteParts): Routes {
   const { backend, access, histograms, page, port } = parts;
   const routes = createRouter({
-    maxParamLength: LONGEST_PART,
+    maxParamLength: MAX_SEGMENT_LENGTH,
     // Of a word that is there twice the last one counts: the router's own parser would make a list of both. One without a
     // value, as forms send it, asks for nothing.
     querystringParser: (text) =>

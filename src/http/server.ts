@@ -3,15 +3,15 @@ import type { Socket } from 'node:net';
 import { Counters } from '../base/counters.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
-import { ClientRoom, type RoomClient } from '../system/clients/room.ts';
+import { ConnectionLimiter, type LimitedClient } from '../system/clients/room.ts';
 import { peerUser } from '../system/clients/socket-owner.ts';
 import { type AccessRules, refusalOf } from './access.ts';
 import type { HttpBackend } from './backend.ts';
-import { Measured } from './metrics/measured.ts';
+import { Histograms } from './metrics/measured.ts';
 import { HEADERS, sendRefusal } from './reply.ts';
 import { type Routes, refusalOfError, routesOf } from './routes.ts';
 
-export { Measured };
+export { Histograms };
 
 /** Connections at a time: many browsers and scrapers, and far fewer than the descriptors that gossip needs. */
 const MAX_CLIENTS = 256;
@@ -39,7 +39,7 @@ export interface HttpServerOptions {
   readonly port: number;
   readonly access: AccessRules;
   /** What the node has measured since the start. */
-  readonly measured: Measured;
+  readonly measured: Histograms;
   /** Reads the files of the page, by their paths. */
   readonly page: () => ReadonlyMap<string, Uint8Array>;
   /** Told of errors, which are ours. Must not throw. */
@@ -48,7 +48,7 @@ export interface HttpServerOptions {
   readonly maxUnreadBytes?: number;
 }
 
-interface Client extends RoomClient {
+interface Client extends LimitedClient {
   idleSince: Millis | undefined;
 }
 
@@ -57,7 +57,7 @@ export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
   readonly #routes: Routes;
-  readonly #room: ClientRoom<Client>;
+  readonly #limiter: ConnectionLimiter<Client>;
   readonly #clients = new WeakMap<Socket, Client>();
   readonly #counters = new Counters();
 
@@ -72,7 +72,7 @@ export class HttpServer {
     this.#options = options;
     const { histograms } = options.measured;
     this.#routes = routesOf({ ...options, histograms, port: () => this.port });
-    this.#room = new ClientRoom(
+    this.#limiter = new ConnectionLimiter(
       options.maxClients ?? MAX_CLIENTS,
       ({ socket }, why) => this.#hangUp(socket, why === 'unread' ? why : 'client-limit'),
       options.maxUnreadBytes,
@@ -97,7 +97,7 @@ export class HttpServer {
 
   /** How many clients are connected. */
   get clients(): number {
-    return this.#room.size;
+    return this.#limiter.size;
   }
 
   /** Since the start: requests refused and connections cut, by reason. */
@@ -130,7 +130,7 @@ export class HttpServer {
   }
 
   #accept(socket: Socket): void {
-    if (this.#room.isOverrun) {
+    if (this.#limiter.isOverloaded) {
       this.#hangUp(socket, 'client-limit');
       return;
     }
@@ -144,8 +144,8 @@ export class HttpServer {
       idleSince: performance.now(),
     };
     this.#clients.set(socket, client);
-    this.#room.add(client);
-    socket.once('close', () => this.#room.delete(client));
+    this.#limiter.add(client);
+    socket.once('close', () => this.#limiter.delete(client));
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -156,7 +156,7 @@ export class HttpServer {
       return;
     }
     client.idleSince = undefined;
-    this.#room.relieve();
+    this.#limiter.dropSlowClients();
     response.once('close', () => {
       client.idleSince = performance.now();
     });

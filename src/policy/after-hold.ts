@@ -4,10 +4,10 @@ import type { WaitConfig } from './config.ts';
 import type { GuardName, Hold } from './guards.ts';
 
 /** After this many times `wait.maxMs` a view is acted on even if it still changes. */
-const MOST_WAITS = 6;
+const MAX_WAITS = 6;
 
 /** What is known when no guard holds any more. */
-export interface AfterHoldFacts {
+export interface HoldCooldownFacts {
   /** Push/pulls completed so far. */
   readonly exchanges: number;
   /** Nobody else is alive, so there is no push/pull to wait for. */
@@ -20,7 +20,7 @@ export interface AfterHoldFacts {
  * The first view that passes the guards still lacks most of them. So nothing is done until `wait.maxMs` has passed without a
  * change. A node that was cut off also waits for a push/pull.
  */
-export class AfterHold {
+export class HoldCooldown {
   readonly #guards = new Set<GuardName>();
   /** Push/pulls completed when a guard last held. */
   #exchanges = 0;
@@ -41,7 +41,7 @@ export class AfterHold {
   }
 
   /** What there is still to wait for, now that no guard holds. */
-  holds(now: Millis, { exchanges, isAlone, wait: { maxMs } }: AfterHoldFacts): readonly Hold[] {
+  holds(now: Millis, { exchanges, isAlone, wait: { maxMs } }: HoldCooldownFacts): readonly Hold[] {
     const isolating = ISOLATING.find((guard) => this.#guards.has(guard));
     const guard = isolating ?? [...this.#guards][0];
     if (guard === undefined) return [];
@@ -50,7 +50,7 @@ export class AfterHold {
     }
     this.#since ??= now;
     const restAt = Math.max(this.#changedAt, this.#since) + maxMs;
-    if (now >= Math.min(restAt, this.#since + MOST_WAITS * maxMs)) return [];
+    if (now >= Math.min(restAt, this.#since + MAX_WAITS * maxMs)) return [];
     return [
       {
         guard,

@@ -2,7 +2,7 @@ import type { Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
 
 /** The most names that are remembered. In a larger cluster the quorum is not exact. */
-const MOST_REMEMBERED = 100_000;
+const MAX_RECENT_MEMBERS = 100_000;
 
 /** What guards know of the whole cluster. */
 export interface ClusterSize {
@@ -19,11 +19,11 @@ export interface ClusterSize {
 }
 
 /** Members that were seen recently, as it survives a restart: their names, how long ago each was alive, and where. */
-export type SeenLately = readonly (readonly [name: string, agoMs: Millis, place?: string])[];
+export type RecentlySeen = readonly (readonly [name: string, agoMs: Millis, place?: string])[];
 
 /** What a file says of them, `olderMs` later; nothing of what is not as it was written. */
-export function seenLatelyIn(found: readonly unknown[], olderMs: Millis): SeenLately {
-  return found.flatMap((entry): SeenLately => {
+export function parseRecentlySeen(found: readonly unknown[], olderMs: Millis): RecentlySeen {
+  return found.flatMap((entry): RecentlySeen => {
     const [name, agoMs, place] = Array.isArray(entry) ? (entry as unknown[]) : [];
     if (typeof name !== 'string' || typeof agoMs !== 'number') return [];
     return [typeof place === 'string' ? [name, agoMs + olderMs, place] : [name, agoMs + olderMs]];
@@ -54,19 +54,19 @@ interface Seen {
  * Remembers who was in the cluster recently. This tells a partition from a cluster that was always small. A member that goes by
  * another name now is one, and not two.
  */
-export class ClusterMemory {
+export class RecentMembers {
   /** By name, those seen last at the end. */
   readonly #seen = new Map<string, Seen>();
   /** Who was seen last at a place. */
   readonly #names = new Map<string, string>();
 
   /** Restores what an earlier run has seen. */
-  recall(now: Millis, seen: SeenLately): void {
+  restore(now: Millis, seen: RecentlySeen): void {
     const oldestFirst = [...seen].sort(([, a], [, b]) => b - a);
     for (const [name, agoMs, place] of oldestFirst) this.#put(name, { at: now - agoMs, place });
   }
 
-  seenLately(now: Millis): SeenLately {
+  recentlySeen(now: Millis): RecentlySeen {
     return [...this.#seen].map(([name, { at, place }]) => {
       const agoMs = Math.max(0, now - at);
       return place === undefined ? [name, agoMs] : [name, agoMs, place];
@@ -85,11 +85,11 @@ export class ClusterMemory {
         alive += 1;
         if (facts.suspects.has(name)) suspected += 1;
         const { addr, port } = member;
-        this.#put(name, { at: now, place: this.#placeOf(member), addr, port });
+        this.#put(name, { at: now, place: this.#addressOf(member), addr, port });
       } else if (status !== 'failed') this.#forget(name);
     }
     for (const [name, { at }] of this.#seen) {
-      if (now - at <= windowMs && this.#seen.size <= MOST_REMEMBERED) break;
+      if (now - at <= windowMs && this.#seen.size <= MAX_RECENT_MEMBERS) break;
       this.#forget(name);
     }
     return { alive, suspected, failed, silent: facts.silent, largest: Math.max(alive, this.#seen.size) };
@@ -115,7 +115,7 @@ export class ClusterMemory {
   }
 
   /** Made anew only where it may be another one: there may be thousands of members. */
-  #placeOf({ name, addr, port }: MemberInfo): string {
+  #addressOf({ name, addr, port }: MemberInfo): string {
     const known = this.#seen.get(name);
     const isSame = known?.addr === addr && known.port === port;
     return isSame && known.place !== undefined ? known.place : `${addr.join('.')} ${port}`;

@@ -50,11 +50,11 @@ export interface RetryConfig {
 }
 
 /** After this many failures the pause no longer grows, which keeps the power of two finite. */
-const MOST_DOUBLINGS = 30;
+const MAX_DOUBLINGS = 30;
 
 /** How long to wait after so many failures in a row. */
-export function retryPause({ firstMs, maxMs }: RetryConfig, failures: number): Millis {
-  return Math.min(firstMs * 2 ** Math.min(failures - 1, MOST_DOUBLINGS), maxMs);
+export function retryBackoff({ firstMs, maxMs }: RetryConfig, failures: number): Millis {
+  return Math.min(firstMs * 2 ** Math.min(failures - 1, MAX_DOUBLINGS), maxMs);
 }
 
 const SECOND = 1_000;

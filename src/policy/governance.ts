@@ -1,8 +1,8 @@
 import type { Millis } from '../base/machine.ts';
-import type { SeenCluster, SeenLately } from './cluster-memory.ts';
+import type { RecentlySeen, SeenCluster } from './cluster-memory.ts';
 import type { GuardConfig, RetryConfig, WaitConfig } from './config.ts';
 import type { Hold } from './guards.ts';
-import type { RollCall } from './roll-call.ts';
+import type { ReachabilitySweep } from './roll-call.ts';
 import type { View, ViewChange, ViewFilter } from './view.ts';
 
 /** What goes into a governor and what comes out. */
@@ -36,7 +36,7 @@ export interface ClusterFacts extends SeenCluster {
   /** No address is configured or remembered that could be joined. */
   readonly nobodyToJoin: boolean;
   /** Finds out who does not answer. */
-  readonly rollCall: RollCall;
+  readonly reachability: ReachabilitySweep;
 }
 
 /** What to do now, with the whole view. */
@@ -65,23 +65,23 @@ export interface GovernorStatus {
 }
 
 /** What guards should still know after a restart. */
-export interface GovernorMemory {
+export interface GuardState {
   /** Names in the view that was last acted on successfully. */
   readonly applied: readonly string[];
-  readonly seen: SeenLately;
+  readonly seen: RecentlySeen;
   /** How long ago this was known. */
   readonly agoMs: Millis;
 }
 
 /** What is kept on disk. */
-export interface KeptMemory extends GovernorMemory {
+export interface SavedGuardState extends GuardState {
   /** The renderer's file, and how many lines outside the block it had after the last render. */
   readonly foreign?: { readonly target: string; readonly lines: number } | undefined;
 }
 
 /** Keeps memories on disk. Handlers and renderers have one each. */
-export interface MemoryStore {
-  recall(name: string): KeptMemory | undefined;
+export interface GuardStateStore {
+  restore(name: string): SavedGuardState | undefined;
   /** Undefined changes nothing. */
-  keep(name: string, memory: KeptMemory | undefined): void;
+  keep(name: string, memory: SavedGuardState | undefined): void;
 }

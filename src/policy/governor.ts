@@ -1,18 +1,18 @@
 import { Counters } from '../base/counters.ts';
 import type { Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { AfterHold } from './after-hold.ts';
-import { ClusterMemory, type ClusterSize } from './cluster-memory.ts';
-import { retryPause } from './config.ts';
+import { HoldCooldown } from './after-hold.ts';
+import { type ClusterSize, RecentMembers } from './cluster-memory.ts';
+import { retryBackoff } from './config.ts';
 import { Debounce } from './debounce.ts';
 import { FlapDamping } from './flaps.ts';
 import type {
   Action,
   ActionReason,
   ClusterFacts,
-  GovernorMemory,
   GovernorOptions,
   GovernorStatus,
+  GuardState,
 } from './governance.ts';
 import { type Hold, holdsOf, isSettling, Removals } from './guards.ts';
 import { Missing } from './missing.ts';
@@ -32,12 +32,12 @@ const NO_VIEW: View = { members: [], generation: 0, leftOut: [] };
  */
 export class Governor {
   readonly #startedAt: Millis;
-  readonly #memory = new ClusterMemory();
+  readonly #recentMembers = new RecentMembers();
   readonly #flaps = new FlapDamping();
   readonly #removals = new Removals();
   readonly #missing = new Missing();
   readonly #debounce = new Debounce();
-  readonly #afterHold = new AfterHold();
+  readonly #cooldown = new HoldCooldown();
   readonly #counters = new Counters();
   #options: GovernorOptions;
   #facts: ClusterFacts | undefined;
@@ -51,7 +51,7 @@ export class Governor {
   #self = '';
   #appliedSelf = '';
   #hasContent = false;
-  #unfit: Pick<Selection, 'failing' | 'resting'> = { failing: 0, resting: new Set() };
+  #outOfService: Pick<Selection, 'failing' | 'resting'> = { failing: 0, resting: new Set() };
   #isSettled = false;
   #urgent: ActionReason | undefined = 'start';
   #isAskedFor = false;
@@ -63,21 +63,21 @@ export class Governor {
   #holds: readonly Hold[] = [];
   #heldSince: Millis | undefined;
 
-  /** `now` is when `settle` begins to count. `memory` is what an earlier run left. */
-  constructor(now: Millis, options: GovernorOptions, memory?: GovernorMemory) {
+  /** `now` is when `settle` begins to count. `savedState` is what an earlier run left. */
+  constructor(now: Millis, options: GovernorOptions, savedState?: GuardState) {
     this.#startedAt = now;
     this.#options = options;
-    if (memory === undefined) return;
+    if (savedState === undefined) return;
     // A view that is older than the quorum window says nothing about who is missing now.
-    if (memory.agoMs <= options.guards.quorumWindowMs) this.#former = memory.applied;
-    this.#memory.recall(now, memory.seen);
+    if (savedState.agoMs <= options.guards.quorumWindowMs) this.#former = savedState.applied;
+    this.#recentMembers.restore(now, savedState.seen);
   }
 
   /** What the next run should know; undefined before the first success of this one. */
-  memory(now: Millis): GovernorMemory | undefined {
+  savedState(now: Millis): GuardState | undefined {
     if (this.#applied === undefined) return undefined;
     const applied = this.#applied.map(({ name }) => name);
-    return { applied, seen: this.#memory.seenLately(now), agoMs: 0 };
+    return { applied, seen: this.#recentMembers.recentlySeen(now), agoMs: 0 };
   }
 
   /** Counts since the start: `acted`, `failed`, `approved`, `held`, and `held:GUARD` once for each hold. */
@@ -108,9 +108,9 @@ export class Governor {
     this.#facts = facts;
     // A node without anybody to join is the cluster. It stays settled when others join it.
     this.#isSettled ||= facts.exchanges > 0 || facts.nobodyToJoin;
-    this.#cluster = this.#memory.observe(now, facts, guards.quorumWindowMs);
+    this.#cluster = this.#recentMembers.observe(now, facts, guards.quorumWindowMs);
     const { members, leftOut, ...unfit } = select(facts.members, filter, self);
-    this.#unfit = unfit;
+    this.#outOfService = unfit;
     this.#damped = new Set();
     if (guards.flap !== undefined) {
       const places = new Map(members.map(({ name, addr, port }) => [name, `${addr.join('.')}:${port}`]));
@@ -126,7 +126,7 @@ export class Governor {
     }
     this.#self = own;
     this.#view = { members: listed, leftOut, generation: this.#view.generation + 1 };
-    this.#afterHold.changed(now);
+    this.#cooldown.changed(now);
     if (this.#isApplied()) this.#debounce.clear();
     else this.#debounce.touch(now);
   }
@@ -172,7 +172,7 @@ export class Governor {
     if (!ok) {
       this.#failures += 1;
       this.#counters.add('failed');
-      this.#retryAt = now + retryPause(retry, this.#failures);
+      this.#retryAt = now + retryBackoff(retry, this.#failures);
       return;
     }
     this.#failures = 0;
@@ -196,7 +196,7 @@ export class Governor {
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
     // New guards decide alone: what the old ones held no longer matters.
-    if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) this.#afterHold.clear();
+    if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) this.#cooldown.clear();
     this.#options = options;
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
@@ -256,14 +256,14 @@ export class Governor {
       nobodyToJoin: facts.nobodyToJoin,
       cluster: this.#cluster,
       size: this.#view.members.length,
-      failing: this.#unfit.failing,
+      failing: this.#outOfService.failing,
       hasContent: this.#hasContent,
       appliedSize: this.#applied?.length ?? this.#former.length,
       removedNow: removed.length,
       suspected,
       removedLately: this.#removals.within(now, guards.removedWindowMs, present),
     });
-    const holds = this.#withAfterHold(now, facts, found);
+    const holds = this.#withCooldown(now, facts, found);
     for (const { guard } of holds) {
       if (this.#holds.every((known) => known.guard !== guard)) this.#counters.add(`held:${guard}`);
     }
@@ -275,28 +275,28 @@ export class Governor {
     return holds.length > 0;
   }
 
-  #withAfterHold(now: Millis, { exchanges }: ClusterFacts, found: readonly Hold[]): readonly Hold[] {
+  #withCooldown(now: Millis, { exchanges }: ClusterFacts, found: readonly Hold[]): readonly Hold[] {
     if (found.length > 0) {
       // Without an earlier view no member can be missing.
-      if (this.#applied !== undefined || this.#former.length > 0) this.#afterHold.held(found, exchanges);
+      if (this.#applied !== undefined || this.#former.length > 0) this.#cooldown.held(found, exchanges);
       return isSettling(found) ? found.slice(0, 1) : found;
     }
     // Everybody is back. After a start only the names of the last view are known.
     const isBack = this.#applied === undefined ? this.#removedBy(this.#view).length === 0 : this.#isApplied();
     if (isBack) return [];
     const { wait } = this.#options;
-    return this.#afterHold.holds(now, { exchanges, isAlone: this.#cluster.alive <= 1, wait });
+    return this.#cooldown.holds(now, { exchanges, isAlone: this.#cluster.alive <= 1, wait });
   }
 
   /** Names in the last view that was acted on that are missing in `view`, but those that an operator took out. */
   #removedBy(view: View): readonly string[] {
     const present = new Set(view.members.map(({ name }) => name));
     const before = this.#applied?.map(({ name }) => name) ?? this.#former;
-    return before.filter((name) => !present.has(name) && !this.#unfit.resting.has(name));
+    return before.filter((name) => !present.has(name) && !this.#outOfService.resting.has(name));
   }
 
   #release(): void {
-    this.#afterHold.clear();
+    this.#cooldown.clear();
     this.#holds = [];
     this.#heldSince = undefined;
   }

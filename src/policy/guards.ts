@@ -85,8 +85,9 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
     const needed = Math.ceil(requireQuorum * largest - 1e-9);
     const sure = silent ? Math.min(1, alive) : alive - suspected;
     if (sure >= needed) return undefined;
-    const doubt = sure === alive ? '' : `, ${alive - sure} more are ${silent ? 'not heard' : 'suspected'}`;
-    return `${sure} of the ${largest} members lately seen are alive${doubt}, ${needed} are needed`;
+    const suspectNote =
+      sure === alive ? '' : `, ${alive - sure} more are ${silent ? 'not heard' : 'suspected'}`;
+    return `${sure} of the ${largest} members lately seen are alive${suspectNote}, ${needed} are needed`;
   },
   hold_when_isolated: ({ holdWhenIsolated }, { cluster, nobodyToJoin }) => {
     const { alive, suspected, failed, silent, largest } = cluster;

@@ -1,11 +1,17 @@
 import type { Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import type { Action, ClusterFacts, GovernorOptions, KeptMemory, MemoryStore } from './governance.ts';
+import type {
+  Action,
+  ClusterFacts,
+  GovernorOptions,
+  GuardStateStore,
+  SavedGuardState,
+} from './governance.ts';
 import { Governor } from './governor.ts';
 
 /** How often a hold that goes on is logged again. */
-const HOLD_REMINDER_MS: Millis = 10 * 60_000;
+const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
 
 /** A monotonic clock with timers; tests bring a virtual one. */
 export interface Clock {
@@ -27,7 +33,7 @@ export interface LoopContext {
   /** What guards hold back has changed; an empty text is nothing. */
   onHold?(kind: Governed['kind'], name: string, text: string): void;
   /** Where guards keep what they know. */
-  readonly memory?: MemoryStore | undefined;
+  readonly memory?: GuardStateStore | undefined;
 }
 
 /** A handler or renderer, as the loop sees it. */
@@ -37,7 +43,7 @@ export interface Governed {
   /** Carries out an action and calls `done` at its end. False when there is nothing to do. */
   act(action: Action, done: (ok: boolean) => void): boolean;
   /** What else to keep over a restart. */
-  notes?(): Pick<KeptMemory, 'foreign'>;
+  notes?(): Pick<SavedGuardState, 'foreign'>;
 }
 
 /** Runs a governor: asks it when something may have changed or its time has come, acts, and logs what holds it back. */
@@ -52,7 +58,7 @@ export class GovernorLoop {
   #loggedAt: Millis = 0;
 
   /** @param memory what the run before knew */
-  constructor(governed: Governed, context: LoopContext, clock: Clock, memory: KeptMemory | undefined) {
+  constructor(governed: Governed, context: LoopContext, clock: Clock, memory: SavedGuardState | undefined) {
     this.#governed = governed;
     this.#context = context;
     this.#clock = clock;
@@ -109,7 +115,7 @@ export class GovernorLoop {
   #settled(ok: boolean): void {
     const now = this.#clock.now();
     this.governor.settled(now, ok);
-    const memory = this.governor.memory(now);
+    const memory = this.governor.savedState(now);
     this.#context.memory?.keep(
       this.#governed.options().name,
       memory && { ...memory, ...this.#governed.notes?.() },
@@ -127,7 +133,7 @@ export class GovernorLoop {
     // Every start waits a moment for its first push/pull.
     // One reason is enough to remember; the log has them all.
     if (isNew) this.#context.onHold?.(kind, name, guards === 'settle' ? '' : (holds[0]?.text ?? ''));
-    if (holds.length > 0 && (isNew || now - this.#loggedAt >= HOLD_REMINDER_MS)) {
+    if (holds.length > 0 && (isNew || now - this.#loggedAt >= HOLD_LOG_INTERVAL_MS)) {
       // That is no reason for a warning unless it lasts.
       const level = guards === 'settle' && this.#loggedHolds === '' ? 'INFO' : 'WARN';
       const next = level === 'INFO' ? '' : `; 'reeve handlers approve ${name}' lets it ${VERBS[kind]} once`;

@@ -39,7 +39,7 @@ const SELF_FILTERS = { include: 'any', only: 'only', exclude: 'except' } as cons
 export const SERVICE_RULES = ['any', 'in'] as const;
 
 /** Compiling a long expression takes much time and memory. No sensible one is near this. */
-const LONGEST_EXPRESSION = 1_024;
+const MAX_EXPRESSION_LENGTH = 1_024;
 
 /**
  * The filter that a configuration states; everybody alive where it says nothing.
@@ -73,7 +73,7 @@ function statusOf(text: string): MemberStatus {
 /** Tests whether a whole text matches. This takes linear time, whatever peers put into names and tags. */
 function matching(field: string, text: string): (value: string) => boolean {
   const wrong = (why: string): CodedError => new CodedError('ERR_CONFIG_RANGE', `'${field}' is ${why}`);
-  if (text.length > LONGEST_EXPRESSION) throw wrong(`longer than ${LONGEST_EXPRESSION} characters`);
+  if (text.length > MAX_EXPRESSION_LENGTH) throw wrong(`longer than ${MAX_EXPRESSION_LENGTH} characters`);
   try {
     const expression = RE2JS.compile(text);
     return (value) => expression.matches(value);
@@ -101,7 +101,7 @@ export function select(all: readonly MemberInfo[], filter: ViewFilter, self: str
     const unfit = filter.inService === true ? outOfService(member) : undefined;
     if (unfit === 'maintenance') resting.add(member.name);
     if (unfit === 'failing') failing += 1;
-    const why = unfitText(unfit, member) ?? filter.refuse?.(member);
+    const why = outOfServiceText(unfit, member) ?? filter.refuse?.(member);
     if (why === undefined) members.push(member);
     else leftOut.push({ name: member.name, why });
   }
@@ -109,7 +109,7 @@ export function select(all: readonly MemberInfo[], filter: ViewFilter, self: str
   return { members, leftOut, failing, resting };
 }
 
-function unfitText(why: ReturnType<typeof outOfService>, { tags }: MemberInfo): string | undefined {
+function outOfServiceText(why: ReturnType<typeof outOfService>, { tags }: MemberInfo): string | undefined {
   if (why === 'maintenance') return `in maintenance: ${tags.get(MAINT_TAG)}`;
   return why === 'failing' ? 'its checks fail' : undefined;
 }

@@ -49,12 +49,12 @@ export async function checkFile(
   if (checker === undefined) return undefined;
   const work = mkdtempSync(join(tmpdir(), 'reeve-recipe-'));
   try {
-    const words = { staged: join(work, checker.name ?? name), wrap: join(work, 'wrap.conf'), work, folder };
+    const argv = { staged: join(work, checker.name ?? name), wrap: join(work, 'wrap.conf'), work, folder };
     const fill = (text: string): string =>
-      Object.entries(words).reduce((done, [word, value]) => done.replaceAll(`{${word}}`, value), text);
-    writeFileSync(words.staged, bytes);
+      Object.entries(argv).reduce((done, [word, value]) => done.replaceAll(`{${word}}`, value), text);
+    writeFileSync(argv.staged, bytes);
     if (checker.wrap !== undefined) {
-      writeFileSync(words.wrap, fill(recipeText(recipe, checker.wrap)));
+      writeFileSync(argv.wrap, fill(recipeText(recipe, checker.wrap)));
     }
     const record = await runCommand({
       step: 'check',

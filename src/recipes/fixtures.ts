@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { textMap } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { membersOf, nobody } from '../render/template/listed-members.ts';
+import { membersOf, placeholderMember } from '../render/template/listed-members.ts';
 import { decodeText } from '../system/decode-text.ts';
 import { isSidecarFile } from '../system/read-text.ts';
 import type { Choice } from './options.ts';
@@ -102,7 +102,7 @@ function readFixture(folder: string, name: string): Fixture {
   return {
     name,
     what,
-    self: members.find((member) => member.name === selfName) ?? nobody(selfName),
+    self: members.find((member) => member.name === selfName) ?? placeholderMember(selfName),
     members,
     events: eventsOf(root['events'], wrong),
     choice: {

@@ -143,7 +143,7 @@ function installState(
 }
 
 /** Lists and objects that fit in this stand on one line. */
-const LONGEST_LINE = 100;
+const MAX_LINE_LENGTH = 100;
 
 /** True when a newer version of the recipe would write something else. */
 export function isOutdated(
@@ -157,24 +157,24 @@ export function isOutdated(
 
 /** JSON as people write it: short lists and objects on one line. */
 export function fragmentText(fragment: JsonObject): string {
-  return `${laidOut(fragment, '')}\n`;
+  return `${formatJson(fragment, '')}\n`;
 }
 
-function laidOut(value: JsonValue, indent: string): string {
+function formatJson(value: JsonValue, indent: string): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   const isList = Array.isArray(value);
   const inner = `${indent}  `;
   const parts = isList
-    ? value.map((item: JsonValue) => laidOut(item, inner))
+    ? value.map((item: JsonValue) => formatJson(item, inner))
     : Object.entries(value).map(
-        ([key, item]) => `${JSON.stringify(key)}: ${laidOut(item as JsonValue, inner)}`,
+        ([key, item]) => `${JSON.stringify(key)}: ${formatJson(item as JsonValue, inner)}`,
       );
   if (parts.length === 0) return isList ? '[]' : '{}';
   const line = isList ? `[${parts.join(', ')}]` : `{ ${parts.join(', ')} }`;
   const isFlat = Object.values(value).every(
     (item: unknown) => typeof item !== 'object' || Array.isArray(item),
   );
-  if (indent !== '' && isFlat && !line.includes('\n') && indent.length + line.length <= LONGEST_LINE)
+  if (indent !== '' && isFlat && !line.includes('\n') && indent.length + line.length <= MAX_LINE_LENGTH)
     return line;
   const [open, close] = isList ? ['[', ']'] : ['{', '}'];
   return `${open}\n${parts.map((part) => inner + part).join(',\n')}\n${indent}${close}`;

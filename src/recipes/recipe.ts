@@ -12,7 +12,7 @@ import { readText } from '../system/read-text.ts';
 const RECIPE_FILE = 'recipe.json';
 
 /** A recipe is a page; more is some other file named by mistake. */
-const LARGEST_RECIPE_BYTES = 256 << 10;
+const MAX_RECIPE_BYTES = 256 << 10;
 
 const OPTION = /^[a-z][a-z0-9_]*$/;
 
@@ -103,7 +103,7 @@ export function readRecipe(folder: string): Recipe {
     new CodedError('ERR_RECIPE', `${path}: ${why}`, { cause });
   let value: unknown;
   try {
-    value = JSON.parse(readText(path, LARGEST_RECIPE_BYTES));
+    value = JSON.parse(readText(path, MAX_RECIPE_BYTES));
   } catch (error) {
     throw wrong(messageOf(error), error);
   }
@@ -114,10 +114,10 @@ export function readRecipe(folder: string): Recipe {
 
 /** Reads one recipe's fields. `wrong` makes the error for a bad one. */
 class Reader {
-  readonly #wrong: (why: string) => CodedError;
+  readonly #error: (why: string) => CodedError;
 
   constructor(wrong: (why: string) => CodedError) {
-    this.#wrong = wrong;
+    this.#error = wrong;
   }
 
   recipe(name: string, folder: string, value: unknown): Recipe {
@@ -125,13 +125,13 @@ class Reader {
     for (const key of Object.keys(root)) {
       if (KEYS.includes(key)) continue;
       const guess = nearest(key, KEYS);
-      throw this.#wrong(`unknown key '${key}'${guess === undefined ? '' : `, did you mean '${guess}'?`}`);
+      throw this.#error(`unknown key '${key}'${guess === undefined ? '' : `, did you mean '${guess}'?`}`);
     }
     const { renderer, handler, duty, checker } = root;
     if (renderer === undefined && handler === undefined && duty === undefined)
-      throw this.#wrong("it has no 'renderer', 'handler' or 'duty'");
+      throw this.#error("it has no 'renderer', 'handler' or 'duty'");
     const writable = WRITABLE.find((one) => one === (root['writable'] ?? 'directory'));
-    if (writable === undefined) throw this.#wrong(`'writable' must be one of ${WRITABLE.join(', ')}`);
+    if (writable === undefined) throw this.#error(`'writable' must be one of ${WRITABLE.join(', ')}`);
     return {
       name,
       folder,
@@ -153,7 +153,7 @@ class Reader {
     const { statuses, why } = this.#object('lists', value);
     const known = this.#texts('lists.statuses', statuses).map((text) => {
       const status = VIEW_STATUSES.find((one) => one === text);
-      if (status === undefined) throw this.#wrong(`'lists.statuses' holds '${text}', which is no status`);
+      if (status === undefined) throw this.#error(`'lists.statuses' holds '${text}', which is no status`);
       return status;
     });
     return { statuses: known, why: this.#text('lists.why', why) };
@@ -162,7 +162,7 @@ class Reader {
   #options(value: unknown): ReadonlyMap<string, RecipeOption> {
     const entries = Object.entries(this.#object('options', value)).map(([name, fields]) => {
       if (!OPTION.test(name))
-        throw this.#wrong(`'options.${name}': write it in small letters, digits and '_'`);
+        throw this.#error(`'options.${name}': write it in small letters, digits and '_'`);
       const option = this.#object(`options.${name}`, fields);
       const preset = option['default'];
       return [
@@ -183,9 +183,9 @@ class Reader {
     const endings = new Set(['.json', '.recipe']);
     for (const [word, file] of Object.entries(this.#object('files', value))) {
       const path = this.#inside(`files.${word}`, file);
-      if (!OPTION.test(word)) throw this.#wrong(`'files.${word}': write it in small letters, digits and '_'`);
+      if (!OPTION.test(word)) throw this.#error(`'files.${word}': write it in small letters, digits and '_'`);
       if (endings.has(extname(path)))
-        throw this.#wrong(`'files.${word}': no second file may end in '${extname(path)}'`);
+        throw this.#error(`'files.${word}': no second file may end in '${extname(path)}'`);
       endings.add(extname(path));
       files.set(word, path);
     }
@@ -193,7 +193,7 @@ class Reader {
   }
 
   #notes(value: unknown): readonly RecipeNote[] {
-    if (!Array.isArray(value)) throw this.#wrong("'notes' must be a list");
+    if (!Array.isArray(value)) throw this.#error("'notes' must be a list");
     return value.map((entry: unknown) => {
       if (typeof entry === 'string') return { text: entry, unless: undefined };
       const { text, unless } = this.#object('notes', entry);
@@ -208,7 +208,7 @@ class Reader {
     const fields = this.#object('checker', value);
     const { wrap, name } = fields;
     const argv = this.#texts('checker.argv', fields['argv']);
-    if (argv.length === 0) throw this.#wrong("'checker.argv' is empty");
+    if (argv.length === 0) throw this.#error("'checker.argv' is empty");
     return {
       argv,
       package: this.#text('checker.package', fields['package']),
@@ -219,24 +219,24 @@ class Reader {
 
   #object(where: string, value: unknown): JsonObject {
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as JsonObject;
-    throw this.#wrong(`${where === 'it' ? where : `'${where}'`} must be an object`);
+    throw this.#error(`${where === 'it' ? where : `'${where}'`} must be an object`);
   }
 
   #text(where: string, value: unknown, mayBeEmpty = false): string {
     if (typeof value === 'string' && (mayBeEmpty || value !== '')) return value;
-    throw this.#wrong(`'${where}' must be a text`);
+    throw this.#error(`'${where}' must be a text`);
   }
 
   #texts(where: string, value: unknown): readonly string[] {
     if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value as string[];
-    throw this.#wrong(`'${where}' must be a list of texts`);
+    throw this.#error(`'${where}' must be a list of texts`);
   }
 
   /** A path in the recipe's folder. */
   #inside(where: string, value: unknown): string {
     const path = this.#text(where, value);
     if (/^[A-Za-z0-9_][A-Za-z0-9_./-]*$/.test(path) && !path.split('/').includes('..')) return path;
-    throw this.#wrong(`'${where}' must be the path of a file in the recipe's folder`);
+    throw this.#error(`'${where}' must be the path of a file in the recipe's folder`);
   }
 }
 

@@ -11,7 +11,7 @@ import type { Choice } from './options.ts';
 /** The record of what `recipe add` wrote: which recipe, what was chosen, and how the files looked. */
 
 /** An agent reads only the `.json` files of its configuration directory, and so ignores records. */
-const RECORD_ENDING = '.recipe';
+const RECORD_EXTENSION = '.recipe';
 
 export interface Installed {
   /** The name it is installed under. */
@@ -30,7 +30,7 @@ export function digest(bytes: Uint8Array | string): string {
 }
 
 export function recordPath(directory: string, name: string): string {
-  return join(directory, name + RECORD_ENDING);
+  return join(directory, name + RECORD_EXTENSION);
 }
 
 /** The text of a record. */
@@ -84,9 +84,9 @@ export function readRecord(directory: string, name: string): Installed | undefin
 export function installedIn(directory: string): readonly Installed[] {
   if (!existsSync(directory)) return [];
   return namesIn(directory)
-    .filter((file) => file.endsWith(RECORD_ENDING) && !isSidecarFile(file))
+    .filter((file) => file.endsWith(RECORD_EXTENSION) && !isSidecarFile(file))
     .sort()
-    .flatMap((file) => readRecord(directory, file.slice(0, -RECORD_ENDING.length)) ?? []);
+    .flatMap((file) => readRecord(directory, file.slice(0, -RECORD_EXTENSION.length)) ?? []);
 }
 
 function namesIn(directory: string): readonly string[] {

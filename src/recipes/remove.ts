@@ -9,7 +9,7 @@ import { swapIn } from '../render/file/swap.ts';
 import { readTarget, withTarget } from '../render/file/target.ts';
 import type { ManagedBlock } from '../render/spec.ts';
 import { readState, removeIfThere } from '../system/files.ts';
-import { locate, type Place } from '../system/place.ts';
+import { locate, type PinnedPath } from '../system/place.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
 
@@ -67,7 +67,7 @@ export type TargetState = 'no-file' | 'no-block' | 'block' | 'damaged' | 'whole-
 export function targetState(target: string, block: ManagedBlock | undefined): TargetState {
   if (target === '' || !existsSync(target)) return 'no-file';
   if (block === undefined) return 'whole-file';
-  let place: Place | undefined;
+  let place: PinnedPath | undefined;
   try {
     place = locate(target);
     const split = splitAtBlock(target, readState(place)?.bytes.toString('latin1') ?? '', block);

@@ -51,7 +51,7 @@ export function masked({ mask }: Fixture, outcome: Outcome): Outcome {
 }
 
 /** Compares an outcome with what the fixture expects. */
-export function judge(fixture: Fixture, outcome: Outcome): readonly string[] {
+export function compareOutcome(fixture: Fixture, outcome: Outcome): readonly string[] {
   const problems: string[] = [];
   if (outcome.held !== fixture.held) {
     problems.push(outcome.held ? 'a guard holds, which was not expected' : 'no guard holds, and one should');

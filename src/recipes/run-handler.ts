@@ -25,7 +25,7 @@ import type { JsonObject } from './recipe.ts';
 /** Reads the handler `name` of a piece of configuration, or the program of the duty, as an agent would. */
 export type HandlerLoader = (fragment: JsonObject, name: string) => SupervisedSpec;
 
-const DUTY_NEWS = ['acquired', 'lost'] as const;
+const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 
 /** The scripts of handlers are short. */
 const RUN_TIMEOUT_MS = 20_000;
@@ -77,17 +77,17 @@ function runOnce(
   places: ReadonlyMap<string, string>,
   work: string,
 ): void {
-  const told = toldOf(spec, happened, self);
-  if (told === undefined) return;
+  const invocation = handlerInputOf(spec, happened, self);
+  if (invocation === undefined) return;
   const [program = '', ...args] = spec.command.map((word) => places.get(word) ?? word);
   const set = new Map([...spec.environment.set].map(([name, value]) => [name, places.get(value) ?? value]));
   const env = supervisedEnvironment(
     { inherited: { PATH: standIns + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
-    { rule: { inherit: undefined, set }, user: undefined, about: told.about },
+    { rule: { inherit: undefined, set }, user: undefined, about: invocation.about },
   );
   // Files replace Node's default sockets, on which a handler could not open `/dev/stdin` or `/dev/stderr`.
   const [input, errors] = [join(work, '.stdin'), join(work, '.stderr')];
-  writeFileSync(input, told.input);
+  writeFileSync(input, invocation.input);
   writeFileSync(errors, '');
   const [stdin, stderr] = [openSync(input, 'r'), openSync(errors, 'a')];
   const run = spawnSync(program, args, {
@@ -104,9 +104,10 @@ function runOnce(
 }
 
 /** What the program hears of an event; undefined if it does not want it. */
-function toldOf(spec: SupervisedSpec, happened: FixtureEvent, self: MemberInfo) {
-  const news = DUTY_NEWS.find((one) => happened.event === `duty-${one}`);
-  if (news !== undefined) return dutyWork({ name: spec.name.replace(/^duty\./, ''), news, epoch: 1, self });
+function handlerInputOf(spec: SupervisedSpec, happened: FixtureEvent, self: MemberInfo) {
+  const transition = DUTY_TRANSITIONS.find((one) => happened.event === `duty-${one}`);
+  if (transition !== undefined)
+    return dutyWork({ name: spec.name.replace(/^duty\./, ''), transition, epoch: 1, self });
   const event = selectEvent(spec.filters, spec.members, eventOf(happened), self.name);
   return event && { about: eventVariables(event), input: handlerInput(event) };
 }
@@ -116,6 +117,6 @@ function eventOf({ event, members }: FixtureEvent): ClusterEvent {
   if (type !== undefined) return { type, members };
   throw new CodedError(
     'ERR_RECIPE',
-    `'${event}' is none of ${[...MEMBER_EVENT_TYPES, ...DUTY_NEWS.map((news) => `duty-${news}`)].join(', ')}`,
+    `'${event}' is none of ${[...MEMBER_EVENT_TYPES, ...DUTY_TRANSITIONS.map((transition) => `duty-${transition}`)].join(', ')}`,
   );
 }

@@ -7,7 +7,7 @@ import { type Choice, fragmentOf, installedPath, optionValues } from './options.
 import type { JsonObject, Recipe } from './recipe.ts';
 import type { Installed } from './record.ts';
 import {
-  judge,
+  compareOutcome,
   masked,
   type Outcome,
   type RendererLoader,
@@ -64,7 +64,7 @@ export interface TestReport {
 }
 
 /** Where tested recipes pretend to be installed. Nothing is written there. */
-const NOWHERE = '/etc/reeve';
+const FAKE_CONFIG_DIR = '/etc/reeve';
 
 interface FixtureRun {
   readonly outcome: Outcome;
@@ -77,7 +77,7 @@ export async function testRecipe(request: TestRequest): Promise<TestReport> {
   const run = (fixture: Fixture): FixtureRun => {
     const outcome = masked(fixture, asShipped(request, fixture, fixture.choice));
     if (request.update === true) updateExpected(fixture, outcome.bytes);
-    return { outcome, problems: judge(fixture, outcome) };
+    return { outcome, problems: compareOutcome(fixture, outcome) };
   };
   const fixtures = readFixtures(recipe);
   const report = await tested(request, fixtures, run);
@@ -155,7 +155,7 @@ export async function testOutdated(request: TestRequest, copy: InstalledCopy): P
 /** A copy with another name has other markers. It would otherwise add a second block to the fixture's file. */
 function withMarkersOf(copy: InstalledCopy, { recipe, load }: TestRequest, fixture: Fixture): Fixture {
   if (recipe.renderer === undefined || fixture.before === undefined) return fixture;
-  const fragment = fragmentOf({ recipe, name: recipe.name, directory: NOWHERE, choice: copy.choice });
+  const fragment = fragmentOf({ recipe, name: recipe.name, directory: FAKE_CONFIG_DIR, choice: copy.choice });
   const from = load.renderer(fragment, recipe.name).block;
   const to = load.renderer(copy.fragment, copy.name).block;
   if (from === undefined || to === undefined) return fixture;
@@ -169,7 +169,7 @@ function withMarkersOf(copy: InstalledCopy, { recipe, load }: TestRequest, fixtu
 /** What the recipe makes of a fixture with these options; blocks with the markers of `copy`. */
 function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?: InstalledCopy): Outcome {
   const { recipe, load, path } = request;
-  const fragment = fragmentOf({ recipe, name: recipe.name, directory: NOWHERE, choice });
+  const fragment = fragmentOf({ recipe, name: recipe.name, directory: FAKE_CONFIG_DIR, choice });
   if (recipe.renderer !== undefined) {
     const spec = load.renderer(fragment, recipe.name);
     const block = copy === undefined ? spec.block : load.renderer(copy.fragment, copy.name).block;
@@ -178,12 +178,12 @@ function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?
   const spec = load.handler(fragment, recipe.name);
   const files = new Map(
     [...recipe.files.values()].map((file) => [
-      installedPath(NOWHERE, recipe.name, file),
+      installedPath(FAKE_CONFIG_DIR, recipe.name, file),
       join(recipe.folder, file),
     ]),
   );
   const bytes = runHandlerFixture(
-    { spec, target: targetOf(recipe, choice), files, path, standIns: standInsOf(recipe) },
+    { spec, target: targetOf(recipe, choice), files, path, standIns: stubsOf(recipe) },
     fixture,
   );
   return { bytes, leftOut: [], held: false };
@@ -201,10 +201,7 @@ function asInstalled({ recipe, load, path }: TestRequest, fixture: Fixture, copy
   const paths = [...recipe.files.values()].map((file) => installedPath(copy.directory, copy.name, file));
   const files = new Map(paths.map((file) => [file, file]));
   return {
-    bytes: runHandlerFixture(
-      { spec, target: copy.target, files, path, standIns: standInsOf(recipe) },
-      fixture,
-    ),
+    bytes: runHandlerFixture({ spec, target: copy.target, files, path, standIns: stubsOf(recipe) }, fixture),
     leftOut: [],
     held: false,
   };
@@ -212,12 +209,12 @@ function asInstalled({ recipe, load, path }: TestRequest, fixture: Fixture, copy
 
 function shippedTags(recipe: Recipe, load: Loader, copy: InstalledCopy) {
   const choice = { values: copy.choice.values, tags: undefined };
-  const fragment = fragmentOf({ recipe, name: recipe.name, directory: NOWHERE, choice });
+  const fragment = fragmentOf({ recipe, name: recipe.name, directory: FAKE_CONFIG_DIR, choice });
   return load.renderer(fragment, recipe.name).policy.filter.tags;
 }
 
 /** Programs that only note what they are told, so that a test changes nothing of this host. */
-function standInsOf({ folder }: Recipe): string {
+function stubsOf({ folder }: Recipe): string {
   return join(folder, 'fixtures/bin');
 }
 
@@ -244,11 +241,11 @@ async function tested(
       const isThere = !outcome.held || fixture.before !== undefined;
       if (program !== undefined && isThere) {
         const name = basename(targetOf(recipe, fixture.choice)) || 'file';
-        const complaint = await checkFile(recipe, name, outcome.bytes, path);
-        if (complaint === undefined) accepted += 1;
+        const checkError = await checkFile(recipe, name, outcome.bytes, path);
+        if (checkError === undefined) accepted += 1;
         else {
           refused += 1;
-          problems.push(complaint);
+          problems.push(checkError);
         }
       }
     } catch (error) {

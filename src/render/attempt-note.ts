@@ -4,7 +4,7 @@ import type { CommandRecord, RenderAttempt } from '../events/renders.ts';
 import type { Action, ActionReason } from '../policy/governance.ts';
 
 /** How many members a record names. The others are only counted. */
-const MOST_NAMES = 8;
+const MAX_NAMES = 8;
 
 /** What is known of an attempt when it begins. */
 export interface AttemptStart {
@@ -48,7 +48,7 @@ type AttemptFacts = Pick<AttemptStart, 'name' | 'at'> & { readonly action: Actio
  * finds the file up to date is recorded at its end. A resync that does so is not recorded at all, because a quiet night must
  * not push everything else out of the record.
  */
-export class AttemptNote {
+export class AttemptRecord {
   readonly #recorder: AttemptRecorder | undefined;
   readonly #facts: AttemptFacts;
   #end: ((end: AttemptEnd) => void) | undefined;
@@ -82,22 +82,22 @@ function aboutText({ view, change }: Action): string {
     ...change.removed.map(({ name }) => `-${name}`),
     ...change.changed.map(({ name }) => `~${name}`),
   ];
-  const more = names.length > MOST_NAMES ? ` and ${names.length - MOST_NAMES} more` : '';
-  const news = names.length === 0 ? '' : `: ${names.slice(0, MOST_NAMES).join(' ')}${more}`;
-  return `render ${plural(view.members.length, 'member')}, generation ${view.generation}${news}`;
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
+  const changed = names.length === 0 ? '' : `: ${names.slice(0, MAX_NAMES).join(' ')}${more}`;
+  return `render ${plural(view.members.length, 'member')}, generation ${view.generation}${changed}`;
 }
 
 function endOf({ outcome, code, error, commands }: RenderAttempt): AttemptEnd {
   const failed = commands.find(({ ok }) => !ok);
-  const told = failed === undefined ? commands : [failed];
+  const shown = failed === undefined ? commands : [failed];
   const steps = commands.map((one) => `${one.step} ${one.outcome} in ${formatDuration(one.durationMs)}`);
   return {
     ok: error === undefined,
     interrupted: code === 'ERR_RENDER_STOPPED',
     text: error ?? [outcome, ...steps].join(', '),
     step: failed?.step,
-    stdout: joined(told, ({ stdout }) => stdout),
-    stderr: joined(told, ({ stderr }) => stderr),
+    stdout: joined(shown, ({ stdout }) => stdout),
+    stderr: joined(shown, ({ stderr }) => stderr),
   };
 }
 

@@ -2,7 +2,7 @@
 const CONTEXT_LINES = 3;
 
 /** With more edits than this, everything between the first and the last difference is shown as one change. */
-const MOST_EDITS = 1_000;
+const MAX_EDITS = 1_000;
 
 interface Edit {
   readonly kind: ' ' | '-' | '+';
@@ -31,8 +31,8 @@ function editsBetween(before: readonly string[], after: readonly string[]): read
   let start = 0;
   while (start < before.length && start < after.length && before[start] === after[start]) start += 1;
   let end = 0;
-  const room = Math.min(before.length, after.length) - start;
-  while (end < room && before[before.length - 1 - end] === after[after.length - 1 - end]) end += 1;
+  const available = Math.min(before.length, after.length) - start;
+  while (end < available && before[before.length - 1 - end] === after[after.length - 1 - end]) end += 1;
   return [
     ...before.slice(0, start).map(same),
     ...shortestEdits(before.slice(start, before.length - end), after.slice(start, after.length - end)),
@@ -56,7 +56,7 @@ interface Path {
 /** The fewest insertions and deletions (Myers 1986), found greedily by their number. */
 function shortestEdits(a: readonly string[], b: readonly string[]): readonly Edit[] {
   const paths = new Map<number, Path>();
-  for (let d = 0; d <= Math.min(MOST_EDITS, a.length + b.length); d += 1) {
+  for (let d = 0; d <= Math.min(MAX_EDITS, a.length + b.length); d += 1) {
     for (let k = -d; k <= d; k += 2) {
       const path = extended(paths.get(k - 1), paths.get(k + 1), k, a, b);
       if (path.to === a.length && path.to - k === b.length) return editsOf(path, a);

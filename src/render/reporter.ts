@@ -4,7 +4,7 @@ import type { RenderContext } from './context.ts';
 import type { RendererSpec } from './spec.ts';
 import type { Rendered, RenderResult } from './transaction.ts';
 
-const OUTCOME_WORDS = {
+const OUTCOME_LABELS = {
   unchanged: 'is right',
   confirmed: 'is right, reloaded and verified',
   created: 'was created',
@@ -16,8 +16,8 @@ const OUTCOME_WORDS = {
 export class RendererReporter {
   readonly #spec: () => Pick<RendererSpec, 'name' | 'target'>;
   readonly #log: RenderContext['log'];
-  #toldLeftOut = '';
-  #toldFailure = '';
+  #loggedLeftOut = '';
+  #loggedFailure = '';
 
   constructor(spec: () => Pick<RendererSpec, 'name' | 'target'>, log: RenderContext['log']) {
     this.#spec = spec;
@@ -26,7 +26,7 @@ export class RendererReporter {
 
   /** The next failure is logged even if its text is the same. */
   reconfigured(): void {
-    this.#toldFailure = '';
+    this.#loggedFailure = '';
   }
 
   /** How an attempt went. */
@@ -40,13 +40,13 @@ export class RendererReporter {
       // A failure that repeats is logged once at ERR. `reeve render --list` counts the others.
       const [level, what] =
         code === 'ERR_RENDER_FOREIGN' ? (['WARN', 'waits'] as const) : (['ERR', 'failed'] as const);
-      this.#log(failure === this.#toldFailure ? 'DEBUG' : level, `renderer '${name}' ${what}: ${message}`);
-      this.#toldFailure = failure;
+      this.#log(failure === this.#loggedFailure ? 'DEBUG' : level, `renderer '${name}' ${what}: ${message}`);
+      this.#loggedFailure = failure;
       return;
     }
-    this.#toldFailure = '';
+    this.#loggedFailure = '';
     const count = plural(action.view.members.length, 'member');
-    const what = `${target} ${OUTCOME_WORDS[result.outcome]}`;
+    const what = `${target} ${OUTCOME_LABELS[result.outcome]}`;
     this.#log(
       result.outcome === 'unchanged' ? 'DEBUG' : 'INFO',
       `renderer '${name}': ${what} (${action.reason}, ${count})`,
@@ -56,9 +56,9 @@ export class RendererReporter {
 
   #leftOut(leftOut: readonly { readonly name: string; readonly why: string }[]): void {
     const text = leftOut.map(({ name, why }) => `${JSON.stringify(name)}: ${why}`).join('; ');
-    if (text !== this.#toldLeftOut && text !== '') {
+    if (text !== this.#loggedLeftOut && text !== '') {
       this.#log('WARN', `renderer '${this.#spec().name}' leaves out ${text.slice(0, 2_000)}`);
     }
-    this.#toldLeftOut = text;
+    this.#loggedLeftOut = text;
   }
 }

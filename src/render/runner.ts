@@ -4,14 +4,14 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../events/renders.ts';
-import type { Action, GovernorOptions, KeptMemory } from '../policy/governance.ts';
+import type { Action, GovernorOptions, SavedGuardState } from '../policy/governance.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/place.ts';
 import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
 import { SYSTEM_CLOCK, startTimer } from '../system/timers.ts';
-import { AttemptNote } from './attempt-note.ts';
+import { AttemptRecord } from './attempt-note.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
 import { withSiblings } from './file/siblings.ts';
@@ -43,13 +43,13 @@ export interface PreparedRenderer {
  */
 export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRenderer> {
   // Loaded where there is a renderer: an agent without one starts faster.
-  const { compileInSteps, LONGEST_TEMPLATE } = await import('./template/template.ts');
+  const { compileInSteps, MAX_TEMPLATE_LENGTH } = await import('./template/template.ts');
   // A reload prepares all renderers at once.
   await yieldToEventLoop();
   let text: string;
   try {
     // A link of another user's could lead to a secret of root's, and the target be read by everybody.
-    const found = readFile(spec.template, LONGEST_TEMPLATE);
+    const found = readFile(spec.template, MAX_TEMPLATE_LENGTH);
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
     text = decodeKeepingLineEnds(found.bytes);
@@ -85,7 +85,7 @@ export class RendererRunner implements Governed {
   readonly #loop: GovernorLoop;
   readonly #attempts: RenderAttempt[] = [];
   /** Ends the commands that run. */
-  readonly #ending = new AbortController();
+  readonly #abortController = new AbortController();
   #prepared: PreparedRenderer;
   #running: Promise<void> | undefined;
   /** Members that the last render left out of those in view. */
@@ -93,7 +93,7 @@ export class RendererRunner implements Governed {
   readonly #reporter: RendererReporter;
   readonly #watch: TargetWatch;
   /** The target with the number of its lines outside the block after the last render. */
-  #foreign: KeptMemory['foreign'];
+  #foreign: SavedGuardState['foreign'];
   #overwritten: Rendered['overwritten'];
 
   /** @param isOpen whether somebody has a file open for writing */
@@ -102,7 +102,7 @@ export class RendererRunner implements Governed {
     this.#context = context;
     this.#reporter = new RendererReporter(() => this.spec, context.log);
     this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen, context.ownWrites);
-    const memory = context.memory?.recall(this.spec.name);
+    const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;
     this.#loop = new GovernorLoop(this, context, SYSTEM_CLOCK, memory);
   }
@@ -111,7 +111,7 @@ export class RendererRunner implements Governed {
     return this.#prepared.spec;
   }
 
-  /** Begins: from here on `poke` and its own timer drive it. */
+  /** Begins: from here on `wake` and its own timer drive it. */
   async start(): Promise<void> {
     const { spec } = this;
     try {
@@ -121,11 +121,11 @@ export class RendererRunner implements Governed {
       // The first render says what is wrong with the target. Without its directory there is nothing to lose.
       this.#loop.governor.foundContent(existsSync(dirname(spec.target)));
     }
-    this.poke();
+    this.wake();
   }
 
   /** Something may have changed: looks, and renders if it is time. Never throws. */
-  poke(): void {
+  wake(): void {
     this.#loop.wake();
   }
 
@@ -181,7 +181,7 @@ export class RendererRunner implements Governed {
   async preview(): Promise<Preview> {
     const { template } = await prepareRenderer(this.spec);
     // Takes the members as they are now. If they have changed, the file is also rendered in due time.
-    this.poke();
+    this.wake();
     const { members, leftOut } = this.#loop.governor.status.view;
     const spec = withSiblings(this.spec, this.#context.specs());
     return await preview({ spec, template, self: this.#context.self(), members, leftOut });
@@ -194,7 +194,7 @@ export class RendererRunner implements Governed {
   async stop(graceMs: Millis): Promise<void> {
     this.#loop.stop();
     this.#watch.stop();
-    const timer = startTimer(() => this.#ending.abort(), graceMs);
+    const timer = startTimer(() => this.#abortController.abort(), graceMs);
     await this.#running;
     clearTimeout(timer);
   }
@@ -215,7 +215,7 @@ export class RendererRunner implements Governed {
   }
 
   /** For the loop. */
-  notes(): Pick<KeptMemory, 'foreign'> {
+  notes(): Pick<SavedGuardState, 'foreign'> {
     return this.#foreign === undefined ? {} : { foreign: this.#foreign };
   }
 
@@ -224,7 +224,7 @@ export class RendererRunner implements Governed {
     const spec = withSiblings(this.spec, this.#context.specs());
     const { env, log, recorder } = this.#context;
     const at = this.#context.date();
-    const note = new AttemptNote(recorder, { name: spec.name, action, at });
+    const note = new AttemptRecord(recorder, { name: spec.name, action, at });
     const began = performance.now();
     this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
     log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
@@ -238,7 +238,7 @@ export class RendererRunner implements Governed {
       overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
       env,
       spare: this.#context.spare(spec.name),
-      signal: this.#ending.signal,
+      signal: this.#abortController.signal,
       begins: () => note.begin(),
     });
     const attempt = attemptOf({ at, durationMs: performance.now() - began, action, result });

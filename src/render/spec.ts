@@ -66,16 +66,16 @@ export interface RendererSpec {
  * What is wrong with a command, or undefined. A placeholder must be a whole argument or the end of an option
  * (`--file={staged}`), so that a shell never reads its value as code.
  */
-export function commandFault(step: Step, argv: readonly string[]): string | undefined {
+export function commandError(step: Step, argv: readonly string[]): string | undefined {
   if ((argv[0] ?? '') === '') return 'is empty; write a program and its arguments, such as ["nginx", "-t"]';
   for (const argument of argv) {
-    const fault = argumentFault(step, argument);
-    if (fault !== undefined) return `has '${argument}': ${fault}`;
+    const problem = argumentError(step, argument);
+    if (problem !== undefined) return `has '${argument}': ${problem}`;
   }
   return undefined;
 }
 
-function argumentFault(step: Step, argument: string): string | undefined {
+function argumentError(step: Step, argument: string): string | undefined {
   if (argument.includes('\0')) return 'no argument may hold a NUL character';
   const lone = /^\{([a-z]+)\}$/.exec(argument)?.[1];
   const meant = lone === undefined ? undefined : nearest(lone, PLACEHOLDERS);

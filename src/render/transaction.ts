@@ -9,7 +9,7 @@ import { asContinued, type Overwritten } from './file/continued.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { withLock } from './file/lock.ts';
 import { stage } from './file/stage.ts';
-import { forgetOld, keepOld, putBack, putBackBlock, type SwapKind, swapIn } from './file/swap.ts';
+import { keepBackup, removeBackup, rollBack, rollBackBlock, type SwapKind, swapIn } from './file/swap.ts';
 import {
   isChangedSince,
   isOurs,
@@ -24,7 +24,7 @@ import { checkFailure, described, isRejection, runStep } from './step-command.ts
 import type { Template } from './template/template.ts';
 
 /** How often a render starts again because others write the file at the same time. */
-const MOST_ROUNDS = 5;
+const MAX_ROUNDS = 5;
 
 const NOTHING = new Uint8Array(0);
 
@@ -138,9 +138,9 @@ class Run {
 
   async #locked(target: Target): Promise<Rendered> {
     const found = recover(target);
-    if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_WORDS[found]}`);
+    if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_MESSAGES[found]}`);
     try {
-      for (let round = 0; round < MOST_ROUNDS; round += 1) {
+      for (let round = 0; round < MAX_ROUNDS; round += 1) {
         const outcome = await this.#round(target);
         if (outcome !== undefined) return this.#rendered(outcome);
       }
@@ -173,7 +173,7 @@ class Run {
     this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
     if (isChangedSince(target, known)) return undefined;
     const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
-    if (hasMore) keepOld(target, known);
+    if (hasMore) keepBackup(target, known);
     const kind = swapIn(target, bytes, known, this.#staysSameFile() ? undefined : staged);
     const theirs =
       known?.bytes.equals(this.#overwritten?.ours ?? NOTHING) === true ? this.#overwritten?.theirs : present;
@@ -246,19 +246,19 @@ class Run {
         );
       }
       const { block } = this.#transaction.spec;
-      if (block === undefined || !putBackBlock(target, written, block)) {
-        putBack(target, this.#staysSameFile());
+      if (block === undefined || !rollBackBlock(target, written, block)) {
+        rollBack(target, this.#staysSameFile());
         this.#noteWrite(target);
       }
       const again = await this.#command('reload', target);
-      forgetOld(target);
+      removeBackup(target);
       const after = again === undefined || again.ok ? '' : `; reloading that failed too: ${described(again)}`;
       throw new CodedError(
         'ERR_RENDER_ROLLED_BACK',
         `${step} failed, the file is as it was before: ${described(record)}${after}`,
       );
     }
-    forgetOld(target);
+    removeBackup(target);
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {
@@ -280,7 +280,7 @@ class Run {
   }
 }
 
-const RECOVERY_WORDS = {
+const RECOVERY_MESSAGES = {
   completed: 'it is completed now',
   undone: 'the file is as it was before',
   whole: 'it had been complete',

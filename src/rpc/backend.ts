@@ -29,7 +29,7 @@ export interface RpcBackend {
     addresses: readonly string[],
     replay: boolean,
     /** True for a user who may not do everything: no other join waits for this one. */
-    isGuest: boolean,
+    isUnprivileged: boolean,
     /** Called with what may still separate the agent from the nodes that answered. */
     onWarning?: (text: string) => void,
   ): Promise<number>;

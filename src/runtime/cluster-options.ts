@@ -7,7 +7,7 @@ import type { Metrics } from '../base/metrics.ts';
 import { RELEASE } from '../base/release.ts';
 import type { Trace } from '../base/trace.ts';
 import type { CoalesceOptions } from '../events/coalesce.ts';
-import { PROTOCOL_MAX, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
+import { MAX_PROTOCOL, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
 import type { Finding } from '../serf/findings.ts';
 import type { StartSettings } from '../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../swim/config.ts';
@@ -112,7 +112,7 @@ export function serfConfigOf(
   };
   return {
     ...SERF_DEFAULTS,
-    protocolVersion: PROTOCOL_MAX,
+    protocolVersion: MAX_PROTOCOL,
     ...(coalesce === undefined ? {} : coalesceSettings(coalesce)),
     ...options.serf,
     ...earlier,

@@ -1,7 +1,7 @@
 import { hostPort, ipText } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
 import { CodedError } from '../base/errors.ts';
-import type { Load } from '../base/load.ts';
+import type { QueueUsage } from '../base/load.ts';
 import type { Address } from '../base/machine.ts';
 import { shuffle } from '../base/random.ts';
 import type { Coordinate } from '../coordinates/coordinate.ts';
@@ -13,7 +13,7 @@ import type { PreviousNode } from '../serf/config.ts';
 import type { SerfState } from '../serf/context.ts';
 import type { PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
-import { pause } from '../system/timers.ts';
+import { sleep } from '../system/timers.ts';
 import * as argument from './arguments.ts';
 import type { ClusterOptions, EventsOptions } from './cluster-options.ts';
 import { JoinFailures, type ReachReport } from './network/join-failures.ts';
@@ -26,11 +26,11 @@ import { systemRandom } from './system.ts';
 const EVENT_CAPACITY = 1_024;
 
 /** How long an event waits for the cluster to catch up, and how often it looks. */
-const ROOM_WAIT_MS = 2_000;
-const ROOM_LOOK_MS = 10;
+const BACKPRESSURE_WAIT_MS = 2_000;
+const BACKPRESSURE_POLL_MS = 10;
 
 /** Addresses contacted at once by `reach`; the others have their turn another time. */
-const REACH_AT_ONCE = 64;
+const MAX_CONCURRENT_REACHES = 64;
 
 export interface JoinOptions {
   /** Also deliver user events from before; default false. */
@@ -132,7 +132,7 @@ export class Cluster {
       const absent = known.filter(({ address }) => !places.has(hostPort(address)));
       missing.push(...absent.map(({ label }) => label));
       shuffle(absent, systemRandom());
-      const targets = absent.slice(0, REACH_AT_ONCE);
+      const targets = absent.slice(0, MAX_CONCURRENT_REACHES);
       if (targets.length === 0) return;
       const outcome = await this.#node.operate((now, machine, operation) =>
         machine.reach(now, operation, targets),
@@ -177,8 +177,9 @@ export class Cluster {
 
   /** As `userEvent`, for many in a row: while the cluster is behind it waits, and rejects only after two seconds of that. */
   async pacedUserEvent(...event: Parameters<Cluster['userEvent']>): Promise<void> {
-    const hasRoom = (): boolean => this.#node.run((now, serf) => serf.hasRoomForEvent(now));
-    for (let ms = 0; ms < ROOM_WAIT_MS && !hasRoom(); ms += ROOM_LOOK_MS) await pause(ROOM_LOOK_MS);
+    const hasCapacity = (): boolean => this.#node.run((now, serf) => serf.canSendEvent(now));
+    for (let ms = 0; ms < BACKPRESSURE_WAIT_MS && !hasCapacity(); ms += BACKPRESSURE_POLL_MS)
+      await sleep(BACKPRESSURE_POLL_MS);
     this.userEvent(...event);
   }
 
@@ -264,7 +265,7 @@ export class Cluster {
   }
 
   /** How full every queue and table is, and its limit. */
-  loads(): readonly Load[] {
+  loads(): readonly QueueUsage[] {
     return this.#node.serf.loads();
   }
 

@@ -12,7 +12,7 @@ import { Serf } from '../serf/serf.ts';
 import { bindAddressOf, type ClusterOptions, serfConfigOf } from './cluster-options.ts';
 import { NetTransport } from './network/net-transport.ts';
 import type { Lookup } from './network/resolve.ts';
-import { shielded } from './onlookers.ts';
+import { isolateObservers } from './onlookers.ts';
 import { Operations } from './operations.ts';
 import { Pump } from './pump.ts';
 import { SnapshotFile } from './snapshot/file.ts';
@@ -37,7 +37,7 @@ export class SerfNode {
   readonly #transport: NetTransport;
   readonly #pump: Pump<Serf>;
   readonly #operations = new Operations();
-  readonly #onlookers = new Counters();
+  readonly #observerCounters = new Counters();
   readonly #queries = new Map<OperationId, RunningQuery>();
   readonly #controller = new AbortController();
   #snapshot: SnapshotFile | undefined;
@@ -104,7 +104,7 @@ export class SerfNode {
     return new Map([
       ...this.#transport.counters,
       ...(this.#snapshot?.counters ?? []),
-      ...this.#onlookers.values,
+      ...this.#observerCounters.values,
     ]);
   }
 
@@ -114,7 +114,7 @@ export class SerfNode {
    */
   async start(): Promise<void> {
     const { signal, trace, metrics, onFinding, snapshot } = this.#options;
-    const onlookers = shielded({ trace, metrics, onFinding }, this.#onlookers, systemClock);
+    const observers = isolateObservers({ trace, metrics, onFinding }, this.#observerCounters, systemClock);
     signal?.throwIfAborted();
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     const make = (port: number): Serf =>
@@ -122,11 +122,11 @@ export class SerfNode {
         config: serfConfigOf(this.#options, port, this.#snapshot?.startSettings),
         random: systemRandom(),
         effects: this.#effects(),
-        ...onlookers,
+        ...observers,
       });
     try {
       if (snapshot !== undefined)
-        this.#snapshot = await SnapshotFile.open(snapshot, onlookers.trace, onlookers.metrics);
+        this.#snapshot = await SnapshotFile.open(snapshot, observers.trace, observers.metrics);
       await this.#pump.start(make, this.#controller.signal);
     } catch (error) {
       this.#release();

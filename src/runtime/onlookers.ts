@@ -4,7 +4,7 @@ import type { Metrics } from '../base/metrics.ts';
 import type { SerfOptions } from '../serf/context.ts';
 
 /** Who is told what a machine does while it does it: its log, its metrics, and whoever keeps its history. */
-type Onlookers = Pick<SerfOptions, 'trace' | 'metrics' | 'onFinding'>;
+type Observers = Pick<SerfOptions, 'trace' | 'metrics' | 'onFinding'>;
 
 /**
  * The same onlookers, but none that fails can stop the machine it watches. Failures are counted as
@@ -12,16 +12,16 @@ type Onlookers = Pick<SerfOptions, 'trace' | 'metrics' | 'onFinding'>;
  *
  * @param clock milliseconds, monotonic
  */
-export function shielded(
-  { trace, metrics, onFinding }: Onlookers,
+export function isolateObservers(
+  { trace, metrics, onFinding }: Observers,
   counters: Counters,
   clock: () => number,
-): Onlookers {
+): Observers {
   const guarded =
-    <T extends unknown[]>(name: string, tell: (...words: T) => void) =>
-    (...words: T): void => {
+    <T extends unknown[]>(name: string, callback: (...args: T) => void) =>
+    (...args: T): void => {
       try {
-        tell(...words);
+        callback(...args);
       } catch (error) {
         counters.add(`onlooker-failed:${name}`);
         if (name === 'log' || counters.get(`onlooker-failed:${name}`) > 1) return;
@@ -42,7 +42,7 @@ export function shielded(
   };
 }
 
-type Guard = <T extends unknown[]>(name: string, tell: (...words: T) => void) => (...words: T) => void;
+type Guard = <T extends unknown[]>(name: string, callback: (...args: T) => void) => (...args: T) => void;
 
 function measuring(metrics: Metrics, guarded: Guard, clock: () => number): Metrics {
   const sample = guarded('metrics', (name: string, value: number) => metrics.sample(name, value));

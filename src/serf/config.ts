@@ -9,23 +9,23 @@ import { isAllowed, MAX_NAME_LENGTH } from '../swim/members/admission.ts';
 import type { LastTimes } from './clocks/lamport.ts';
 
 /** Serf protocol versions spoken (serf.md 4.3). */
-export const PROTOCOL_MIN = 2;
-export const PROTOCOL_MAX = 5;
+export const MIN_PROTOCOL = 2;
+export const MAX_PROTOCOL = 5;
 
 /** memberlist's protocol under every Serf protocol (serf.md 4.3). */
 export const SWIM_PROTOCOL = 2;
 
 /** Encoded tags, magic byte included, must fit SWIM's metadata. */
-export const TAGS_SIZE_LIMIT = 512;
+export const MAX_TAGS_BYTES = 512;
 
 /** No configuration may allow larger user events: 9 KiB. */
-export const USER_EVENT_SIZE_MAX = 9216;
+export const MAX_USER_EVENT_BYTES = 9216;
 
 /** What a validated node name may consist of; peers' names are checked without a regular expression. */
 const NODE_NAME_CHARS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-.';
 
 /** Longest node name when names are validated, in bytes. */
-const NODE_NAME_MAX = 128;
+const MAX_NODE_NAME_BYTES = 128;
 
 /** A member of an earlier run. */
 export interface PreviousNode {
@@ -153,40 +153,40 @@ export const SERF_DEFAULTS = {
 } as const satisfies Omit<SerfConfig, 'swim'>;
 
 /** Settings that cannot work, each with Serf's text where Serf refuses it (serf.md 3, 4.1, 4.3). */
-export function serfConfigFaults(config: SerfConfig): readonly CodedError[] {
+export function serfConfigErrors(config: SerfConfig): readonly CodedError[] {
   const { protocolVersion: version, swim } = config;
-  const faults: CodedError[] = [];
-  if (version < PROTOCOL_MIN || version > PROTOCOL_MAX) {
-    const side = version < PROTOCOL_MIN ? 'low' : 'high';
-    const text = `Protocol version '${version}' too ${side}. Must be in range: [${PROTOCOL_MIN}, ${PROTOCOL_MAX}]`;
-    faults.push(new CodedError('ERR_PROTOCOL_VERSION', text));
+  const errors: CodedError[] = [];
+  if (version < MIN_PROTOCOL || version > MAX_PROTOCOL) {
+    const side = version < MIN_PROTOCOL ? 'low' : 'high';
+    const text = `Protocol version '${version}' too ${side}. Must be in range: [${MIN_PROTOCOL}, ${MAX_PROTOCOL}]`;
+    errors.push(new CodedError('ERR_PROTOCOL_VERSION', text));
   }
-  if (config.userEventSizeLimit > USER_EVENT_SIZE_MAX) {
-    const text = `user event size limit exceeds limit of ${USER_EVENT_SIZE_MAX} bytes`;
-    faults.push(new CodedError('ERR_USER_EVENT_LIMIT', text));
+  if (config.userEventSizeLimit > MAX_USER_EVENT_BYTES) {
+    const text = `user event size limit exceeds limit of ${MAX_USER_EVENT_BYTES} bytes`;
+    errors.push(new CodedError('ERR_USER_EVENT_LIMIT', text));
   }
-  const name = config.validateNodeNames ? nodeNameFault(swim.name) : undefined;
-  if (name !== undefined) faults.push(new CodedError('ERR_NODE_NAME', name));
+  const name = config.validateNodeNames ? nodeNameError(swim.name) : undefined;
+  if (name !== undefined) errors.push(new CodedError('ERR_NODE_NAME', name));
   // Nobody takes such a member, and so it does not take itself.
   if (swim.name.length > MAX_NAME_LENGTH) {
     const text = `Node name is ${swim.name.length} characters. No member takes one of more than ${MAX_NAME_LENGTH}`;
-    faults.push(new CodedError('ERR_NODE_NAME', text));
+    errors.push(new CodedError('ERR_NODE_NAME', text));
   }
   if (!isAllowed(swim.addr, swim.cidrsAllowed)) {
     const text = `the address of this node itself, ${ipText(swim.addr)}, is in none of the ranges of cidrs_allowed`;
-    faults.push(new CodedError('ERR_ADDRESS', text));
+    errors.push(new CodedError('ERR_ADDRESS', text));
   }
-  return faults;
+  return errors;
 }
 
 /** What is wrong with a node name under validation: its characters first, then its length in bytes (serf.md 4.1). */
-export function nodeNameFault(name: string): string | undefined {
+export function nodeNameError(name: string): string | undefined {
   if ([...name].some((char) => !NODE_NAME_CHARS.includes(char))) {
     return `Node name contains invalid characters ${name} , Valid characters include all alpha-numerics and dashes and '.'`;
   }
   const { length } = bytesOfText(name);
-  if (length < 1 || length > NODE_NAME_MAX) {
-    return `Node name is ${length} characters. Valid length is between 1 and ${NODE_NAME_MAX} characters`;
+  if (length < 1 || length > MAX_NODE_NAME_BYTES) {
+    return `Node name is ${length} characters. Valid length is between 1 and ${MAX_NODE_NAME_BYTES} characters`;
   }
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import { Counters } from '../base/counters.ts';
 import { type Deadline, Deadlines } from '../base/deadlines.ts';
-import type { Load } from '../base/load.ts';
+import type { QueueUsage } from '../base/load.ts';
 import type { Address, Machine, Millis, OperationId } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { Random } from '../base/random.ts';
@@ -103,20 +103,20 @@ export interface SwimPort extends Machine {
   /** Pings whoever has that name there, a member or not; `answered` is called at most once. */
   contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void;
   /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that. */
-  knock(now: Millis, at: Address, answered: (now: Millis) => void): void;
+  probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void;
   /** Keeps peers from bringing back a pruned member, for `keepMs`. */
-  bury(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void;
+  addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void;
   /** Takes members as known and alive, and tells nobody. */
   preload(now: Millis, members: readonly SwimMember[]): void;
   /** To be called after every input: something may have been queued for gossip. */
-  attend(now: Millis): void;
+  afterInput(now: Millis): void;
   /** Somebody waits until what is queued has been gossiped. */
-  hurry(now: Millis): void;
+  expedite(now: Millis): void;
   sendUser(to: Address, payload: Uint8Array, peer?: string): void;
   /** The host woke us `lateMs` after our deadline. */
   lagged(now: Millis, lateMs: Millis): void;
   shutdown(now: Millis): void;
-  loads(): Load[];
+  loads(): QueueUsage[];
   readonly members: MemberView;
   readonly detours: ReadonlyMap<string, Detour>;
   readonly self: SwimMember;

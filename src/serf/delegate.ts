@@ -4,13 +4,13 @@ import type { Address, Millis, OperationId } from '../base/machine.ts';
 import type { Packer } from '../swim/broadcasts/packer.ts';
 import type { Broadcast } from '../swim/broadcasts/queue.ts';
 import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } from '../swim/delegate.ts';
-import type { FarTimes } from './clocks/far-times.ts';
+import type { ClockJumpGuard } from './clocks/far-times.ts';
 import type { SerfContext } from './context.ts';
 import type { Coordinates } from './coordinates/coordinates.ts';
 import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
 import type { UserEvents } from './events/user-events.ts';
-import { admissionFault } from './members/admission.ts';
+import { admissionError } from './members/admission.ts';
 import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pull.ts';
 import type { RememberedFailures } from './members/remembered.ts';
 import type { MemberStatuses } from './members/statuses.ts';
@@ -39,7 +39,7 @@ export interface DelegateParts {
   readonly coordinates: Coordinates;
   readonly queues: SerfQueues;
   readonly joins: Joins;
-  readonly farTimes: FarTimes;
+  readonly farTimes: ClockJumpGuard;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
 }
@@ -106,14 +106,14 @@ export class SerfDelegate implements SwimDelegate {
     return this.#parts.queues.newBytes;
   }
 
-  contributeNews(packer: Packer, copies: number): void {
+  contributeEager(packer: Packer, copies: number): void {
     const earlier = packer.parts.length;
-    this.#parts.queues.contributeNews(packer, copies);
+    this.#parts.queues.contributeEager(packer, copies);
     this.#measure(packer, earlier, copies);
   }
 
-  settleNews(): void {
-    this.#parts.queues.settleNews();
+  settleEager(): void {
+    this.#parts.queues.settleEager();
   }
 
   localState(_joining: boolean): Uint8Array {
@@ -148,7 +148,7 @@ export class SerfDelegate implements SwimDelegate {
   }
 
   admit(members: readonly MemberFacts[], merging: boolean): string | undefined {
-    return admissionFault(this.#context.config, members, merging);
+    return admissionError(this.#context.config, members, merging);
   }
 
   notice(now: Millis, notice: SwimNotice): void {
@@ -160,7 +160,7 @@ export class SerfDelegate implements SwimDelegate {
       case 'left':
       case 'failed':
         statuses.gone(now, notice.member.facts.name, notice.member.incarnation, notice.death);
-        outgoing.ceased(now, notice.member.facts.name);
+        outgoing.memberDown(now, notice.member.facts.name);
         return;
       case 'updated':
         statuses.updated(now, notice.member.facts);
@@ -169,7 +169,7 @@ export class SerfDelegate implements SwimDelegate {
         conflict.noticed(now, notice.existing.facts, notice.other);
         return;
       case 'rtt':
-        coordinates.measured(notice.member.facts.name, notice.rttMs, notice.payload);
+        coordinates.observeRtt(notice.member.facts.name, notice.rttMs, notice.payload);
         return;
       default:
         unreachable(notice);

@@ -1,5 +1,5 @@
 import type { Millis } from '../base/machine.ts';
-import { FarTimes } from './clocks/far-times.ts';
+import { ClockJumpGuard } from './clocks/far-times.ts';
 import type { SerfContext } from './context.ts';
 import { Coordinates } from './coordinates/coordinates.ts';
 import { SerfDelegate } from './delegate.ts';
@@ -17,7 +17,7 @@ import { NameConflict } from './queries/conflict.ts';
 import { InternalQueries } from './queries/internal.ts';
 import { Joins } from './search/joins.ts';
 import { Reconnector } from './search/reconnect.ts';
-import { WantedMembers } from './search/wanted.ts';
+import { ReconnectTargets } from './search/wanted.ts';
 import { Recorder } from './snapshot/recorder.ts';
 
 /** The parts of the Serf layer, wired together. */
@@ -32,7 +32,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const table = new SerfMembers(context.random.below(2 ** 32));
   const queues = new SerfQueues(context, table);
   const recorder = new Recorder(context, table);
-  const wanted = new WantedMembers(context.random);
+  const wanted = new ReconnectTargets(context.random);
   const coordinates = new Coordinates(context, table);
   const remembered: RememberedFailures = new RememberedFailures(context, {
     table,
@@ -45,10 +45,10 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     [recorder, wanted, remembered, coordinates],
     (now, query) => internal.handle(now, query),
   );
-  const strangerLeft = (name: string): void => {
+  const unknownMemberLeft = (name: string): void => {
     if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
   };
-  const statuses = new MemberStatuses(context, { table, queues, pipeline, strangerLeft });
+  const statuses = new MemberStatuses(context, { table, queues, pipeline, unknownMemberLeft });
   const userEvents = new UserEvents(context, queues, pipeline);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
@@ -58,9 +58,9 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const joins = new Joins(context, statuses, conflict, wanted);
   const leaving = new Leaving(context, statuses, queues);
   const reconnector = new Reconnector(context, table, wanted, remembered);
-  const farTimes = new FarTimes(context, (clock) => {
-    if (clock === 'event') userEvents.leap();
-    if (clock === 'query') incoming.leap();
+  const farTimes = new ClockJumpGuard(context, (clock) => {
+    if (clock === 'event') userEvents.beforeJump();
+    if (clock === 'query') incoming.beforeJump();
   });
   const delegate = new SerfDelegate(context, {
     statuses,

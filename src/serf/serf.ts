@@ -16,7 +16,7 @@ import type { KeyRequest, QueryParams } from '../events/requests.ts';
 import type { JoinTarget, SwimMember } from '../swim/delegate.ts';
 import { agentText } from '../swim/members/versions.ts';
 import { Swim } from '../swim/swim.ts';
-import { PROTOCOL_MAX, PROTOCOL_MIN, SWIM_PROTOCOL, serfConfigFaults } from './config.ts';
+import { MAX_PROTOCOL, MIN_PROTOCOL, SWIM_PROTOCOL, serfConfigErrors } from './config.ts';
 import { SerfContext, type SerfOptions, type SerfState } from './context.ts';
 import { sortedInfos } from './members/infos.ts';
 import { infoOf, memberInfo } from './members/table.ts';
@@ -35,8 +35,8 @@ export class Serf implements Machine {
   /** Performs no effect. Throws a CodedError with Serf's text when the configuration cannot work. */
   constructor(options: SerfOptions) {
     const { config, effects } = options;
-    const [fault] = serfConfigFaults(config);
-    if (fault !== undefined) throw fault;
+    const [problem] = serfConfigErrors(config);
+    if (problem !== undefined) throw problem;
     encodeTags(config.tags, config.protocolVersion);
     const context = new SerfContext(options);
     this.#context = context;
@@ -51,7 +51,7 @@ export class Serf implements Machine {
       config: {
         ...config.swim,
         protocolVersion: SWIM_PROTOCOL,
-        delegateVersion: [PROTOCOL_MIN, PROTOCOL_MAX, config.protocolVersion],
+        delegateVersion: [MIN_PROTOCOL, MAX_PROTOCOL, config.protocolVersion],
       },
       delegate: this.#parts.delegate,
     });
@@ -195,31 +195,31 @@ export class Serf implements Machine {
   userEvent(now: Millis, name: string, payload: Uint8Array | null, coalesce: boolean): void {
     this.#refuseAfterShutdown();
     this.#parts.userEvents.send(now, name, payload, coalesce);
-    this.#context.swim.attend(now);
+    this.#context.swim.afterInput(now);
   }
 
   /** False while `userEvent` would refuse: the cluster has not read the last ones yet. */
-  readonly hasRoomForEvent = (now: Millis): boolean => this.#parts.userEvents.pace.hasRoom(now);
+  readonly canSendEvent = (now: Millis): boolean => this.#parts.userEvents.backpressure.hasCapacity(now);
 
   /** Asks the cluster; what comes back goes to `effects.answer`, `undefined` last. Throws a CodedError with Serf's text. */
   query(now: Millis, operation: OperationId, params: QueryParams): void {
     this.#refuseAfterShutdown();
-    this.#parts.outgoing.ask(now, params, (_at, ...said) => this.#context.effects.answer(operation, ...said));
-    this.#context.swim.attend(now);
+    this.#parts.outgoing.ask(now, params, (_at, ...args) => this.#context.effects.answer(operation, ...args));
+    this.#context.swim.afterInput(now);
   }
 
   /** Changes or lists the keys of every member; settles as `keys`. Throws when too many such operations wait. */
   keys(now: Millis, operation: OperationId, request: KeyRequest): void {
     this.#refuseAfterShutdown();
     this.#parts.keyManager.start(now, operation, request);
-    this.#context.swim.attend(now);
+    this.#context.swim.afterInput(now);
   }
 
   /** Answers a query event by its id. Throws a CodedError with Serf's text. */
   respond(now: Millis, queryId: number, payload: Uint8Array): void {
     this.#refuseAfterShutdown();
     this.#parts.incoming.respond(now, queryId, payload);
-    this.#context.swim.attend(now);
+    this.#context.swim.afterInput(now);
   }
 
   /** Asks a member for a sign of life; `answered` is called at most once, from inside the machine. */
@@ -287,7 +287,7 @@ export class Serf implements Machine {
       if (due === undefined) break;
       due(now);
     }
-    this.#parts.recorder.attend(now);
-    this.#context.swim.attend(now);
+    this.#parts.recorder.afterInput(now);
+    this.#context.swim.afterInput(now);
   }
 }

@@ -1,4 +1,4 @@
-import type { Load } from '../base/load.ts';
+import type { QueueUsage } from '../base/load.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Detour } from '../swim/probe/prober.ts';
 import type { SerfContext } from './context.ts';
@@ -27,7 +27,7 @@ export function serfStats(
 }
 
 /** How full every queue and table of both layers is. */
-export function serfLoads({ swim }: SerfContext, parts: SerfParts): Load[] {
+export function serfLoads({ swim }: SerfContext, parts: SerfParts): QueueUsage[] {
   const { queues, outgoing, incoming, joins, keyManager, wanted } = parts;
   const own = [outgoing, incoming, joins, keyManager].map(({ load }) => load);
   return [...queues.loads, ...own, ...wanted.loads, ...swim.loads()];

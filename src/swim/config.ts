@@ -225,7 +225,7 @@ export function plainConfig(config: SwimConfig): SwimConfig {
 }
 
 /** True when news leaves at once: it does where there is gossip at all. */
-export function sendsNewsAtOnce({ newsAtOnce, gossipIntervalMs, gossipNodes }: SwimConfig): boolean {
+export function usesEagerPush({ newsAtOnce, gossipIntervalMs, gossipNodes }: SwimConfig): boolean {
   return newsAtOnce && gossipIntervalMs > 0 && gossipNodes > 0;
 }
 

@@ -6,12 +6,12 @@ import type { Trace } from '../base/trace.ts';
 import type { EnvelopeConfig } from '../wire/envelope.ts';
 import { Awareness } from './awareness.ts';
 import { BroadcastQueue } from './broadcasts/queue.ts';
-import { envelopeOf, plainConfig, type SwimConfig, sendsNewsAtOnce } from './config.ts';
+import { envelopeOf, plainConfig, type SwimConfig, usesEagerPush } from './config.ts';
 import type { SwimDelegate, SwimOptions } from './delegate.ts';
 import type { Findings, SwimFinding } from './findings.ts';
 import { Rings } from './members/rings.ts';
 import { MemberTable } from './members/table.ts';
-import { isOurs } from './members/versions.ts';
+import { isReeve } from './members/versions.ts';
 
 /** What most parts of the gossip layer work with. A part is given this and the few other parts it calls. */
 export interface SwimContext {
@@ -39,10 +39,10 @@ export function createContext(options: SwimOptions): SwimContext {
   const config = plainConfig(options.config);
   const rings = new Rings(config.name, (visit) => {
     members.each((facts, _incarnation, status) => {
-      if (status === 'alive' || status === 'suspect') visit(facts.name, isOurs(facts.vsn));
+      if (status === 'alive' || status === 'suspect') visit(facts.name, isReeve(facts.vsn));
     });
   });
-  const members = new MemberTable(random, ({ name, vsn }) => rings.changed(name, isOurs(vsn)));
+  const members = new MemberTable(random, ({ name, vsn }) => rings.changed(name, isReeve(vsn)));
   return {
     config,
     envelope: envelopeOf(config),
@@ -54,7 +54,7 @@ export function createContext(options: SwimOptions): SwimContext {
     counters: new Counters(options.metrics),
     deadlines: new Deadlines(),
     members,
-    queue: new BroadcastQueue(sendsNewsAtOnce(config)),
+    queue: new BroadcastQueue(usesEagerPush(config)),
     awareness: new Awareness(config.lifeguard.localHealth ? config.awarenessMaxMultiplier : 1),
     rings,
   };

@@ -98,9 +98,9 @@ export interface SwimDelegate {
   /** What new user messages would take of datagrams, in bytes; 0 when there are none. */
   newBytes(): number;
   /** Adds new user messages to a datagram that goes to `copies` members. */
-  contributeNews(packer: Packer, copies: number): void;
+  contributeEager(packer: Packer, copies: number): void;
   /** New user messages wait no longer for that: rounds have them. */
-  settleNews(): void;
+  settleEager(): void;
   localState(joining: boolean): Uint8Array;
   /** `state` is borrowed. `left` names the members that the peer's SWIM table lists as left, tombstones included. */
   mergeRemoteState(

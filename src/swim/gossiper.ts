@@ -1,13 +1,13 @@
 import type { DeadlineSlot } from '../base/deadlines.ts';
 import type { Millis } from '../base/machine.ts';
-import type { News } from './broadcasts/news.ts';
-import { sendsNewsAtOnce } from './config.ts';
+import type { EagerPush } from './broadcasts/news.ts';
+import { usesEagerPush } from './config.ts';
 import type { SwimContext } from './context.ts';
-import { hearsGossip } from './members/table.ts';
+import { receivesGossip } from './members/table.ts';
 import type { Sender } from './sender.ts';
 
 /** Hurried rounds come after this share of an interval: what left at once has arrived by then. */
-const HURRIED_SHARE = 0.25;
+const EXPEDITED_SHARE = 0.25;
 
 /**
  * Decides when to gossip and with whom; the sender decides what to say (memberlist.md 3.10, 4.1, 4.8). Rounds come at a
@@ -16,47 +16,47 @@ const HURRIED_SHARE = 0.25;
 export class Gossiper {
   readonly #context: SwimContext;
   readonly #sender: Sender;
-  readonly #news: News;
+  readonly #eagerPush: EagerPush;
   readonly #wake: DeadlineSlot;
   /** When the last round was, or would have been; undefined while gossip is off. */
-  #beat: Millis | undefined;
+  #lastRoundAt: Millis | undefined;
   #awake = false;
   /** The share of an interval between two rounds. */
-  #pace = 1;
+  #intervalShare = 1;
   /**
    * The first round that is held once something waits: the next one, or the one after it where news has left at once. Until
    * then pings and their answers take some of it along, which saves datagrams.
    */
-  readonly #firstBeat: number;
+  readonly #firstRound: number;
 
-  constructor(context: SwimContext, sender: Sender, news: News) {
-    this.#firstBeat = sendsNewsAtOnce(context.config) ? 2 : 1;
+  constructor(context: SwimContext, sender: Sender, eagerPush: EagerPush) {
+    this.#firstRound = usesEagerPush(context.config) ? 2 : 1;
     this.#context = context;
     this.#sender = sender;
-    this.#news = news;
+    this.#eagerPush = eagerPush;
     this.#wake = context.deadlines.slot((now) => this.#round(now));
   }
 
   start(now: Millis): void {
     const { config, random } = this.#context;
     if (config.gossipIntervalMs <= 0 || config.gossipNodes <= 0) return;
-    this.#beat = now - config.gossipIntervalMs * random.float();
-    this.attend(now);
+    this.#lastRoundAt = now - config.gossipIntervalMs * random.float();
+    this.afterInput(now);
   }
 
   /** Call this after anything that may have queued a broadcast: it schedules the next round if one waits. */
-  attend(now: Millis): void {
-    if (this.#awake || this.#beat === undefined || !this.#sender.hasBroadcasts) return;
+  afterInput(now: Millis): void {
+    if (this.#awake || this.#lastRoundAt === undefined || !this.#sender.hasBroadcasts) return;
     const { gossipIntervalMs } = this.#context.config;
-    const beats = Math.floor((now - this.#beat) / gossipIntervalMs) + this.#firstBeat;
-    this.#wakeAt(this.#beat + beats * gossipIntervalMs);
+    const beats = Math.floor((now - this.#lastRoundAt) / gossipIntervalMs) + this.#firstRound;
+    this.#wakeAt(this.#lastRoundAt + beats * gossipIntervalMs);
   }
 
   /** Somebody waits until what is queued has been sent often enough: rounds follow each other soon until nothing waits. */
-  hurry(now: Millis): void {
-    if (this.#beat === undefined) return;
-    this.#pace = HURRIED_SHARE;
-    this.#wakeAt(now + this.#pace * this.#context.config.gossipIntervalMs);
+  expedite(now: Millis): void {
+    if (this.#lastRoundAt === undefined) return;
+    this.#intervalShare = EXPEDITED_SHARE;
+    this.#wakeAt(now + this.#intervalShare * this.#context.config.gossipIntervalMs);
   }
 
   /** One round: each target gets a datagram packed for it alone. */
@@ -70,15 +70,15 @@ export class Gossiper {
     const { config, members, queue, delegate } = this.#context;
     const sender = this.#sender;
     this.#awake = false;
-    this.#beat = now;
+    this.#lastRoundAt = now;
     if (!sender.hasBroadcasts) {
-      this.#pace = 1;
+      this.#intervalShare = 1;
       return;
     }
-    this.#wakeAt(now + this.#pace * config.gossipIntervalMs);
+    this.#wakeAt(now + this.#intervalShare * config.gossipIntervalMs);
     // Pings and acks repeat a trickle of events for nothing.
-    if (this.#news.trickles(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
-    const targets = members.pick(config.gossipNodes, (member) => hearsGossip(member, config, now));
+    if (this.#eagerPush.trickles(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
+    const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));
     for (const target of targets) {
       if (!sender.gossip(now, target)) return;
     }

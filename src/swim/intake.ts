@@ -6,7 +6,7 @@ import type { Metrics } from '../base/metrics.ts';
 import { openPacket } from '../wire/envelope.ts';
 import { isContainer, unpackMessage } from '../wire/unpack.ts';
 import type { Broadcast } from './broadcasts/queue.ts';
-import { RepeatedDatagrams } from './broadcasts/repeats.ts';
+import { DatagramDedup } from './broadcasts/repeats.ts';
 import type { SwimContext } from './context.ts';
 import { isAllowed } from './members/admission.ts';
 import { readAlive } from './members/claims.ts';
@@ -19,30 +19,30 @@ import {
   MessageType,
 } from './messages/messages.ts';
 import { decodeAck } from './messages/ping-codec.ts';
-import type { Inquests } from './probe/inquests.ts';
+import type { FastFailureDetector } from './probe/inquests.ts';
 import type { Contacts, PingResponder } from './probe/pings.ts';
 import type { Prober } from './probe/prober.ts';
-import type { Questions } from './probe/questions.ts';
+import type { SuspectPings } from './probe/questions.ts';
 import type { Sender } from './sender.ts';
 
 /** Messages of one datagram that each of its two queues holds, as in memberlist. */
 export const HANDOFF_DEPTH = 1_024;
 
 /** The parts that messages are handed to. */
-export interface IntakeParts {
+export interface ReceiverParts {
   readonly membership: Membership;
   readonly pings: PingResponder;
   readonly prober: Prober;
   readonly contacts: Contacts;
-  readonly questions: Questions;
-  readonly inquests: Inquests;
+  readonly suspectPings: SuspectPings;
+  readonly fastFailure: FastFailureDetector;
   readonly sender: Sender;
 }
 
 /** Opens datagrams and hands each message in them to the part it concerns (memberlist.md 1.10, 4.9). */
-export class Intake {
+export class Receiver {
   readonly #context: SwimContext;
-  readonly #parts: IntakeParts;
+  readonly #parts: ReceiverParts;
   readonly #received: Tally;
   readonly #bytesReceived: Tally;
   readonly #metrics: Metrics | undefined;
@@ -51,11 +51,11 @@ export class Intake {
   readonly #others: Uint8Array[] = [];
   /** What the sender of the current datagram has to know of those it accuses, by their names: no more than it said itself. */
   readonly #answers = new Map<string, Uint8Array>();
-  readonly #repeats = new RepeatedDatagrams();
+  readonly #dedup = new DatagramDedup();
   /** The user events of the datagram that is being read. */
   readonly #events: Broadcast[] = [];
 
-  constructor(context: SwimContext, parts: IntakeParts) {
+  constructor(context: SwimContext, parts: ReceiverParts) {
     const { counters } = context;
     this.#context = context;
     this.#parts = parts;
@@ -66,7 +66,7 @@ export class Intake {
 
   datagram(now: Millis, from: Address, bytes: Uint8Array): void {
     this.#received.add();
-    this.#parts.membership.voices.heard(now, from);
+    this.#parts.membership.deadSenders.received(now, from);
     this.#bytesReceived.add(bytes.length);
     this.#metrics?.count('memberlist.udp.received', bytes.length);
     let message: Uint8Array;
@@ -83,7 +83,7 @@ export class Intake {
   }
 
   #container(now: Millis, from: Address, message: Uint8Array): void {
-    const repeated = this.#repeats.find(message);
+    const repeated = this.#dedup.find(message);
     if (repeated !== undefined) {
       this.#context.delegate.echoed(repeated);
       this.#context.counters.add('datagrams-repeated');
@@ -102,7 +102,7 @@ export class Intake {
     });
     this.#takeBackwards(now, from, this.#alives);
     this.#takeBackwards(now, from, this.#others);
-    if (this.#events.length === parts) this.#repeats.keep(message, [...this.#events]);
+    if (this.#events.length === parts) this.#dedup.keep(message, [...this.#events]);
   }
 
   #answer(to: Address): void {
@@ -134,14 +134,14 @@ export class Intake {
   #part(now: Millis, from: Address, message: Uint8Array): void {
     try {
       this.#message(now, from, message);
-      this.#context.members.heard(now);
+      this.#context.members.markReceived(now);
     } catch (error) {
       this.#drop(from, error);
     }
   }
 
   #message(now: Millis, from: Address, message: Uint8Array): void {
-    const { pings, prober, contacts, questions, inquests } = this.#parts;
+    const { pings, prober, contacts, suspectPings: questions, fastFailure } = this.#parts;
     switch (message[0]) {
       case MessageType.ping:
         pings.ping(from, message);
@@ -152,7 +152,7 @@ export class Intake {
           pings.relayedAck(seqNo) ||
           prober.ack(now, seqNo, payload) ||
           questions.ack(now, seqNo) ||
-          inquests.ack(seqNo) ||
+          fastFailure.ack(seqNo) ||
           contacts.ack(now, seqNo);
         if (!expected) this.#context.counters.add('ack-unmatched');
         return;
@@ -164,7 +164,7 @@ export class Intake {
 
   /** Messages that a quiet cluster does not send. */
   #rareMessage(now: Millis, from: Address, type: number | undefined, body: Uint8Array): void {
-    const { membership, pings, prober, inquests } = this.#parts;
+    const { membership, pings, prober, fastFailure } = this.#parts;
     switch (type) {
       case MessageType.indirectPing:
         pings.indirectPing(now, from, decodeIndirectPing(body));
@@ -172,23 +172,23 @@ export class Intake {
       case MessageType.nack: {
         const { seqNo: seq } = decodeNack(body);
         prober.nack(seq);
-        inquests.nack(seq);
+        fastFailure.nack(seq);
         return;
       }
       case MessageType.alive:
         this.#alive(now, from, body);
         return;
       case MessageType.suspect: {
-        const { node: name, incarnation, from: accuser } = decodeSuspect(body);
-        const claim = { name, incarnation, from: accuser };
+        const { node: name, incarnation, from: suspectingNode } = decodeSuspect(body);
+        const claim = { name, incarnation, from: suspectingNode };
         const answer = membership.answerTo(from, claim);
         if (answer === undefined) membership.suspect(now, claim);
         else this.#answers.set(name, answer);
         return;
       }
       case MessageType.dead: {
-        const { node: name, incarnation, from: accuser } = decodeDead(body);
-        membership.dead(now, { name, incarnation, from: accuser });
+        const { node: name, incarnation, from: suspectingNode } = decodeDead(body);
+        membership.dead(now, { name, incarnation, from: suspectingNode });
         return;
       }
       case MessageType.user: {

@@ -1,5 +1,5 @@
 import { log2, log10 } from '../base/math.ts';
-import { type SwimConfig, sendsNewsAtOnce } from './config.ts';
+import { type SwimConfig, usesEagerPush } from './config.ts';
 
 /** Transmissions that are never spent at once. */
 const KEPT_FOR_ROUNDS = 2;
@@ -12,12 +12,12 @@ export function retransmitLimit(mult: number, n: number): number {
 }
 
 /**
- * How often we send a broadcast, of which `newsCopies` leave at once. One less than memberlist does, where that leaves
+ * How often we send a broadcast, of which `eagerFanout` leave at once. One less than memberlist does, where that leaves
  * some for the rounds: they have fewer members to reach.
  */
 export function transmitLimit(config: SwimConfig, n: number): number {
   const limit = retransmitLimit(config.retransmitMult, n);
-  return sendsNewsAtOnce(config) && limit > 4 ? limit - 1 : limit;
+  return usesEagerPush(config) && limit > 4 ? limit - 1 : limit;
 }
 
 /**
@@ -25,7 +25,7 @@ export function transmitLimit(config: SwimConfig, n: number): number {
  * round would tell everybody, everybody is told at once, even if that is more than memberlist's limit: with the local
  * profile, which sends everything twice, a third member would be missed until its next push/pull.
  */
-export function newsCopies(config: SwimConfig, n: number): number {
+export function eagerFanout(config: SwimConfig, n: number): number {
   const limit = transmitLimit(config, n);
   const atOnce = Math.max(1, limit - KEPT_FOR_ROUNDS);
   return n - 1 <= config.gossipNodes ? Math.max(atOnce, n - 1) : atOnce;

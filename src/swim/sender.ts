@@ -88,15 +88,15 @@ export class Sender {
   }
 
   /**
-   * One datagram of news, packed and sealed once for all who get it. `knower` has it already, and counts as told; it gets a
+   * One datagram of news, packed and sealed once for all who get it. `skipPeer` has it already, and counts as told; it gets a
    * copy all the same where no round will bring it one, for agents of Serf hear their own messages back.
    */
-  sendNews(now: Millis, targets: readonly MemberRecord[], knower: Address | undefined): void {
+  sendEager(now: Millis, targets: readonly MemberRecord[], skipPeer: Address | undefined): void {
     const { config, members, queue, delegate, envelope, random } = this.#context;
     const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     const limit = transmitLimit(config, members.size);
-    queue.fillNews(packer, targets.length, limit, 'message');
-    if (packer.freeForUser > 0) delegate.contributeNews(packer, targets.length);
+    queue.fillEager(packer, targets.length, limit, 'message');
+    if (packer.freeForUser > 0) delegate.contributeEager(packer, targets.length);
     const [first] = packer.parts;
     if (first === undefined) return;
     const message = packer.parts.length === 1 ? first : encodeCompound(packer.parts);
@@ -104,7 +104,8 @@ export class Sender {
     let checked: Uint8Array | undefined;
     for (const target of targets) {
       const { facts } = target;
-      if (knower !== undefined && targets.length < limit && isSameAddress(facts.address, knower)) continue;
+      if (skipPeer !== undefined && targets.length < limit && isSameAddress(facts.address, skipPeer))
+        continue;
       const crc = protocolMax(facts.vsn) >= FEATURE.crc;
       if (crc) checked ??= sealPacket(message, envelope, { crc }, random);
       else plain ??= sealPacket(message, envelope, { crc }, random);

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import type { Load } from '../base/load.ts';
+import type { QueueUsage } from '../base/load.ts';
 import type {
   Address,
   DatagramFailure,
@@ -10,7 +10,7 @@ import type {
   StreamInput,
 } from '../base/machine.ts';
 import { Flushes } from './broadcasts/flushes.ts';
-import { News } from './broadcasts/news.ts';
+import { EagerPush } from './broadcasts/news.ts';
 import { frameUser } from './broadcasts/packer.ts';
 import { MAX_BROADCASTS } from './broadcasts/queue.ts';
 import { createContext, type SwimContext } from './context.ts';
@@ -18,25 +18,25 @@ import type { JoinTarget, MemberFacts, SwimMember, SwimOptions } from './delegat
 import { Dialer } from './exchange/dialer.ts';
 import { type ExchangeFailure, Joins } from './exchange/joins.ts';
 import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
-import { inboundRole, knockRole, messageRole, pingRole } from './exchange/stream-roles.ts';
+import { inboundRole, messageRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
-import { Intake } from './intake.ts';
+import { Receiver } from './intake.ts';
 import { ownFacts } from './members/claims.ts';
 import { Membership } from './members/membership.ts';
 import type { MemberView } from './members/table.ts';
 import { type LastKnown, Tombstones } from './members/tombstones.ts';
 import { protocolMax } from './members/versions.ts';
-import { Inquests } from './probe/inquests.ts';
-import { Lifelines } from './probe/lifelines.ts';
+import { FastFailureDetector } from './probe/inquests.ts';
+import { LivenessConnections } from './probe/lifelines.ts';
 import { AckTable, Contacts, PingResponder } from './probe/pings.ts';
 import { type Detour, Prober } from './probe/prober.ts';
-import { Questions } from './probe/questions.ts';
-import { Reminders } from './probe/reminders.ts';
+import { SuspectPings } from './probe/questions.ts';
+import { SuspicionRepeater } from './probe/reminders.ts';
 import { Sender } from './sender.ts';
 
 /** Most bytes of metadata a node may announce (memberlist.md 1.11). */
-export const META_LIMIT = 512;
+export const MAX_META_BYTES = 512;
 
 export type { SwimOptions };
 
@@ -51,16 +51,16 @@ export class Swim implements Machine {
   readonly #membership: Membership;
   readonly #sender: Sender;
   readonly #prober: Prober;
-  readonly #news: News;
+  readonly #eagerPush: EagerPush;
   readonly #gossiper: Gossiper;
-  readonly #intake: Intake;
+  readonly #receiver: Receiver;
   readonly #streams: Streams;
   readonly #joins: Joins;
   readonly #antiEntropy: AntiEntropy;
   readonly #flushes: Flushes;
   #running = false;
   /** How full every queue and table is, and its limit. */
-  readonly loads: () => Load[];
+  readonly loads: () => QueueUsage[];
 
   constructor(options: SwimOptions) {
     const context = createContext(options);
@@ -68,31 +68,31 @@ export class Swim implements Machine {
     const tombstones = new Tombstones(context);
     const sender: Sender = new Sender(context, (...ping) => contacts.ping(...ping));
     const acks = new AckTable(context);
-    const questions = new Questions(context, acks, sender);
+    const suspectPings = new SuspectPings(context, acks, sender);
     const membership = new Membership(
       context,
       tombstones,
-      questions,
-      new Reminders(context, questions, sender),
+      suspectPings,
+      new SuspicionRepeater(context, suspectPings, sender),
     );
     const exchange = new StateExchange(context, membership);
     const streams: Streams = new Streams(
       context,
       inboundRole(context, exchange, {
         joined: (now) => this.#antiEntropy.joined(now),
-        pinged: (now, stream, member) => lifelines.pinged(now, stream, member),
+        pinged: (now, stream, member) => livenessConnections.pinged(now, stream, member),
       }),
     );
     const contacts: Contacts = new Contacts(context, acks, sender);
     const pings = new PingResponder(context, acks, sender);
-    const inquests = new Inquests(context, { membership, acks, sender, streams });
-    const lifelines: Lifelines = new Lifelines(context, {
+    const fastFailure = new FastFailureDetector(context, { membership, acks, sender, streams });
+    const livenessConnections: LivenessConnections = new LivenessConnections(context, {
       open: (now, target, ping) => {
         const role = pingRole(context, target.name, acks.nextSeq(), ping);
         return streams.open(target.address, role, now + context.config.tcpTimeoutMs);
       },
       abandon: (id) => streams.abandon(id),
-      ended: (now, name) => inquests.ended(now, name),
+      ended: (now, name) => fastFailure.ended(now, name),
     });
     const prober = new Prober(context, {
       membership,
@@ -100,8 +100,8 @@ export class Swim implements Machine {
       sender,
       openPingStream: (target, seq, until) => this.#openPing(target, seq, until),
       abandonStream: (id) => streams.abandon(id),
-      turned: (now) => lifelines.tend(now),
-      failed: (now, name) => inquests.silent(now, name),
+      onInterval: (now) => livenessConnections.maintain(now),
+      failed: (now, name) => fastFailure.silent(now, name),
     });
     this.#context = context;
     this.#tombstones = tombstones;
@@ -111,7 +111,15 @@ export class Swim implements Machine {
     this.#contacts = contacts;
     this.#prober = prober;
     this.#flushes = new Flushes(deadlines, delegate);
-    this.#intake = new Intake(context, { membership, pings, prober, contacts, questions, inquests, sender });
+    this.#receiver = new Receiver(context, {
+      membership,
+      pings,
+      prober,
+      contacts,
+      suspectPings,
+      fastFailure,
+      sender,
+    });
     const dialer = new Dialer(context, {
       exchange,
       streams,
@@ -120,14 +128,14 @@ export class Swim implements Machine {
     });
     this.#joins = new Joins(delegate, (now, target) => dialer.open(now, target, true));
     this.#antiEntropy = new AntiEntropy(context, (now, target) => dialer.open(now, target, false));
-    this.#news = new News(context, sender);
-    this.#gossiper = new Gossiper(context, sender, this.#news);
+    this.#eagerPush = new EagerPush(context, sender);
+    this.#gossiper = new Gossiper(context, sender, this.#eagerPush);
     this.loads = () => [
       { what: 'broadcasts', size: queue.size, limit: MAX_BROADCASTS },
-      members.buriedLoad,
+      members.tombstoneUsage,
       acks.load,
       contacts.load,
-      questions.load,
+      suspectPings.load,
       streams.load,
     ];
   }
@@ -176,26 +184,26 @@ export class Swim implements Machine {
     this.#prober.start(now);
     this.#gossiper.start(now);
     this.#antiEntropy.start(now);
-    this.attend(now);
+    this.afterInput(now);
   }
 
   datagram(now: Millis, from: Address, bytes: Uint8Array): void {
     if (!this.#running) return;
-    this.#intake.datagram(now, from, bytes);
-    this.attend(now, from);
+    this.#receiver.datagram(now, from, bytes);
+    this.afterInput(now, from);
   }
 
   stream(now: Millis, id: StreamId, input: StreamInput): void {
     if (!this.#running) return;
     this.#streams.input(now, id, input);
-    this.attend(now);
+    this.afterInput(now);
   }
 
   undeliverable(now: Millis, to: Address, why: DatagramFailure): void {
     if (!this.#running) return;
     this.#context.counters.add(`undeliverable:${why}`);
     this.#prober.undeliverable(to);
-    this.attend(now);
+    this.afterInput(now);
   }
 
   tick(now: Millis): void {
@@ -205,7 +213,7 @@ export class Swim implements Machine {
       due(now);
       if (!this.#running) return;
     }
-    this.attend(now);
+    this.afterInput(now);
   }
 
   nextDeadline(): Millis {
@@ -213,16 +221,16 @@ export class Swim implements Machine {
   }
 
   /** Call this after every input: it sends what was queued for gossip. `source` sent the datagram that was the input. */
-  attend(now: Millis, source?: Address): void {
+  afterInput(now: Millis, source?: Address): void {
     if (!this.#running) return;
-    this.#news.attend(now, source);
-    while (this.#flushes.settle(now)) this.#news.attend(now);
-    this.#gossiper.attend(now);
+    this.#eagerPush.afterInput(now, source);
+    while (this.#flushes.settle(now)) this.#eagerPush.afterInput(now);
+    this.#gossiper.afterInput(now);
   }
 
   /** Holds the next round of gossip soon, since somebody waits for the end of what is queued now. */
-  hurry(now: Millis): void {
-    if (this.#running) this.#gossiper.hurry(now);
+  expedite(now: Millis): void {
+    if (this.#running) this.#gossiper.expedite(now);
   }
 
   /** The host woke us `lateMs` after our deadline. If that is more than a probe interval, this node is the slow one. */
@@ -255,16 +263,16 @@ export class Swim implements Machine {
   }
 
   /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that within a probe timeout. */
-  knock(now: Millis, at: Address, answered: (now: Millis) => void): void {
-    const role = knockRole((then, answer) => {
+  probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void {
+    const role = tcpProbeRole((then, answer) => {
       if (answer !== 'none') answered(then);
     });
     if (this.#running) this.#streams.open(at, role, now + this.#context.config.probeTimeoutMs);
   }
 
   /** Keeps peers from bringing back a member that is gone; see `Tombstones`. */
-  bury(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
-    this.#tombstones.bury(now, name, lastKnown, keepMs);
+  addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
+    this.#tombstones.addTombstone(now, name, lastKnown, keepMs);
   }
 
   /** Sends one user message as one datagram; nothing tells whether it arrives. */
@@ -306,8 +314,8 @@ export class Swim implements Machine {
   }
 
   #ownFacts(): MemberFacts {
-    const meta = this.#context.delegate.meta(META_LIMIT);
-    assert(meta.length <= META_LIMIT, 'metadata fits its limit');
+    const meta = this.#context.delegate.meta(MAX_META_BYTES);
+    assert(meta.length <= MAX_META_BYTES, 'metadata fits its limit');
     return ownFacts(this.#context.config, meta);
   }
 }

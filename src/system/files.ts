@@ -21,7 +21,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
 import { codeOf } from './errors.ts';
-import { isTrustedUser, locate, type Place, refusePassersBy } from './place.ts';
+import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './place.ts';
 
 /**
  * Writing files so that a crash, a full disk or another user leaves the old content or the new, never half of one and
@@ -32,16 +32,16 @@ import { isTrustedUser, locate, type Place, refusePassersBy } from './place.ts';
 const PRIVATE_MODE = 0o600;
 
 /** Somebody else may put a file of any size where the agent reads. The largest it writes holds two versions of a rendered file. */
-const LARGEST_FILE_BYTES = 1 << 28;
+const MAX_FILE_BYTES = 1 << 28;
 /** Keys and tags need a few hundred bytes each. */
-const LARGEST_SMALL_FILE_BYTES = 1 << 20;
+const MAX_SMALL_FILE_BYTES = 1 << 20;
 
 /** Where a new file cannot be put beside the old one or moved over it: a mounted file, a directory of others. */
 const NO_RENAME: ReadonlySet<string> = new Set(['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS']);
 
 /** Opening a pipe or a device in the file's place must not block. */
-const CAREFUL = constants.O_NOFOLLOW | constants.O_NONBLOCK;
-export const CAREFULLY_READ = constants.O_RDONLY | CAREFUL;
+const SAFE_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+export const SAFE_READ_FLAGS = constants.O_RDONLY | SAFE_OPEN_FLAGS;
 
 /** A file as it was read, with what shows whether it was changed since. */
 export interface FileState {
@@ -86,7 +86,7 @@ export function replaceFile(path: string, content: string | Uint8Array, mode?: n
 }
 
 /** Somebody else may have put it there, and reads what is written to it. */
-function isForeign(place: Place, { uid }: Stats): boolean {
+function isForeign(place: PinnedPath, { uid }: Stats): boolean {
   return place.isShared && !isTrustedUser(uid);
 }
 
@@ -101,7 +101,7 @@ export async function openToAppend(path: string): Promise<FileHandle> {
   try {
     file = await open(
       place.at(),
-      constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | CAREFUL,
+      constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | SAFE_OPEN_FLAGS,
       PRIVATE_MODE,
     );
     const stats = await file.stat();
@@ -117,7 +117,7 @@ export async function openToAppend(path: string): Promise<FileHandle> {
 }
 
 /** Replaces a file in a directory by renaming another one over it. */
-export function replaceIn(place: Place, name: string, bytes: Uint8Array, attributes: Attributes): void {
+export function replaceIn(place: PinnedPath, name: string, bytes: Uint8Array, attributes: Attributes): void {
   const beside = place.at(`${name}.${process.pid}.tmp`);
   removeIfThere(beside);
   try {
@@ -142,7 +142,7 @@ export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid }: 
   const file = openSync(at, flags, PRIVATE_MODE);
   try {
     writeAll(file, bytes);
-    if (uid !== undefined && gid !== undefined) giveTo(file, uid, gid);
+    if (uid !== undefined && gid !== undefined) setOwner(file, uid, gid);
     fchmodSync(file, mode);
     fsyncSync(file);
   } finally {
@@ -151,7 +151,7 @@ export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid }: 
 }
 
 /** An ordinary user's agent cannot give files away, and need not: what it replaces was mostly its own. */
-function giveTo(file: number, uid: number, gid: number): void {
+function setOwner(file: number, uid: number, gid: number): void {
   const made = fstatSync(file);
   if (made.uid === uid && made.gid === gid) return;
   try {
@@ -167,7 +167,7 @@ function giveTo(file: number, uid: number, gid: number): void {
  *
  * @param known the file that was looked at: whoever can put another one in its place must not be given what is written
  */
-export function overwriteFile(place: Place, bytes: Uint8Array, known?: Stats, mode?: number): void {
+export function overwriteFile(place: PinnedPath, bytes: Uint8Array, known?: Stats, mode?: number): void {
   const file = openExisting(place, constants.O_RDWR);
   try {
     if (!isSameFile(fstatSync(file), known)) throw new Error('somebody else has just replaced it');
@@ -200,15 +200,15 @@ export function writeAll(file: number, bytes: Uint8Array, from?: number): void {
 }
 
 /**
- * The file of this name, or undefined when there is none; otherwise as `locate`, `readState` and `refusePassersBy`: root's agent
+ * The file of this name, or undefined when there is none; otherwise as `locate`, `readState` and `refuseUntrustedPath`: root's agent
  * goes by what it reads here.
  */
-export function readFile(path: string, limit = LARGEST_SMALL_FILE_BYTES): FileState | undefined {
-  let place: Place | undefined;
+export function readFile(path: string, limit = MAX_SMALL_FILE_BYTES): FileState | undefined {
+  let place: PinnedPath | undefined;
   try {
     place = locate(path);
     const found = readState(place, place.name, limit);
-    if (found !== undefined) refusePassersBy(place.path);
+    if (found !== undefined) refuseUntrustedPath(place.path);
     return found;
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
@@ -224,13 +224,13 @@ export function readFile(path: string, limit = LARGEST_SMALL_FILE_BYTES): FileSt
  * @throws CodedError `ERR_FILE_KIND` for a directory, a pipe, or a file larger than `limit` bytes
  */
 export function readState(
-  place: Place,
+  place: PinnedPath,
   name = place.name,
-  limit = LARGEST_FILE_BYTES,
+  limit = MAX_FILE_BYTES,
 ): FileState | undefined {
   let file: number;
   try {
-    file = openSync(place.at(name), CAREFULLY_READ);
+    file = openSync(place.at(name), SAFE_READ_FLAGS);
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
@@ -245,8 +245,8 @@ export function readState(
   }
 }
 
-function openExisting(place: Place, flags: number): number {
-  const file = openSync(place.at(), flags | CAREFUL);
+function openExisting(place: PinnedPath, flags: number): number {
+  const file = openSync(place.at(), flags | SAFE_OPEN_FLAGS);
   try {
     requireOwnContent(place, fstatSync(file));
     return file;
@@ -261,7 +261,7 @@ function openExisting(place: Place, flags: number): number {
  *
  * @throws CodedError `ERR_FOREIGN_LINK`, or `ERR_FILE_KIND` for what is no file
  */
-export function requireOwnContent(place: Place, stats: Stats): void {
+export function requireOwnContent(place: PinnedPath, stats: Stats): void {
   requireFile(stats);
   if (!place.isShared || stats.nlink === 1) return;
   throw new CodedError(
@@ -290,7 +290,7 @@ export function makePrivateDirectory(path: string): void {
 }
 
 /** Makes renames and removals in a directory durable, where the file system can. */
-export function syncDirectory(place: Place): void {
+export function syncDirectory(place: PinnedPath): void {
   try {
     const directory = openSync(place.at('.'), constants.O_RDONLY);
     try {

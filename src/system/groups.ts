@@ -5,7 +5,7 @@ import { startTimer } from './timers.ts';
 /** Process groups: a program and everything it has started. */
 
 /** How often a group that was told to end is looked at. */
-const LOOK_MS = 20;
+const POLL_INTERVAL_MS = 20;
 /** After KILL: only a process stuck in the kernel outlives this, and it is not waited for. */
 const KILL_WAIT_MS = 1_000;
 
@@ -29,20 +29,20 @@ export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /** A group on its way out. */
-export interface GroupEnd {
+export interface GroupTermination {
   /** Resolves once it is empty; with false when not even KILL has ended it. */
   readonly gone: Promise<boolean>;
   /** Leaves it no more than this grace from now on. */
-  hurry(graceMs: number): void;
+  shortenGrace(graceMs: number): void;
 }
 
 /** Ends a group: TERM to every process in it and, after the grace, KILL to those that are left. */
-export function endGroup(pid: number, graceMs: number): GroupEnd {
+export function terminateGroup(pid: number, graceMs: number): GroupTermination {
   let killAt = performance.now() + graceMs;
   let giveUpAt = Number.POSITIVE_INFINITY;
   signalGroup(pid, 'SIGTERM');
   const gone = new Promise<boolean>((resolve) => {
-    const look = (): void => {
+    const poll = (): void => {
       const now = performance.now();
       if (!signalGroup(pid, 0)) resolve(true);
       else if (now >= giveUpAt) resolve(false);
@@ -51,14 +51,14 @@ export function endGroup(pid: number, graceMs: number): GroupEnd {
           signalGroup(pid, 'SIGKILL');
           giveUpAt = now + KILL_WAIT_MS;
         }
-        startTimer(look, LOOK_MS);
+        startTimer(poll, POLL_INTERVAL_MS);
       }
     };
-    look();
+    poll();
   });
   return {
     gone,
-    hurry: (ms) => {
+    shortenGrace: (ms) => {
       killAt = Math.min(killAt, performance.now() + ms);
     },
   };

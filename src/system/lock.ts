@@ -23,13 +23,13 @@ import { runProgram } from './programs.ts';
  */
 
 /** Somebody who puts a file of his own in the lock's place again and again is not waited for longer. */
-const MOST_REMOVALS = 16;
+const MAX_REMOVALS = 16;
 const PRIVATE_MODE = 0o600;
 /** What flock(1) says of a lock that another process has. */
 const IS_LOCKED = 1;
 
 /** Nothing can be made there; the directory itself is locked then. */
-const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EROFS']);
+const CANNOT_CREATE_CODES: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EROFS']);
 
 export interface Lock {
   release(): void;
@@ -52,7 +52,7 @@ export async function lockFile(path: string, directory: string, waitMs: number):
       // The holder before has removed the file by now, and a new one may be locked by another process.
       isKept = !isFile || isStillThere(path, descriptor);
       if (!isKept) continue;
-      if (isFile) noteHolder(descriptor);
+      if (isFile) writeHolder(descriptor);
       return { release: () => release(descriptor, isFile ? path : undefined) };
     } finally {
       if (!isKept) closeSync(descriptor);
@@ -73,7 +73,7 @@ export function holderOf(path: string): number | undefined {
 function openLock(path: string, directory: string): { descriptor: number; isFile: boolean } {
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   try {
-    for (let removals = 0; removals < MOST_REMOVALS; removals += 1) {
+    for (let removals = 0; removals < MAX_REMOVALS; removals += 1) {
       const known = lstatSync(path, { throwIfNoEntry: false });
       if (known !== undefined && !isOurs(known)) removeIfThere(path);
       const descriptor = openSync(path, flags, PRIVATE_MODE);
@@ -87,7 +87,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
     }
     throw new CodedError('ERR_FOREIGN_LINK', `another user keeps putting a file at ${path}`);
   } catch (error) {
-    if (!NO_ROOM.has(codeOf(error))) throw error;
+    if (!CANNOT_CREATE_CODES.has(codeOf(error))) throw error;
     return { descriptor: openSync(directory, constants.O_RDONLY), isFile: false };
   }
 }
@@ -107,7 +107,7 @@ function isStillThere(path: string, descriptor: number): boolean {
   return now?.ino === ino && now.dev === dev;
 }
 
-function noteHolder(descriptor: number): void {
+function writeHolder(descriptor: number): void {
   try {
     // A second name may be the first one of another file.
     if (fstatSync(descriptor).nlink !== 1) return;

@@ -3,7 +3,7 @@ import { readdirSync, readlinkSync } from 'node:fs';
 /** What processes have open, as far as it can be seen: an ordinary user sees only his own, and only Linux tells at all. */
 
 /** Other users' processes are looked at too, but not without end. */
-const MOST_PROCESSES = 4096;
+const MAX_PROCESSES = 4096;
 
 export interface OpenFile {
   /** Its descriptor under `/proc`. */
@@ -14,7 +14,7 @@ export interface OpenFile {
 
 export function processIds(): readonly number[] {
   const names = seen(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
-  return names.slice(0, MOST_PROCESSES).map(Number);
+  return names.slice(0, MAX_PROCESSES).map(Number);
 }
 
 export function openFiles(pid: number): readonly OpenFile[] {
@@ -26,9 +26,9 @@ export function openFiles(pid: number): readonly OpenFile[] {
 }
 
 /** Processes of other users show less, and any of them may be gone meanwhile. */
-export function seen<T>(look: () => T, otherwise: T): T {
+export function seen<T>(read: () => T, otherwise: T): T {
   try {
-    return look();
+    return read();
   } catch {
     return otherwise;
   }

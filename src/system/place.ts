@@ -31,14 +31,14 @@ const DIRECTORY_FLAGS =
   constants.O_DIRECTORY | constants.O_NOFOLLOW | (HAS_DESCRIPTOR_NAMES ? O_PATH : constants.O_RDONLY);
 
 /** As many as the kernel follows. */
-const MOST_LINKS = 40;
+const MAX_SYMLINKS = 40;
 
 const GROUP_WRITES = 0o020;
 const OTHERS_WRITE = 0o002;
 const STICKY = 0o1000;
 
 /** A name in a directory that is held open. */
-export interface Place {
+export interface PinnedPath {
   /** Behind all links; for people and for other programs. */
   readonly path: string;
   readonly directory: string;
@@ -65,11 +65,11 @@ interface Held {
  * @param onForeignLink follows links that another user could have made too, and is told of each
  * @throws CodedError `ERR_FOREIGN_LINK` for such a link otherwise
  */
-export function locate(path: string, onForeignLink?: (link: string) => void): Place {
+export function locate(path: string, onForeignLink?: (link: string) => void): PinnedPath {
   const names = namesOf(resolve(path));
   let held = hold('/', '/', true);
   try {
-    for (let links = 0; links <= MOST_LINKS; ) {
+    for (let links = 0; links <= MAX_SYMLINKS; ) {
       const name = names.shift();
       if (name === undefined) throw new CodedError('ERR_FILE_KIND', 'is a directory');
       const link = linkAt(held, name, onForeignLink);
@@ -79,16 +79,16 @@ export function locate(path: string, onForeignLink?: (link: string) => void): Pl
         if (link.startsWith('/')) held = moveTo(held, hold('/', '/', true));
       } else if (names.length > 0 || name === '..') {
         held = moveTo(held, hold(pathIn(held, name), resolve(held.path, name), held.isTrusted));
-      } else return placeOf(held, name);
+      } else return pinnedPathOf(held, name);
     }
-    throw new CodedError('ERR_FILE_KIND', `more than ${MOST_LINKS} links in a row`);
+    throw new CodedError('ERR_FILE_KIND', `more than ${MAX_SYMLINKS} links in a row`);
   } catch (error) {
     closeSync(held.descriptor);
     throw error;
   }
 }
 
-function placeOf(held: Held, name: string): Place {
+function pinnedPathOf(held: Held, name: string): PinnedPath {
   return {
     path: resolve(held.path, name),
     directory: held.path,
@@ -184,7 +184,7 @@ export function writableByOthers(path: string, user?: number): WritableByOthers 
  *
  * @throws CodedError `ERR_FOREIGN_WRITER` with the command that closes it
  */
-export function refusePassersBy(path: string): void {
+export function refuseUntrustedPath(path: string): void {
   if (process.getuid?.() !== 0) return;
   const found = writableByOthers(path);
   if (found?.isOwner !== false) return;

@@ -4,10 +4,7 @@ import { codeOf } from './errors.ts';
 import { startTimer } from './timers.ts';
 
 /** What a TCP port says within `limitMs`: it accepts a connection, its host refuses one, or nothing comes back. */
-export function portAnswer(
-  { ip, port }: Address,
-  limitMs: number,
-): Promise<'accepts' | 'refused' | 'silent'> {
+export function probePort({ ip, port }: Address, limitMs: number): Promise<'accepts' | 'refused' | 'silent'> {
   return new Promise((resolve) => {
     const socket = connect({ host: ip, port });
     const settle = (answer: 'accepts' | 'refused' | 'silent'): void => {

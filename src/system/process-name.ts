@@ -22,8 +22,8 @@ const ARGUMENTS_START = 45;
  * Writes `x` over secrets in the command line of this process: `ps` shows it to every user of the host for as long as the process
  * runs. All other words stay as they are. Does nothing where the kernel forbids it.
  */
-export function hideSecrets(words: readonly string[] = process.argv): void {
-  if (process.platform !== 'linux' || !words.some((word) => /^--?(?:encrypt|rpc-auth)\b/.test(word))) return;
+export function hideSecrets(args: readonly string[] = process.argv): void {
+  if (process.platform !== 'linux' || !args.some((word) => /^--?(?:encrypt|rpc-auth)\b/.test(word))) return;
   try {
     const line = readFileSync('/proc/self/cmdline', 'latin1');
     const stat = readFileSync('/proc/self/stat', 'latin1');

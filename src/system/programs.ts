@@ -2,11 +2,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { messageOf } from '../base/errors.ts';
 import { codeOf } from './errors.ts';
-import { endGroup, type GroupEnd } from './groups.ts';
+import { type GroupTermination, terminateGroup } from './groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
 import { openOutputPair, outputStream } from './pipes.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
-import { scriptMistake } from './scripts/script-mistakes.ts';
+import { diagnoseScript } from './scripts/script-mistakes.ts';
 import { startTimer, within } from './timers.ts';
 
 /** Between TERM and KILL of a program that took too long. */
@@ -57,7 +57,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   const stdout = new OutputTail(keepBytes);
   const stderr = new OutputTail(keepBytes);
   let why: ProgramEnd['why'] = 'finished';
-  let ending: GroupEnd | undefined;
+  let ending: GroupTermination | undefined;
   const ended = (exit: ProgramExit): ProgramEnd => ({
     exit,
     why,
@@ -82,7 +82,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   const end = (reason: ProgramEnd['why']): void => {
     if (ending !== undefined || child.pid === undefined) return;
     why = reason;
-    ending = endGroup(child.pid, KILL_GRACE_MS);
+    ending = terminateGroup(child.pid, KILL_GRACE_MS);
   };
   const onAbort = (): void => end('stopped');
   const timer = startTimer(() => end('timeout'), timeoutMs);
@@ -101,7 +101,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   clearTimeout(timer);
   signal?.removeEventListener('abort', onAbort);
   // Children of a program that was ended have no right to outlive it.
-  ending?.hurry(0);
+  ending?.shortenGrace(0);
   await ending?.gone;
   await within(OUTPUT_GRACE_MS, closed);
   leaveOutputs(outputs);
@@ -119,8 +119,8 @@ export function exitOf(child: ChildProcess, whyNot: (error: Error) => string): P
 }
 
 function notStarted(program: string, path: string | undefined, error: Error): string {
-  const mistake = scriptMistake(program, { path });
-  if (mistake !== undefined) return mistake;
+  const hint = diagnoseScript(program, { path });
+  if (hint !== undefined) return hint;
   return codeOf(error) === 'ENOENT'
     ? `'${program}' is not installed or not on the PATH`
     : `cannot start: ${error.message}`;

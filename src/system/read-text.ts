@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { decodeText } from './decode-text.ts';
 import { codeOf } from './errors.ts';
-import { pause } from './timers.ts';
+import { sleep } from './timers.ts';
 
 /** How long the writer of a pipe may stay silent. */
 const PIPE_TIMEOUT_MS = 1_000;
@@ -13,8 +13,8 @@ const CHUNK_BYTES = 64 * 1024;
  * The decoded text of a small file. It may be a pipe, such as a shell's `<(command)`; a pipe without a writer reads as empty
  * after a second. Throws the system's error, an `EncodingError`, or an error that names the limit.
  */
-export function readText(path: string, limitBytes: number, timeoutMs = PIPE_TIMEOUT_MS): string {
-  const reading = read(path, limitBytes, timeoutMs);
+export function readText(path: string, maxBytes: number, timeoutMs = PIPE_TIMEOUT_MS): string {
+  const reading = read(path, maxBytes, timeoutMs);
   for (;;) {
     const step = reading.next();
     if (step.done) return step.value;
@@ -23,17 +23,17 @@ export function readText(path: string, limitBytes: number, timeoutMs = PIPE_TIME
 }
 
 /** Like `readText`, for a running agent: waiting for the writer of a pipe does not block the event loop. */
-export async function readTextAsync(path: string, limitBytes: number): Promise<string> {
-  const reading = read(path, limitBytes, PIPE_TIMEOUT_MS);
+export async function readTextAsync(path: string, maxBytes: number): Promise<string> {
+  const reading = read(path, maxBytes, PIPE_TIMEOUT_MS);
   for (;;) {
     const step = reading.next();
     if (step.done) return step.value;
-    await pause(PIPE_POLL_MS);
+    await sleep(PIPE_POLL_MS);
   }
 }
 
 /** Yields whenever the caller must wait for the writer of a pipe. */
-function* read(path: string, limitBytes: number, timeoutMs: number): Generator<void, string> {
+function* read(path: string, maxBytes: number, timeoutMs: number): Generator<void, string> {
   const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const isPipe = fstatSync(file).isFIFO();
@@ -45,7 +45,7 @@ function* read(path: string, limitBytes: number, timeoutMs: number): Generator<v
       const count = readNow(file, buffer);
       if (count !== undefined && count > 0) {
         size += count;
-        if (size > limitBytes) throw new Error(`larger than ${limitBytes} bytes`);
+        if (size > maxBytes) throw new Error(`larger than ${maxBytes} bytes`);
         chunks.push(Buffer.from(buffer.subarray(0, count)));
         waitedMs = 0;
         continue;

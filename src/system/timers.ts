@@ -5,7 +5,7 @@
  */
 
 /** The longest wait that one timer of Node.js takes. */
-const LONGEST_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Ends with `clearTimeout`. A short one starts anew with `refresh`, which costs a third of another timer. */
 export type Timer = NodeJS.Timeout;
@@ -14,7 +14,7 @@ export type Timer = NodeJS.Timeout;
 export function startTimer(action: () => void, ms: number): Timer {
   // 285,000 years; it keeps the number of parts finite.
   const whole = Math.min(ms, Number.MAX_SAFE_INTEGER);
-  const parts = Math.max(1, Math.ceil(whole / LONGEST_MS));
+  const parts = Math.max(1, Math.ceil(whole / MAX_TIMER_MS));
   let left = parts;
   const timer = setTimeout(
     () => {
@@ -45,7 +45,7 @@ export function repeat(action: () => void, ms: number, until: AbortSignal): void
   until.addEventListener('abort', () => clearTimeout(timer), { once: true });
 }
 
-export interface PauseOptions {
+export interface SleepOptions {
   /** Ends the pause early. */
   readonly signal?: AbortSignal | undefined;
   /** False lets the process end meanwhile. */
@@ -53,7 +53,7 @@ export interface PauseOptions {
 }
 
 /** Resolves after `ms`, or at once on the abort. */
-export function pause(ms: number, { signal, ref = true }: PauseOptions = {}): Promise<void> {
+export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) {
       resolve();

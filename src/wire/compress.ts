@@ -16,7 +16,7 @@ const LZW_ALGORITHM = 0;
 const compressedKind = structOf({ algo: ['Algo', u8], buf: ['Buf', bytes] });
 
 /** Bytes of the message besides its `Buf`, where that is short. */
-const SHORTEST_HEAD = encode(
+const MIN_HEADER_BYTES = encode(
   compressedKind,
   { algo: LZW_ALGORITHM, buf: NO_BYTES },
   MessageType.compress,
@@ -27,7 +27,7 @@ export function compressMessage(
   message: Uint8Array,
   limit = Number.POSITIVE_INFINITY,
 ): Uint8Array | undefined {
-  const buf = lzwEncode(message, limit - SHORTEST_HEAD);
+  const buf = lzwEncode(message, limit - MIN_HEADER_BYTES);
   if (buf === undefined) return undefined;
   const whole = encode(compressedKind, { algo: LZW_ALGORITHM, buf }, MessageType.compress);
   return whole.length < limit ? whole : undefined;

@@ -39,7 +39,7 @@ function clearTexts(): void {
 }
 
 /** One code of at most 12 bits per byte, a clear per 3838 codes, the first clear and the end. */
-function longestOutput(length: number): number {
+function maxOutputBytes(length: number): number {
   return Math.ceil(((length + Math.floor(length / 3838) + 4) * MAX_WIDTH) / 8);
 }
 
@@ -65,7 +65,7 @@ let stamp = 0;
  * code has been in the input before it, so where a pair of bytes stands for the first time, one code ends and another begins:
  * there are more codes than different pairs, and the first clear and the end, of nine bits or more each.
  */
-function surelyTakes(input: Uint8Array, bytes: number): boolean {
+function needsAtLeast(input: Uint8Array, bytes: number): boolean {
   const { length } = input;
   const enough = Math.floor(((bytes - 1) * 8) / FIRST_WIDTH) - 2;
   let repeats = length - 1 - enough;
@@ -110,13 +110,13 @@ function workspace(size: number): Uint8Array<ArrayBuffer> {
  * does not shrink.
  */
 export function lzwEncode(input: Uint8Array, limit = Number.POSITIVE_INFINITY): Uint8Array | undefined {
-  if (limit < Number.POSITIVE_INFINITY && surelyTakes(input, limit)) return undefined;
+  if (limit < Number.POSITIVE_INFINITY && needsAtLeast(input, limit)) return undefined;
   return encodeWithin(input, limit);
 }
 
 function encodeWithin(input: Uint8Array, limit: number): Uint8Array | undefined {
   const { length } = input;
-  const out = workspace(Math.min(longestOutput(length), Math.max(limit, 0) + 2 * MAX_WIDTH));
+  const out = workspace(Math.min(maxOutputBytes(length), Math.max(limit, 0) + 2 * MAX_WIDTH));
   let at = 0;
   let bits = CLEAR;
   let bitCount = FIRST_WIDTH;
@@ -193,7 +193,7 @@ const SHORT_TEXT = 40;
  */
 export function lzwDecode(input: Uint8Array, cap: number): Uint8Array {
   let out = workspace(Math.min(cap, 64 + 4 * input.length));
-  let room = Math.min(cap, out.length);
+  let available = Math.min(cap, out.length);
   let size = 0;
   let at = 0;
   let bits = 0;
@@ -230,9 +230,9 @@ export function lzwDecode(input: Uint8Array, cap: number): Uint8Array {
       lengths[hi] = lastLength + 1;
     }
     const length = code < CLEAR ? 1 : (lengths[code] as number);
-    if (size + length > room) {
+    if (size + length > available) {
       out = grown(out, size, size + length, cap);
-      room = Math.min(cap, out.length);
+      available = Math.min(cap, out.length);
     }
     if (code < CLEAR) out[size] = code;
     else copyText(out, starts[code] as number, size, length);

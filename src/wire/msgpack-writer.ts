@@ -40,7 +40,7 @@ export class Writer {
    * A copy of everything written, side by side with other such copies: as long as one is kept, so is the memory of all of
    * a page. For what is gone at once.
    */
-  briefResult(): Uint8Array {
+  pooledResult(): Uint8Array {
     const length = this.#at;
     if (length > PAGE_BYTES / 8) return this.result();
     if (this.#pageAt + length > PAGE_BYTES) {
@@ -56,14 +56,14 @@ export class Writer {
 
   /** One byte as it is. */
   byte(value: number): void {
-    this.#room(1);
+    this.#reserve(1);
     this.#buffer[this.#at++] = value;
   }
 
   /** Bytes as they are, without a header. */
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
-    this.#room(length);
+    this.#reserve(length);
     const buffer = this.#buffer;
     const at = this.#at;
     if (length > SHORT_RAW) buffer.set(bytes, at);
@@ -88,7 +88,7 @@ export class Writer {
       this.byte(value & 0xff);
       return;
     }
-    this.#room(9);
+    this.#reserve(9);
     const at = this.#at;
     const buffer = this.#buffer;
     const negative = value < 0;
@@ -107,7 +107,7 @@ export class Writer {
 
   /** An integer too large for `integer`. */
   word(value: bigint): void {
-    this.#room(9);
+    this.#reserve(9);
     this.#buffer[this.#at] = 0xcf;
     this.#buffer.writeBigUInt64BE(value, this.#at + 1);
     this.#at += 9;
@@ -115,7 +115,7 @@ export class Writer {
 
   /** Always eight bytes, as Go writes a float64. */
   float(value: number): void {
-    this.#room(9);
+    this.#reserve(9);
     this.#buffer[this.#at] = 0xcb;
     this.#buffer.writeDoubleBE(value, this.#at + 1);
     this.#at += 9;
@@ -125,7 +125,7 @@ export class Writer {
   text(value: string): void {
     const length = value.length;
     if (length < 32) {
-      this.#room(length + 1);
+      this.#reserve(length + 1);
       const buffer = this.#buffer;
       const at = this.#at + 1;
       let i = 0;
@@ -161,7 +161,7 @@ export class Writer {
 
   /** The header family `fix…` (below `fixLimit`), then `wide` with 16 bits, then `wide + 1` with 32 bits. */
   #header(count: number, fix: number, fixLimit: number, wide: number): void {
-    this.#room(5);
+    this.#reserve(5);
     if (count < fixLimit) {
       this.#buffer[this.#at++] = fix + count;
     } else if (count < 0x1_0000) {
@@ -173,7 +173,7 @@ export class Writer {
     }
   }
 
-  #room(length: number): void {
+  #reserve(length: number): void {
     const needed = this.#at + length;
     if (needed <= this.#buffer.length) return;
     const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length));

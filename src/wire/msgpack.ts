@@ -284,10 +284,10 @@ export function encodeWith(fill: (to: Writer) => void): Uint8Array {
 }
 
 /** The same for what is sent once and forgotten: it shares its memory with others that are, which spares the allocator. */
-export function encodeBriefly(fill: (to: Writer) => void): Uint8Array {
+export function encodePooled(fill: (to: Writer) => void): Uint8Array {
   scratch.reset();
   fill(scratch);
-  return scratch.briefResult();
+  return scratch.pooledResult();
 }
 
 /** Encodes `value`, after a type byte if one is given, before `tail` if one is given. Returns fresh memory. */

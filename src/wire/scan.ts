@@ -25,7 +25,7 @@ export interface TextSpan {
 export class ValueScan {
   #at: number;
   /** Values still owed to each open container, outermost first. */
-  readonly #owed: number[];
+  readonly #remaining: number[];
   readonly #limits: ScanLimits | undefined;
   #items = 1;
   /** The texts so far, in order; only with limits. */
@@ -38,7 +38,7 @@ export class ValueScan {
    */
   constructor(from: number, count = 1, limits?: ScanLimits) {
     this.#at = from;
-    this.#owed = [count];
+    this.#remaining = [count];
     this.#limits = limits;
   }
 
@@ -49,7 +49,7 @@ export class ValueScan {
 
   /** Goes on over `bytes`, of which the first `length` are valid. True once the whole value is there. */
   advance(bytes: Uint8Array, length: number): boolean {
-    const owed = this.#owed;
+    const owed = this.#remaining;
     while (owed.length > 0) {
       const top = owed.length - 1;
       if (owed[top] === 0) {
@@ -77,10 +77,10 @@ export class ValueScan {
 
   #open(inner: number): void {
     const { depth, items } = this.#limits ?? { depth: MAX_DEPTH, items: Number.POSITIVE_INFINITY };
-    if (this.#owed.length > depth) throw new WireError('msgpack-depth', `more than ${depth} levels`);
+    if (this.#remaining.length > depth) throw new WireError('msgpack-depth', `more than ${depth} levels`);
     this.#items += inner;
     if (this.#items > items) throw new WireError('msgpack-items', `more than ${items} values in one`);
-    this.#owed.push(inner);
+    this.#remaining.push(inner);
   }
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   BLUE,
+  changeRole,
   GREEN,
   held,
   invalidVersions,
@@ -10,7 +11,6 @@ import {
   type Phase,
   phase,
   report,
-  turn,
   WEBS,
   without,
 } from '../support/balanced/phases.ts';
@@ -61,17 +61,17 @@ async function story(at: Site): Promise<Phase[]> {
     }),
     await phase('they come back', () => back(at, 'web3', 'web4', 'web5')),
     await phase('green only, by a tag', async () => {
-      await turn(at, BLUE, 'blue');
+      await changeRole(at, BLUE, 'blue');
       await listed(at, GREEN);
     }),
     await phase('from green to blue', async () => {
-      await turn(at, BLUE, 'web');
+      await changeRole(at, BLUE, 'web');
       await listed(at, WEBS);
-      await turn(at, GREEN, 'green');
+      await changeRole(at, GREEN, 'green');
       await listed(at, BLUE);
     }),
     await phase('all ten again', async () => {
-      await turn(at, GREEN, 'web');
+      await changeRole(at, GREEN, 'web');
       await listed(at, WEBS);
     }),
   ];

@@ -64,7 +64,7 @@ class WorldTransport implements Transport {
 function worldLab(jitterMs: number): () => TransportLab {
   return () => {
     const world = new World(5);
-    world.weather.jitterMs = jitterMs;
+    world.conditions.jitterMs = jitterMs;
     let hosts = 0;
     return {
       create() {

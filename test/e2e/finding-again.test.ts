@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
 import { systemHost } from '../../src/agent/config/host.ts';
-import { seek } from '../../src/agent/search/seek.ts';
+import { rejoinLoop } from '../../src/agent/search/seek.ts';
 import { expandSources } from '../../src/agent/search/sources.ts';
 import { SignalQueue } from '../../src/agent/system/signals.ts';
 import { Cluster, type ClusterOptions } from '../../src/index.ts';
@@ -77,7 +77,7 @@ describe('a lonely agent', () => {
     const sleeper = await start('sleeper', '127.89.0.9', { lookup: dns.lookup });
     expect(await sleeper.join(['seeds.test'])).toBe(2);
     const controller = new AbortController();
-    const search = seek({
+    const search = rejoinLoop({
       what: 'members',
       wanted: () => alive(sleeper) === 'sleeper',
       firstMs: 1_000,

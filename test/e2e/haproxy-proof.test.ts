@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {
   BLUE,
+  changeRole,
   GREEN,
   held,
   invalidVersions,
@@ -14,7 +15,6 @@ import {
   type Phase,
   phase,
   report,
-  turn,
   WEBS,
   without,
 } from '../support/balanced/phases.ts';
@@ -59,13 +59,13 @@ async function started(): Promise<Site> {
 async function story(at: Site): Promise<Phase[]> {
   return [
     await phase('green takes over from blue, by a tag', async () => {
-      await turn(at, GREEN, 'web');
+      await changeRole(at, GREEN, 'web');
       await listed(at, WEBS);
-      await turn(at, BLUE, 'blue');
+      await changeRole(at, BLUE, 'blue');
       await listed(at, GREEN);
     }),
     await phase('blue serves as well', async () => {
-      await turn(at, BLUE, 'web');
+      await changeRole(at, BLUE, 'web');
       await listed(at, WEBS);
     }),
     await phase(DEATH, async () => {

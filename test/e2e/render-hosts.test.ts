@@ -150,7 +150,7 @@ describe('an agent that is killed while it rewrites a file', () => {
         inPlace: false,
       });
       console.info('  by renaming:', JSON.stringify(report));
-      expect(report.faults).toEqual([]);
+      expect(report.problems).toEqual([]);
       expect(report).toMatchObject({ rewrites: REWRITES, kills: KILLS, torn: 0 });
     },
     CHURN_MS,
@@ -161,7 +161,7 @@ describe('an agent that is killed while it rewrites a file', () => {
     async () => {
       const report = await churn({ rewrites: REWRITES, kills: KILLS, address: '127.110.2.2', inPlace: true });
       console.info('  in place:', JSON.stringify(report));
-      expect(report.faults).toEqual([]);
+      expect(report.problems).toEqual([]);
       expect(report).toMatchObject({ rewrites: REWRITES, kills: KILLS });
     },
     CHURN_MS,

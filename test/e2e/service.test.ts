@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { NO_SYSTEMD, type Said, SystemdHost } from '../support/host/systemd.ts';
+import { type CommandOutput, NO_SYSTEMD, SystemdHost } from '../support/host/systemd.ts';
 
 /** The unit as it ships, under a systemd that really runs, and what another user of that host can do. */
 
@@ -77,7 +77,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     );
   }
 
-  const seen = (): Said => host.run(`reeve members ${PEER}`);
+  const seen = (): CommandOutput => host.run(`reeve members ${PEER}`);
   const state = (): string => host.run('systemctl is-active reeve').text.trim();
 
   it('runs on a host that cannot touch the files of this one', () => {

@@ -30,7 +30,7 @@ describeWithLogger('syslog through the real logger (skipped without logger or pe
       heard += text;
     });
     await vi.waitFor(() => expect(existsSync(socket)).toBe(true), 5_000);
-    const syslog = new Syslog({ facility: 'daemon', socket, command, onTrouble: () => undefined });
+    const syslog = new Syslog({ facility: 'daemon', socket, command, onError: () => undefined });
     syslog.write('INFO', 'serf: EventMemberJoin: a 127.0.0.1');
     syslog.write('ERR', `agent: ${'x'.repeat(3_000)}`);
     await syslog.close();

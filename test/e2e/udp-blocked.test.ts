@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
-import { carryTcp } from '../support/host/carry-tcp.ts';
+import { proxyTcp } from '../support/host/carry-tcp.ts';
 
 const servers: Server[] = [];
 
@@ -14,7 +14,7 @@ afterEach(() => {
 afterAll(stopAll);
 
 it('a member whose UDP port is blocked joins over TCP, stays alive, and the log says what to open', async () => {
-  servers.push(await carryTcp('127.106.1.3', '127.106.1.1'));
+  servers.push(await proxyTcp('127.106.1.3', '127.106.1.1'));
   const open = await startReeve({ name: 'open', ip: '127.106.1.2' });
   const blocked = await startReeve({
     name: 'blocked',
@@ -34,7 +34,7 @@ it('a member whose UDP port is blocked joins over TCP, stays alive, and the log 
 });
 
 it('a member whose UDP port is blocked is not counted as missing when another one dies', async () => {
-  servers.push(await carryTcp('127.106.2.3', '127.106.2.1'));
+  servers.push(await proxyTcp('127.106.2.3', '127.106.2.1'));
   const folder = folderOfTest();
   const [template, target, config] = ['names.liquid', 'names', 'config.json'].map((name) =>
     join(folder, name),

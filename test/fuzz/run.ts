@@ -1,4 +1,4 @@
-import { misused, readArguments, wholeNumber } from '../../scripts/lib/arguments.ts';
+import { exitWithUsage, readArguments, wholeNumber } from '../../scripts/lib/arguments.ts';
 import { nearest } from '../../src/base/nearest.ts';
 import { keep } from './corpus.ts';
 import { Coverage } from './coverage.ts';
@@ -30,7 +30,7 @@ const unknown = positionals.find((name) => !names.includes(name));
 if (unknown !== undefined) {
   const near = nearest(unknown, names);
   const advice = near === undefined ? '' : `; did you mean ${near}?`;
-  misused(`Targets: ${names.join(' ')}`, `There is no target ${unknown}${advice}`);
+  exitWithUsage(`Targets: ${names.join(' ')}`, `There is no target ${unknown}${advice}`);
 }
 
 const row = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;

@@ -7,7 +7,7 @@ import { Pump } from '../../src/runtime/pump.ts';
 import { systemClock, systemRandom } from '../../src/runtime/system.ts';
 import { PROFILES } from '../../src/swim/config.ts';
 import { Swim } from '../../src/swim/swim.ts';
-import { carryTcp } from '../support/host/carry-tcp.ts';
+import { proxyTcp } from '../support/host/carry-tcp.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { SILENT_DELEGATE } from '../support/machines/silent-delegate.ts';
 import { swimConfig } from '../support/machines/swim-node.ts';
@@ -220,7 +220,7 @@ describeWithSerf('a join that fails', () => {
   });
 
   it.concurrent('UDP blocked and TCP open: the join succeeds, and the log of the joiner says what to open', async () => {
-    const carrier = await carryTcp(ip(61), ip(60));
+    const carrier = await proxyTcp(ip(61), ip(60));
     endings.push(() => carrier.close());
     await startSerf({ name: 'behind', ip: ip(60), args: [`-advertise=${ip(61)}:7946`] });
     const joiner = await startReeve({ name: 'joiner', ip: ip(62) });

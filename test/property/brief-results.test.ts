@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeBriefly, encodeWith } from '../../src/wire/msgpack.ts';
+import { encodePooled, encodeWith } from '../../src/wire/msgpack.ts';
 
 describe('brief results', () => {
   it('are what lasting ones are, and none touches another', () => {
@@ -8,7 +8,7 @@ describe('brief results', () => {
     fc.assert(
       fc.property(sizes, (lengths) => {
         const texts = lengths.map((length, i) => String.fromCharCode(97 + (i % 26)).repeat(length));
-        const brief = texts.map((text) => encodeBriefly((to) => to.text(text)));
+        const brief = texts.map((text) => encodePooled((to) => to.text(text)));
         expect(brief.map((bytes) => Buffer.from(bytes).toString('latin1'))).toEqual(
           texts.map((text) => Buffer.from(encodeWith((to) => to.text(text))).toString('latin1')),
         );

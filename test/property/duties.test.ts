@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { outlookOf } from '../../src/duties/outlook.ts';
+import { ownershipOf } from '../../src/duties/outlook.ts';
 import { byRendezvous } from '../../src/duties/rendezvous.ts';
 import { dutyTags, offersOf, ownedBy } from '../../src/events/duties.ts';
 import { host, rule } from '../unit/duties/samples.ts';
@@ -62,7 +62,7 @@ describe('owners of a duty', () => {
         const cluster = { alive: all.length, suspected: 0, failed: 0, silent: false, largest: all.length };
         const views = all.map(({ name: self, epoch }) => {
           const around = { now: 0, wall: 0, self, members: infos, cluster, failedAt: () => undefined };
-          return outlookOf(rule({ count, sticky }), around, epoch).wanted;
+          return ownershipOf(rule({ count, sticky }), around, epoch).wanted;
         });
         for (const wanted of views) expect(wanted).toEqual(views[0]);
         expect(views[0]).toHaveLength(Math.min(count, all.length));

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareTimes } from '../../src/base/lamport-time.ts';
 import type { ClusterEvent, MemberInfo, UserEvent } from '../../src/events/event.ts';
-import { FarTimes } from '../../src/serf/clocks/far-times.ts';
+import { ClockJumpGuard } from '../../src/serf/clocks/far-times.ts';
 import { SERF_DEFAULTS } from '../../src/serf/config.ts';
 import { EventPipeline } from '../../src/serf/events/pipeline.ts';
 import { mergePushPull } from '../../src/serf/members/push-pull.ts';
@@ -320,7 +320,7 @@ test('user events of a push/pull come in Lamport order, each once, held ones of 
         clocks: m.on.context.clocks,
         statuses: m.statuses,
         userEvents: m.userEvents,
-        farTimes: new FarTimes(m.on.context, () => {}),
+        farTimes: new ClockJumpGuard(m.on.context, () => {}),
         ignoreOld: false,
         isNew: false,
         isUp: () => false,

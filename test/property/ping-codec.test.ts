@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ipText, isIpText, mayBeIpText } from '../../src/base/address.ts';
 import { WireError } from '../../src/base/errors.ts';
 import * as general from '../../src/swim/messages/messages.ts';
-import { decodeAck, encodeAck, encodePing, questionOf } from '../../src/swim/messages/ping-codec.ts';
+import { ackRequestOf, decodeAck, encodeAck, encodePing } from '../../src/swim/messages/ping-codec.ts';
 
 const FROM = { ip: '10.0.0.9', port: 7946 };
 const u32 = fc.oneof(fc.nat({ max: 300 }), fc.nat({ max: 0xffff_ffff }));
@@ -70,7 +70,7 @@ describe('pings and acks at known places', () => {
     fc.assert(
       fc.property(ping, ack, damage, (asked, answered, harm) => {
         const question = typed(general.encodePing(asked), harm);
-        const found = questionOf(question, FROM, 'me');
+        const found = ackRequestOf(question, FROM, 'me');
         if (found !== undefined) expect(found).toEqual(plainQuestion(question.subarray(1)));
         quick += found === undefined ? 0 : 1;
         const answer = typed(general.encodeAck(answered), harm);
@@ -91,9 +91,9 @@ describe('pings and acks at known places', () => {
       sourcePort: 7946,
       sourceNode: 'n1',
     });
-    expect(questionOf(message, FROM, 'me')?.source).toBe(FROM);
-    expect(questionOf(message, { ip: '10.0.0.8', port: 7946 }, 'me')?.source).toEqual(FROM);
-    expect(questionOf(message, FROM, 'somebody-else')).toBeUndefined();
+    expect(ackRequestOf(message, FROM, 'me')?.source).toBe(FROM);
+    expect(ackRequestOf(message, { ip: '10.0.0.8', port: 7946 }, 'me')?.source).toEqual(FROM);
+    expect(ackRequestOf(message, FROM, 'somebody-else')).toBeUndefined();
   });
 });
 

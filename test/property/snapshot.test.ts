@@ -93,7 +93,7 @@ describe('a snapshot', () => {
         expect(pieces).toEqual(whole);
         const snapshot = new Snapshot(false);
         for (const line of pieces) snapshot.apply(line);
-        expect(reader.wholeBytes).toBe(content.lastIndexOf(0x0a) + 1);
+        expect(reader.completeBytes).toBe(content.lastIndexOf(0x0a) + 1);
       }),
       { numRuns: 500 },
     );

@@ -140,7 +140,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 function take(node: LoneSwim, next: Step): void {
   switch (next.type) {
     case 'datagram':
-      node.hear(next.bytes);
+      node.receive(next.bytes);
       return;
     case 'accept': {
       const cuts = [...next.cuts].sort((x, y) => x - y);
@@ -199,7 +199,7 @@ function survives(node: LoneSwim, steps: readonly Step[]): void {
   for (const stream of node.streams.values()) if (stream.to === undefined) expect(stream.closed).toBe(true);
   expect(node.swim.nextDeadline()).toBeGreaterThan(node.now);
   const sent = node.sent.length;
-  node.hear(
+  node.receive(
     m.encodePing({ seqNo: 1, node: 'a', sourceAddr: new Uint8Array(0), sourcePort: 0, sourceNode: '' }),
   );
   expect(node.sent.length).toBe(sent + 1);
@@ -230,7 +230,7 @@ describe('whatever a peer sends, and in whatever order', () => {
     fc.assert(
       fc.property(fc.array(packet, { maxLength: 40 }), (packets) => {
         const node = loneSwim({ keyring });
-        for (const bytes of packets) node.hear(bytes);
+        for (const bytes of packets) node.receive(bytes);
         expect(node.swim.members.size).toBe(1);
         expect(node.received).toEqual([]);
         expect(node.sent).toEqual([]);
@@ -245,7 +245,7 @@ describe('whatever a peer sends, and in whatever order', () => {
     for (let i = 0; i < 20_000; i += 1) {
       const address = Uint8Array.of(10, 1, i >> 8, i & 255);
       const big = i % 100 === 0 ? meta : new Uint8Array(0);
-      node.hear(
+      node.receive(
         m.encodeAlive({ node: `m${i}`, incarnation: 1, addr: address, port: 1, meta: big, vsn: VSN }),
       );
     }

@@ -54,16 +54,16 @@ describe('a member pruned after it was reaped', () => {
     '%s does not come back by a peer that missed it, and the peer learns that it is gone',
     (_what, forgetful) => {
       const { world, a, b, sleeper } = withSleeper(forgetful);
-      const told = [a, b].map((node) => node.story('n3'));
+      const told = [a, b].map((node) => node.eventTypes('n3'));
       world.resume(sleeper.address);
       sleeper.join(a);
       world.run(MINUTE);
-      expect([a, b].map((node) => node.story('n3'))).toEqual(told);
+      expect([a, b].map((node) => node.eventTypes('n3'))).toEqual(told);
       expect(a.view()).toEqual(['n1:alive', 'n2:alive', 'n4:alive']);
       expect(sleeper.member('n3')?.status).not.toBe('alive');
       expect(refused(a, b)).toBeGreaterThan(0);
       world.run(10 * MINUTE);
-      expect([a, b].map((node) => node.story('n3'))).toEqual(told);
+      expect([a, b].map((node) => node.eventTypes('n3'))).toEqual(told);
     },
   );
 

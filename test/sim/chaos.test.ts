@@ -29,8 +29,8 @@ function form(world: World): SerfNode[] {
 function chaos(world: World, random: Random, nodes: SerfNode[], faults: Faults): SerfNode[] {
   const running = [...nodes];
   let paused: SerfNode | undefined;
-  world.weather.loss = 0.3 * random.float();
-  world.weather.jitterMs = 200 * random.float();
+  world.conditions.loss = 0.3 * random.float();
+  world.conditions.jitterMs = 200 * random.float();
   for (const end = world.now + CHAOS_MS; world.now < end; world.run(2_000 + 6_000 * random.float())) {
     const choice = random.below(5);
     const victim = running[random.below(running.length)]!;
@@ -62,8 +62,8 @@ function chaos(world: World, random: Random, nodes: SerfNode[], faults: Faults):
   }
   world.heal();
   if (paused !== undefined) world.resume(paused.address);
-  world.weather.loss = 0;
-  world.weather.jitterMs = 0;
+  world.conditions.loss = 0;
+  world.conditions.jitterMs = 0;
   return running;
 }
 

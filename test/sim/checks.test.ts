@@ -299,7 +299,7 @@ describe('a whole run catches', () => {
   it('a run that is not the same twice', () => {
     const first = runScenario(scenarioOf(2));
     const second = runScenario(scenarioOf(2), {
-      prepare: (stage) => when(stage, 20_000, () => stage.cluster.world.witness('x')),
+      prepare: (stage) => when(stage, 20_000, () => stage.cluster.world.addToDigest('x')),
     });
     expect(second.hash).not.toBe(first.hash);
   });

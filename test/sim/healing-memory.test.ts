@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ANCHOR_INTERVAL_MS, seek } from '../../src/agent/search/seek.ts';
+import { ANCHOR_INTERVAL_MS, rejoinLoop } from '../../src/agent/search/seek.ts';
 import { hostPort, ipText } from '../../src/base/address.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { SNAPSHOT_FAILED_SECONDS, Snapshot, stamped } from '../../src/serf/snapshot/snapshot.ts';
@@ -64,7 +64,7 @@ describe('anchors, when all memory of the other half is gone', () => {
     stop: AbortSignal,
   ) {
     const random = seededRandom(7, node.name);
-    return seek({
+    return rejoinLoop({
       what: 'anchors',
       wanted: () => true,
       capMs: ANCHOR_INTERVAL_MS,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Address } from '../../src/base/machine.ts';
 import type { PreviousNode } from '../../src/serf/config.ts';
-import { PACE } from '../../src/serf/search/wanted.ts';
+import { RETRY_SCHEDULES } from '../../src/serf/search/wanted.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, type SerfSettings } from '../support/machines/serf-node.ts';
 
@@ -62,7 +62,7 @@ interface Case {
 }
 
 /** Who is gone for good leaves room for whom the partition takes: the list of the lost is exactly full. */
-const atCap = (sides: readonly [number, number]): number => PACE.lost.limit - Math.max(...sides);
+const atCap = (sides: readonly [number, number]): number => RETRY_SCHEDULES.lost.limit - Math.max(...sides);
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
 const CASES: readonly Case[] = [

@@ -7,15 +7,15 @@ import type { MemberRecord } from '../../src/events/health.ts';
 import { type Daemon, startReeve, stopAll, waitForMember } from '../interop/helpers.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
-import { type StandIn, startStandIn } from '../support/page/stand-in.ts';
+import { type FakeAgent, startFakeAgent } from '../support/page/stand-in.ts';
 
 /** The page in a real browser: once with real agents, and with made-up clusters that no test could run. */
 
 let browser: Browser;
-const closing: StandIn[] = [];
+const closing: FakeAgent[] = [];
 
-async function standIn(options: Parameters<typeof startStandIn>[0]): Promise<StandIn> {
-  const started = await startStandIn(options);
+async function standIn(options: Parameters<typeof startFakeAgent>[0]): Promise<FakeAgent> {
+  const started = await startFakeAgent(options);
   closing.push(started);
   return started;
 }
@@ -41,7 +41,7 @@ describeWithChromium('the page', () => {
     const one = await startReeve({ name: 'one', ip: ip(1), args: http });
     rmSync(folder, { recursive: true });
     const [two, three] = await Promise.all([start('two', 2), start('three', 3)]);
-    const { page, complaints } = await visit(browser, `http://${ip(1)}:7470/`);
+    const { page, errors: complaints } = await visit(browser, `http://${ip(1)}:7470/`);
     const shows = (name: string, status: string): Promise<void> =>
       page.locator(`[data-member="${name}"].${status}`).waitFor({ timeout: 1000 });
     await page.getByLabel('This agent tells those who have its token').fill('wall-token-of-the-test');
@@ -80,8 +80,12 @@ describeWithChromium('the page', () => {
   });
 
   it('lists thousands of members, found by the keyboard alone, and is small', async () => {
-    const { url, cluster, tell } = await standIn({ count: 3000 });
-    const { page, complaints, fileBytes } = await visit(browser, url, {
+    const { url, cluster, publish: tell } = await standIn({ count: 3000 });
+    const {
+      page,
+      errors: complaints,
+      fileBytes,
+    } = await visit(browser, url, {
       colorScheme: 'dark',
       viewport: { width: 1280, height: 720 },
     });
@@ -115,8 +119,8 @@ describeWithChromium('the page', () => {
 
   it('shows marks that turn text round as escapes', async () => {
     const evil = 'web\u202e1';
-    const { url, cluster, tell } = await standIn({ count: 3 });
-    const { page, complaints } = await visit(browser, url);
+    const { url, cluster, publish: tell } = await standIn({ count: 3 });
+    const { page, errors: complaints } = await visit(browser, url);
     (cluster.members as MemberRecord[]).push({ ...(cluster.members[0] as MemberRecord), name: evil });
     tell({ type: 'join', node: evil });
     await page.getByRole('button', { name: 'web\\u202e1' }).first().click();
@@ -127,7 +131,7 @@ describeWithChromium('the page', () => {
 
   it('says first that its node is cut off, also on a phone', async () => {
     const { url } = await standIn({ count: 40, isCutOff: true });
-    const { page, complaints } = await visit(browser, url, { viewport: { width: 390, height: 844 } });
+    const { page, errors: complaints } = await visit(browser, url, { viewport: { width: 390, height: 844 } });
     await page.locator('.row').first().waitFor();
     expect(await page.locator('#page').innerText()).toMatch(
       /^This node hears nobody; the list is of \d\d:\d\d\./,

@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../src/events/event.ts';
 import type { ClusterFacts } from '../../src/policy/governance.ts';
-import { type Ping, RollCall } from '../../src/policy/roll-call.ts';
+import { type Ping, ReachabilitySweep } from '../../src/policy/roll-call.ts';
 
 /** An alive member of 127.0.0.1 with everything else as Serf has it; `more` says what differs. */
 export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo {
@@ -34,12 +34,12 @@ export function clusterFacts(members: readonly MemberInfo[], more: Partial<Clust
     nobodyToJoin: false,
     suspects: new Set(),
     silent: false,
-    rollCall: rollCall(),
+    reachability: reachabilitySweep(),
     ...more,
   };
 }
 
 /** A roll call that everybody answers at once, or whoever `ping` lets. */
-export function rollCall(ping: Ping = (_name, answered) => answered()): RollCall {
-  return new RollCall(ping);
+export function reachabilitySweep(ping: Ping = (_name, answered) => answered()): ReachabilitySweep {
+  return new ReachabilitySweep(ping);
 }

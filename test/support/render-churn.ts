@@ -38,13 +38,13 @@ export interface ChurnReport {
   /** Kills that hit between the swap and the end of the reload. */
   readonly pending: number;
   /** Times the file was looked at while all this went on. */
-  readonly looks: number;
+  readonly checks: number;
   /** What was wrong with it, if anything. */
-  readonly faults: readonly string[];
+  readonly problems: readonly string[];
 }
 
 /** What is wrong with the file, or undefined. */
-function faultOf(path: string): string | undefined {
+function problemOf(path: string): string | undefined {
   const text = readFileSync(path, 'latin1');
   if (text === '') return 'it is empty';
   if (!text.startsWith(HEAD) || !text.endsWith(TAIL)) return 'foreign lines are missing';
@@ -62,8 +62,8 @@ class Churn {
   /** The target's own directory, so that nothing but the file's helpers is beside it. */
   readonly etc = join(this.directory, 'etc');
   readonly target = join(this.etc, 'hosts');
-  readonly faults: string[] = [];
-  looks = 0;
+  readonly problems: string[] = [];
+  checks = 0;
   kills = 0;
   journals = 0;
   torn = 0;
@@ -130,7 +130,7 @@ class Churn {
       // The change itself may have been acted on before the request was.
       const isWritten = readFileSync(this.target, 'latin1').includes(` v${version}\n`);
       if (outcome === 'unchanged' && isWritten) return;
-      if (outcome !== wanted) this.faults.push(`version ${version}: ${outcome}, not ${wanted}`);
+      if (outcome !== wanted) this.problems.push(`version ${version}: ${outcome}, not ${wanted}`);
     } catch {
       // Killed: what it left is looked at then.
     }
@@ -146,36 +146,36 @@ class Churn {
     this.kills += 1;
     if (existsSync(join(this.etc, '.hosts.reeve-journal'))) this.journals += 1;
     if (existsSync(join(this.etc, '.hosts.reeve-pending'))) this.pending += 1;
-    const fault = faultOf(this.target);
-    if (fault === undefined) return;
+    const problem = problemOf(this.target);
+    if (problem === undefined) return;
     if (this.#options.inPlace) this.torn += 1;
-    else this.faults.push(`after kill ${this.kills}: ${fault}`);
+    else this.problems.push(`after kill ${this.kills}: ${problem}`);
   }
 
   /** Waits for the start's own render, which mends what a kill left. */
-  async mended(): Promise<void> {
+  async repaired(): Promise<void> {
     for (let wait = 0; wait < START_WITHIN_MS; wait += 20) {
       const [renderer] = (await this.#client?.renderers()) ?? [];
       if (renderer !== undefined && renderer.attempts.length > 0) break;
       await sleep(20);
     }
-    this.look(`after start ${this.kills}`);
+    this.check(`after start ${this.kills}`);
   }
 
   /** Looks at the file all the time; a write in place may be seen half done, a rename never. */
   async watch(): Promise<void> {
     while (this.#watching) {
-      this.looks += 1;
-      if (!this.#options.inPlace) this.look('while it ran');
+      this.checks += 1;
+      if (!this.#options.inPlace) this.check('while it ran');
       await sleep(1);
     }
   }
 
-  look(when: string): void {
-    const fault = faultOf(this.target);
-    if (fault !== undefined) this.faults.push(`${when}: ${fault}`);
+  check(when: string): void {
+    const problem = problemOf(this.target);
+    if (problem !== undefined) this.problems.push(`${when}: ${problem}`);
     const mode = statSync(this.target).mode & 0o7777;
-    if (mode !== MODE) this.faults.push(`${when}: mode ${mode.toString(8)}`);
+    if (mode !== MODE) this.problems.push(`${when}: mode ${mode.toString(8)}`);
   }
 
   /** The last start has mended what there was to mend, and reloaded what is in force. */
@@ -184,12 +184,12 @@ class Churn {
     const reloaded = join(this.directory, 'reloaded');
     while (!existsSync(reloaded) || !readFileSync(reloaded).equals(readFileSync(this.target))) {
       if (performance.now() > giveUpAt) {
-        this.faults.push('what was reloaded last is not what the file holds');
+        this.problems.push('what was reloaded last is not what the file holds');
         break;
       }
       await sleep(50);
     }
-    this.look('in the end');
+    this.check('in the end');
     this.#watching = false;
     const gone = new Promise((resolve) => this.#agent?.once('exit', resolve));
     this.#agent?.kill('SIGTERM');
@@ -210,7 +210,7 @@ export async function churn(options: ChurnOptions): Promise<ChurnReport> {
   let done = 0;
   try {
     await subject.start();
-    await subject.mended();
+    await subject.repaired();
     const watching = subject.watch();
     while (done < options.rewrites) {
       let renderMs = 0;
@@ -228,12 +228,12 @@ export async function churn(options: ChurnOptions): Promise<ChurnReport> {
       await subject.kill(renderMs);
       await last;
       await subject.start();
-      await subject.mended();
+      await subject.repaired();
     }
     await subject.end();
     await watching;
-    const { kills, journals, torn, pending, looks, faults } = subject;
-    return { rewrites: done, kills, journals, torn, pending, looks, faults };
+    const { kills, journals, torn, pending, checks, problems } = subject;
+    return { rewrites: done, kills, journals, torn, pending, checks, problems };
   } finally {
     subject.remove();
   }

@@ -1,7 +1,7 @@
 import { readConfig } from '../../src/agent/config/read/decode.ts';
 import { syntaxOf } from '../../src/agent/config/read/syntax.ts';
 import { findKey } from '../../src/agent/config/table/table.ts';
-import { parseFlags, splitLine, yargsWords } from '../../src/cli/argv.ts';
+import { parseFlags, splitLine, yargsArgs } from '../../src/cli/argv.ts';
 import { loadCommand, nameOf } from '../../src/cli/commands/index.ts';
 import type { Text } from './citations.ts';
 
@@ -49,7 +49,7 @@ export async function mistakeIn(words: readonly string[]): Promise<string | unde
   const rest = words.slice(name.split(' ').length).filter((word) => word !== '…');
   if (rest.some((word) => /^--?h(?:elp)?$/.test(word))) return undefined;
   const { builder, flagsAnywhere = false } = command;
-  const ready = yargsWords(splitLine(rest, builder, flagsAnywhere), builder);
+  const ready = yargsArgs(splitLine(rest, builder, flagsAnywhere), builder);
   return parseFlags(ready, builder) === undefined ? `'${name}' does not take '${rest.join(' ')}'` : undefined;
 }
 

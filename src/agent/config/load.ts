@@ -3,7 +3,7 @@ import type { Environment } from '../../system/programs.ts';
 import { yieldToEventLoop } from '../../system/time-slices.ts';
 import { checkConfig } from './check/validate.ts';
 import type { ConfigHost } from './host.ts';
-import type { Fault } from './read/fault.ts';
+import type { Diagnostic } from './read/fault.ts';
 import { readSources, refused, type SourceFile } from './read/file.ts';
 import { configPaths, type GivenFlag, layerFromEnvironment, layerFromFlags } from './read/flags.ts';
 import { type ConfigLayer, type MergedConfig, mergeLayers, type Refusal } from './read/merge.ts';
@@ -19,7 +19,7 @@ export interface ReadConfiguration {
   /** Undefined when the values are wrong. */
   readonly settings: AgentSettings | undefined;
   /** With any of these an agent does not start. */
-  readonly faults: readonly Fault[];
+  readonly faults: readonly Diagnostic[];
   /** The first mistake, with Serf's text. */
   readonly error: CodedError | undefined;
   /** Warnings. */
@@ -58,7 +58,7 @@ export async function readConfiguration(
     files,
     merged,
     settings: 'error' in checked ? undefined : checked.settings,
-    faults: refusals.flatMap(({ faults }) => faults),
+    faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
     error: refusals[0]?.error,
     notes: [...ownerNotes(paths), ...checked.notes],
   };

@@ -1,26 +1,26 @@
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { Duties, LOOK_EVERY_MS } from '../../duties/duties.ts';
+import { Duties, POLL_INTERVAL_MS } from '../../duties/duties.ts';
 import type { Duty } from '../../duties/duty.ts';
 import { type DutyList, type DutyPhase, dutiesOf } from '../../events/duties.ts';
 import type { QueryEvent } from '../../events/event.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
 import type { SupervisedSpec } from '../../handlers/supervised.ts';
 import { withoutRefusalPrefix } from '../../serf/queries/answer.ts';
-import { pause, repeat, within } from '../../system/timers.ts';
+import { repeat, sleep, within } from '../../system/timers.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 import type { AgentTags } from '../parts/agent-tags.ts';
 import { clusterFacts } from '../parts/cluster.ts';
-import { DutyMemoryFile } from './memory-file.ts';
-import { DutyTeller } from './teller.ts';
+import { DutyStateFile } from './memory-file.ts';
+import { DutyNotifier } from './teller.ts';
 
 /** Who was seen lately is written down so often: a restart in a partition must know how large the cluster is. */
-const REMEMBER_EVERY_MS = 60_000;
+const SAVE_INTERVAL_MS = 60_000;
 /** How long an agent that ends waits for its programs, and for others to hear that the duties are free. */
 const RELEASE_MS = 10_000;
-const RELEASE_LOOK_MS = 50;
+const RELEASE_POLL_MS = 50;
 
 /** What there is once the node runs. */
 interface Running {
@@ -29,24 +29,24 @@ interface Running {
 }
 
 /** What the agent has for each duty. */
-interface Post {
-  readonly teller: DutyTeller;
+interface DutyEntry {
+  readonly notifier: DutyNotifier;
   /** As it was last noted. */
   phase: DutyPhase;
 }
 
 /** The duties of this agent: looks at the cluster, tells the programs, announces the tags, and remembers over a restart. */
-export class DutyKeeper {
+export class DutyManager {
   readonly #duties: Duties;
   readonly #parts: Pick<AgentContext, 'world' | 'log' | 'history'>;
   readonly #tags: Pick<AgentTags, 'keep' | 'flush'>;
-  readonly #file: DutyMemoryFile;
+  readonly #file: DutyStateFile;
   /** By name; that of a duty no longer configured still hears of its loss. */
   readonly #programs = new Map<string, SupervisedSpec | undefined>();
-  readonly #posts = new Map<Duty, Post>();
-  readonly #ending = new AbortController();
+  readonly #entries = new Map<Duty, DutyEntry>();
+  readonly #abortController = new AbortController();
   #running: Running | undefined;
-  #looksOften = false;
+  #isPolling = false;
   #written = '';
   #writtenAt = 0;
   /** Why others cannot see the tags, where there was no room for them. */
@@ -63,9 +63,7 @@ export class DutyKeeper {
     const { world, log } = parts;
     this.#parts = parts;
     this.#tags = tags;
-    this.#file = new DutyMemoryFile(directory, world.now, (text) =>
-      log.write('WARN', 'agent', oneLine(text)),
-    );
+    this.#file = new DutyStateFile(directory, world.now, (text) => log.write('WARN', 'agent', oneLine(text)));
     const rules = this.#read(settings);
     this.#duties = new Duties(performance.now(), rules, rules.length === 0 ? undefined : this.#file.read());
     this.#announce();
@@ -74,23 +72,24 @@ export class DutyKeeper {
   /** The node runs. */
   begin(running: Running): void {
     this.#running = running;
-    this.#lookOften();
+    this.#startPolling();
   }
 
   /** An agent without duties need not wake for them. */
-  #lookOften(): void {
-    if (this.#looksOften || this.#running === undefined || this.#duties.all.length === 0) return;
-    this.#looksOften = true;
-    repeat(() => this.look(), LOOK_EVERY_MS, this.#ending.signal);
+  #startPolling(): void {
+    if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
+    this.#isPolling = true;
+    repeat(() => this.evaluate(), POLL_INTERVAL_MS, this.#abortController.signal);
   }
 
   /** Something may have changed. Costs nothing without duties. */
-  look(): void {
-    if (this.#running === undefined || this.#duties.all.length === 0 || this.#ending.signal.aborted) return;
+  evaluate(): void {
+    if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
+      return;
     const { context } = this.#running;
     const { cluster, world } = context;
     const { name: self } = cluster.localMember();
-    this.#duties.look(performance.now(), {
+    this.#duties.evaluate(performance.now(), {
       ...clusterFacts(context),
       self,
       wall: world.now().getTime(),
@@ -102,13 +101,13 @@ export class DutyKeeper {
   configure(settings: AgentSettings): void {
     if (this.#released !== undefined) return;
     this.#duties.configure(performance.now(), this.#read(settings));
-    this.#lookOften();
+    this.#startPolling();
     this.#follow();
   }
 
   /** Every duty of the cluster, and how this agent stands to those that it offers. It looks before it answers. */
   list(): DutyList {
-    this.look();
+    this.evaluate();
     const { cluster } = this.#running?.context ?? {};
     const duties = dutiesOf(cluster?.members() ?? []).map((record) => {
       const duty = this.#duties.get(record.name);
@@ -125,7 +124,7 @@ export class DutyKeeper {
    * @throws CodedError `ERR_DUTY` when that cannot be
    */
   take(name: string): void {
-    this.look();
+    this.evaluate();
     const why = this.#duties.take(name);
     if (why !== undefined) throw new CodedError('ERR_DUTY', why);
     this.#follow();
@@ -168,8 +167,8 @@ export class DutyKeeper {
 
   /** Waits for no program any more. */
   abandon(): void {
-    this.#ending.abort();
-    for (const { teller } of this.#posts.values()) teller.abandon();
+    this.#abortController.abort();
+    for (const { notifier } of this.#entries.values()) notifier.abandon();
   }
 
   async #release(): Promise<void> {
@@ -181,10 +180,10 @@ export class DutyKeeper {
     }
     this.#duties.retire('the agent ends');
     this.#follow();
-    const { signal } = this.#ending;
+    const { signal } = this.#abortController;
     const given = async (): Promise<void> => {
       while (!signal.aborted && all.some(({ phase }) => phase !== 'free'))
-        await pause(RELEASE_LOOK_MS, { signal });
+        await sleep(RELEASE_POLL_MS, { signal });
       await this.#tags.flush().catch(() => undefined);
     };
     await within(RELEASE_MS, given());
@@ -201,29 +200,29 @@ export class DutyKeeper {
     if (this.#running === undefined) return;
     const { all } = this.#duties;
     // First, so that a claim is remembered before anything is done for it.
-    this.#remember();
+    this.#saveState();
     for (const duty of all) {
-      const post = this.#posts.get(duty) ?? this.#newPost(duty, this.#running);
-      this.#note(duty, post);
-      post.teller.look();
+      const entry = this.#entries.get(duty) ?? this.#newEntry(duty, this.#running);
+      this.#recordChange(duty, entry);
+      entry.notifier.wake();
     }
-    for (const duty of this.#posts.keys()) if (!all.includes(duty)) this.#posts.delete(duty);
+    for (const duty of this.#entries.keys()) if (!all.includes(duty)) this.#entries.delete(duty);
     this.#announce();
   }
 
-  #newPost(duty: Duty, { context, handlers }: Running): Post {
+  #newEntry(duty: Duty, { context, handlers }: Running): DutyEntry {
     const program = (): SupervisedSpec | undefined => this.#programs.get(duty.rule.name);
-    const teller = new DutyTeller({ duty, context, handlers, program, onHeard: () => this.#follow() });
-    const post: Post = { teller, phase: 'free' };
-    this.#posts.set(duty, post);
-    return post;
+    const notifier = new DutyNotifier({ duty, context, handlers, program, onNotified: () => this.#follow() });
+    const entry: DutyEntry = { notifier, phase: 'free' };
+    this.#entries.set(duty, entry);
+    return entry;
   }
 
   /** Tells log and history who begins and ends to own what. */
-  #note({ rule: { name }, phase, epoch, why }: Duty, post: Post): void {
-    const before = post.phase;
+  #recordChange({ rule: { name }, phase, epoch, why }: Duty, entry: DutyEntry): void {
+    const before = entry.phase;
     if (before === phase) return;
-    post.phase = phase;
+    entry.phase = phase;
     const { log, history } = this.#parts;
     if (phase === 'owning') {
       log.write('INFO', 'agent', oneLine(`Duty '${name}' is ours with epoch ${epoch}: ${why}`));
@@ -234,11 +233,11 @@ export class DutyKeeper {
     }
   }
 
-  #remember(): void {
+  #saveState(): void {
     const now = performance.now();
-    const memory = this.#duties.memory(now);
+    const memory = this.#duties.savedState(now);
     const held = JSON.stringify([...memory.held]);
-    if (held === this.#written && now - this.#writtenAt < REMEMBER_EVERY_MS) return;
+    if (held === this.#written && now - this.#writtenAt < SAVE_INTERVAL_MS) return;
     this.#written = held;
     this.#writtenAt = now;
     this.#file.write(memory);

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import type { DutyMemory } from '../../duties/duties.ts';
-import { seenLatelyIn } from '../../policy/cluster-memory.ts';
+import type { DutyState } from '../../duties/duties.ts';
+import { parseRecentlySeen } from '../../policy/cluster-memory.ts';
 import { StateFile } from '../../system/state-file.ts';
 
 /** In the state directory. */
 const FILE = 'duties.json';
 
 /** What the next start should know of duties. Trouble with the file is told once, and stops nothing. */
-export class DutyMemoryFile {
+export class DutyStateFile {
   readonly #file: StateFile | undefined;
   readonly #now: () => Date;
   readonly #warn: (text: string) => void;
-  #isInTrouble = false;
+  #isFailing = false;
 
   /** @param directory the state directory; empty for none */
   constructor(directory: string, now: () => Date, warn: (text: string) => void) {
@@ -21,35 +21,35 @@ export class DutyMemoryFile {
     this.#warn = warn;
   }
 
-  read(): DutyMemory | undefined {
+  read(): DutyState | undefined {
     try {
       const found = this.#file?.read();
-      return found && memoryOf(found.values[0], this.#now().getTime());
+      return found && parseState(found.values[0], this.#now().getTime());
     } catch (error) {
-      this.#trouble(error);
+      this.#reportError(error);
       return undefined;
     }
   }
 
-  write({ held, seen }: DutyMemory): void {
+  write({ held, seen }: DutyState): void {
     const content = { at: this.#now().getTime(), held: Object.fromEntries(held), seen };
     try {
       this.#file?.write(() => [content]);
-      this.#isInTrouble = false;
+      this.#isFailing = false;
     } catch (error) {
-      this.#trouble(error);
+      this.#reportError(error);
     }
   }
 
-  #trouble(error: unknown): void {
-    if (this.#isInTrouble) return;
-    this.#isInTrouble = true;
+  #reportError(error: unknown): void {
+    if (this.#isFailing) return;
+    this.#isFailing = true;
     this.#warn(`${this.#file?.path}: ${messageOf(error)}; after a restart this node gives its duties away`);
   }
 }
 
 /** What a file holds; nothing of what is not as it was written. A clock that was set back makes nothing younger. */
-function memoryOf(found: unknown, now: number): DutyMemory | undefined {
+function parseState(found: unknown, now: number): DutyState | undefined {
   const { at, held, seen } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || typeof held !== 'object' || held === null || !Array.isArray(seen)) {
     return undefined;
@@ -61,6 +61,6 @@ function memoryOf(found: unknown, now: number): DutyMemory | undefined {
         (entry): entry is [string, number] => Number.isSafeInteger(entry[1]) && entry[1] > 0,
       ),
     ),
-    seen: seenLatelyIn(seen, agoMs),
+    seen: parseRecentlySeen(seen, agoMs),
   };
 }

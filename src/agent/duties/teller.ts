@@ -1,54 +1,56 @@
-import type { Duty, DutyNews } from '../../duties/duty.ts';
+import type { Duty, DutyTransition } from '../../duties/duty.ts';
 import type { HandlerRun } from '../../handlers/context.ts';
 import { dutyWork } from '../../handlers/input/duty.ts';
-import { pauseAfter } from '../../handlers/kinds/retry.ts';
+import { backoffAfter } from '../../handlers/kinds/retry.ts';
 import type { HandlerRunner } from '../../handlers/runner.ts';
 import type { SupervisedSpec } from '../../handlers/supervised.ts';
-import { pause } from '../../system/timers.ts';
+import { sleep } from '../../system/timers.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 
 /** A program that cannot hear of a loss is not waited for any longer: the duty must go on elsewhere. */
-const TRIES_OF_A_LOSS = 3;
+const MAX_LOSS_ATTEMPTS = 3;
 /** Between TERM and KILL when the agent has to end at once. */
 const ABANDON_GRACE_MS = 500;
 const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 };
 
-export interface TellerParts {
+export interface NotifierParts {
   readonly duty: Duty;
   readonly context: AgentContext;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
   /** The program as it is configured now. */
   readonly program: () => SupervisedSpec | undefined;
   /** The program has heard something. */
-  readonly onHeard: () => void;
+  readonly onNotified: () => void;
 }
 
 /** Tells the program of one duty what is so, one thing at a time, again and again until it has heard. */
-export class DutyTeller {
-  readonly #parts: TellerParts;
-  #isTelling = false;
-  #run: { readonly news: DutyNews; readonly run: HandlerRun; readonly graceMs: number } | undefined;
+export class DutyNotifier {
+  readonly #parts: NotifierParts;
+  #isNotifying = false;
+  #run:
+    | { readonly transition: DutyTransition; readonly run: HandlerRun; readonly graceMs: number }
+    | undefined;
   /** Ends the pause before another try. */
   #wake = new AbortController();
-  #pausedFor: DutyNews | undefined;
+  #backoffFor: DutyTransition | undefined;
   /** The agent cannot wait. */
   #isAbandoned = false;
 
-  constructor(parts: TellerParts) {
+  constructor(parts: NotifierParts) {
     this.#parts = parts;
   }
 
   /** The duty may have news. What is no longer so need not be heard to its end. */
-  look(): void {
+  wake(): void {
     const { duty } = this.#parts;
-    if (!this.#isTelling) {
-      if (duty.news !== undefined) void this.#tell();
+    if (!this.#isNotifying) {
+      if (duty.pendingTransition !== undefined) void this.#notify();
       return;
     }
-    const { news, run, graceMs } = this.#run ?? {};
-    if (news === 'acquired' && duty.news === 'lost') run?.stop(graceMs ?? 0);
-    if (this.#pausedFor !== undefined && duty.news !== this.#pausedFor) this.#wake.abort();
+    const { transition, run, graceMs } = this.#run ?? {};
+    if (transition === 'acquired' && duty.pendingTransition === 'lost') run?.stop(graceMs ?? 0);
+    if (this.#backoffFor !== undefined && duty.pendingTransition !== this.#backoffFor) this.#wake.abort();
   }
 
   /** Waits for nothing more. */
@@ -58,48 +60,48 @@ export class DutyTeller {
     this.#wake.abort();
   }
 
-  async #tell(): Promise<void> {
-    const { duty, onHeard } = this.#parts;
-    this.#isTelling = true;
+  async #notify(): Promise<void> {
+    const { duty, onNotified } = this.#parts;
+    this.#isNotifying = true;
     let failures = 0;
-    for (let news = duty.news; news !== undefined && !this.#isAbandoned; ) {
-      duty.telling();
-      const isHeard = await this.#runProgram(news, failures + 1);
-      failures = isHeard ? 0 : failures + 1;
-      const isGivenUp = news === 'lost' && failures >= TRIES_OF_A_LOSS;
+    for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned; ) {
+      duty.beginNotify();
+      const isDelivered = await this.#runProgram(transition, failures + 1);
+      failures = isDelivered ? 0 : failures + 1;
+      const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS;
       if (isGivenUp)
         this.#log('ERR', `'lost' was not heard ${failures} times; what was begun for it may go on here`);
-      if ((isHeard || isGivenUp) && duty.news === news) {
-        duty.heard(news);
+      if ((isDelivered || isGivenUp) && duty.pendingTransition === transition) {
+        duty.endNotify(transition);
         failures = 0;
-        onHeard();
+        onNotified();
       }
-      const next = duty.news;
-      if (next !== news) failures = 0;
-      if (failures > 0 && next !== undefined) await this.#pause(next, failures);
-      news = duty.news;
+      const next = duty.pendingTransition;
+      if (next !== transition) failures = 0;
+      if (failures > 0 && next !== undefined) await this.#backOff(next, failures);
+      transition = duty.pendingTransition;
     }
-    this.#isTelling = false;
+    this.#isNotifying = false;
   }
 
-  async #runProgram(news: DutyNews, attempt: number): Promise<boolean> {
+  async #runProgram(transition: DutyTransition, attempt: number): Promise<boolean> {
     const { duty, context, handlers, program } = this.#parts;
     const spec = program();
     if (spec === undefined) return true;
     const self = context.cluster.localMember();
-    const work = dutyWork({ name: duty.rule.name, news, epoch: duty.epoch, self });
+    const work = dutyWork({ name: duty.rule.name, transition, epoch: duty.epoch, self });
     const run = handlers.begin(spec, work, attempt === 1 ? 'event' : 'retry', attempt);
-    this.#run = { news, run, graceMs: spec.stopGraceMs };
+    this.#run = { transition, run, graceMs: spec.stopGraceMs };
     const { ok } = await run.done;
     this.#run = undefined;
     return ok;
   }
 
-  async #pause(news: DutyNews, failures: number): Promise<void> {
+  async #backOff(transition: DutyTransition, failures: number): Promise<void> {
     this.#wake = new AbortController();
-    this.#pausedFor = news;
-    await pause(pauseAfter(failures, RETRY, 0.5), { signal: this.#wake.signal, ref: false });
-    this.#pausedFor = undefined;
+    this.#backoffFor = transition;
+    await sleep(backoffAfter(failures, RETRY, 0.5), { signal: this.#wake.signal, ref: false });
+    this.#backoffFor = undefined;
   }
 
   #log(level: 'ERR', text: string): void {

@@ -4,14 +4,14 @@ import type { RendererSpec } from '../../render/spec.ts';
 import type { Environment } from '../../system/programs.ts';
 import type { ConfigHost } from '../config/host.ts';
 import { type ReadConfiguration, readConfiguration } from '../config/load.ts';
-import { type Fault, inOrder } from '../config/read/fault.ts';
+import { type Diagnostic, inOrder } from '../config/read/fault.ts';
 import type { SourceFile } from '../config/read/file.ts';
 import type { GivenFlag } from '../config/read/flags.ts';
-import { lineFinder, overlookedIn } from '../config/read/json.ts';
+import { ignoredInputIn, lineFinder } from '../config/read/json.ts';
 import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import type { AgentSettings } from '../config/settings.ts';
-import { startFaults } from './start-faults.ts';
+import { startErrors } from './start-faults.ts';
 
 /** Everything there is to say about a configuration; its faults are sorted by file and line. */
 export type Inspection = Omit<ReadConfiguration, 'error'>;
@@ -24,39 +24,41 @@ export async function inspectSources(
 ): Promise<Inspection> {
   const read = await readConfiguration(flags, env, host);
   const { settings, files } = read;
-  const faults = [...read.faults, ...(settings === undefined ? [] : placedFaults(settings))];
+  const diagnostics = [...read.faults, ...(settings === undefined ? [] : startDiagnostics(settings))];
   const notes = [
     ...read.notes,
-    ...files.flatMap(overlookedNotes),
+    ...files.flatMap(ignoredInputNotes),
     ...overrideNotes(files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer))),
     ...(await templateNotes(settings?.renderers ?? [])),
   ];
-  return { ...read, faults: byFile(faults, files), notes };
+  return { ...read, faults: byFile(diagnostics, files), notes };
 }
 
 /** What stands in a file and counts for nothing. */
-function overlookedNotes({ path, text, read }: SourceFile): readonly string[] {
+function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {
   if (isYaml(path) || 'error' in read) return [];
   const lineAt = lineFinder(text);
-  return overlookedIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
+  return ignoredInputIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
 }
 
 /** Renderers whose template cannot be used: the agent starts, and their files are not written. */
 async function templateNotes(specs: readonly RendererSpec[]): Promise<readonly string[]> {
-  const looks = await Promise.allSettled(specs.map(prepareRenderer));
-  return looks.flatMap((look) => (look.status === 'rejected' ? [messageOf(look.reason)] : []));
+  const results = await Promise.allSettled(specs.map(prepareRenderer));
+  return results.flatMap((result) => (result.status === 'rejected' ? [messageOf(result.reason)] : []));
 }
 
 /** Faults in the order of the files, and of the lines in each; those outside files at the end. */
-function byFile(faults: readonly Fault[], files: readonly SourceFile[]): readonly Fault[] {
+function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]): readonly Diagnostic[] {
   const paths = new Set(files.map(({ path }) => path));
-  const inFiles = [...paths].flatMap((path) => inOrder(faults.filter(({ place }) => place?.path === path)));
-  return [...inFiles, ...faults.filter(({ place }) => place === undefined)];
+  const inFiles = [...paths].flatMap((path) =>
+    inOrder(diagnostics.filter(({ place }) => place?.path === path)),
+  );
+  return [...inFiles, ...diagnostics.filter(({ place }) => place === undefined)];
 }
 
 /** What a start would refuse, at the place of the setting that is to blame. */
-function placedFaults(settings: AgentSettings): readonly Fault[] {
-  return startFaults(settings).map(({ keys, error: { code, message: text } }) => {
+function startDiagnostics(settings: AgentSettings): readonly Diagnostic[] {
+  return startErrors(settings).map(({ keys, error: { code, message: text } }) => {
     const origins = keys.flatMap((key) => settings.config.origins.get(key) ?? []);
     const origin = origins.find(({ source }) => source !== 'default');
     return { code, text, place: origin?.place, source: origin?.place === undefined ? origin?.at : undefined };

@@ -4,11 +4,11 @@ import { checkSocketPath } from '../../rpc/server/listener.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { ConfigKey } from '../config/table/table.ts';
-import { nodeFaults, readStartState, type StartState } from '../parts/cluster.ts';
+import { nodeConfigErrors, readStartState, type StartState } from '../parts/cluster.ts';
 import { rpcPort } from '../parts/rpc.ts';
 
 /** One reason why an agent would not start, and the keys that may be to blame. */
-export interface StartFault {
+export interface StartError {
   readonly keys: readonly ConfigKey[];
   readonly error: CodedError;
 }
@@ -26,28 +26,28 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
 };
 
 /** What a start would refuse of checked settings before it opens anything. Changes nothing. */
-export function startFaults(settings: AgentSettings): readonly StartFault[] {
+export function startErrors(settings: AgentSettings): readonly StartError[] {
   const { values } = settings.config;
-  const faults: StartFault[] = [];
-  const look = (work: () => void, keys?: readonly ConfigKey[]): void => {
+  const errors: StartError[] = [];
+  const check = (work: () => void, keys?: readonly ConfigKey[]): void => {
     try {
       work();
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const known = error.code === 'ERR_SETUP' && error.cause instanceof CodedError ? error.cause : error;
-      faults.push({ error: known, keys: keys ?? KEYS[known.code] ?? [] });
+      errors.push({ error: known, keys: keys ?? KEYS[known.code] ?? [] });
     }
   };
-  look(() => refuseNoDirectory(values.state_dir), ['state_dir']);
+  check(() => refuseNoDirectory(values.state_dir), ['state_dir']);
   let state: StartState = { tags: settings.tags, keys: [] };
-  look(() => {
+  check(() => {
     state = readStartState(settings, () => undefined);
   });
-  look(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
-  for (const error of nodeFaults(settings, state)) faults.push({ error, keys: KEYS[error.code] ?? [] });
-  look(() => rpcPort(values.rpc_addr), ['rpc_addr']);
-  look(() => values.rpc_socket === '' || checkSocketPath(values.rpc_socket), ['rpc_socket']);
-  return faults;
+  check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
+  for (const error of nodeConfigErrors(settings, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });
+  check(() => rpcPort(values.rpc_addr), ['rpc_addr']);
+  check(() => values.rpc_socket === '' || checkSocketPath(values.rpc_socket), ['rpc_socket']);
+  return errors;
 }
 
 function refuseNoDirectory(path: string): void {

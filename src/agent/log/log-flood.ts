@@ -1,4 +1,4 @@
-import { harmless } from '../../base/harmless.ts';
+import { escapeForTerminal } from '../../base/harmless.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { TraceLevel, TraceRecord } from '../../base/trace.ts';
 
@@ -6,8 +6,8 @@ import type { TraceLevel, TraceRecord } from '../../base/trace.ts';
 const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 100, WARN: 20, ERR: 20 } as const;
 const WINDOW_MS = 10_000;
 /** What members do is written in full, also when a large cluster comes at once; only who goes on for long is cut short. */
-const NEWS_AT_ONCE = 10_000;
-const NEWS_PER_WINDOW = 1_000;
+const INFO_BURST = 10_000;
+const INFO_PER_WINDOW = 1_000;
 /** Any user of the host can connect as often as he likes, whatever he may do then. */
 const VISIT = 'Accepted client';
 
@@ -26,7 +26,7 @@ interface Kind {
  * Keeps hostile or broken peers from filling the disk: complaints of one kind are counted instead of written once
  * there are many of them, and so are clients that come and go. What members do (INFO) has far more room.
  */
-export class LogFlood {
+export class LogRateLimiter {
   readonly #kinds: Readonly<Record<TraceLevel | 'news', Map<string, Kind>>> = {
     news: new Map(),
     TRACE: new Map(),
@@ -41,18 +41,18 @@ export class LogFlood {
   /** True when the record should be written. */
   admits(now: Millis, record: TraceRecord): boolean {
     const { level, source, message, text } = record;
-    const isNews = level === 'INFO' && !message.startsWith(VISIT);
+    const isInfo = level === 'INFO' && !message.startsWith(VISIT);
     // A record without `text` has its details in `message`, so only its source tells its kind.
     const key = text === undefined ? source : message;
-    const kinds = this.#kinds[isNews ? 'news' : level];
+    const kinds = this.#kinds[isInfo ? 'news' : level];
     let kind = kinds.get(key);
     if (kind === undefined) {
-      const perWindow = isNews ? NEWS_PER_WINDOW : LINES_PER_WINDOW[level];
-      const limit = isNews ? NEWS_AT_ONCE : perWindow;
+      const perWindow = isInfo ? INFO_PER_WINDOW : LINES_PER_WINDOW[level];
+      const limit = isInfo ? INFO_BURST : perWindow;
       kind = { record, limit, perWindow, since: now, lines: 0, suppressed: 0 };
       kinds.set(key, kind);
     }
-    if (kind.suppressed === 0 && now - kind.since >= WINDOW_MS) forgive(now, kind);
+    if (kind.suppressed === 0 && now - kind.since >= WINDOW_MS) refill(now, kind);
     if (kind.lines < kind.limit) {
       kind.lines += 1;
       return true;
@@ -74,14 +74,14 @@ export class LogFlood {
         continue;
       }
       over.push({ record: kind.record, count: kind.suppressed });
-      forgive(now, kind);
+      refill(now, kind);
       kind.suppressed = 0;
     }
     return over;
   }
 }
 
-function forgive(now: Millis, kind: Kind): void {
+function refill(now: Millis, kind: Kind): void {
   const windows = Math.floor((now - kind.since) / WINDOW_MS);
   kind.lines = Math.max(0, kind.lines - windows * kind.perWindow);
   kind.since = now;
@@ -113,6 +113,6 @@ export function oneLine(text: string): string {
 
 function visible(text: string): string {
   if (PRINTABLE.test(text)) return text;
-  const shown = harmless(text);
+  const shown = escapeForTerminal(text);
   return shown.endsWith('\n') ? shown.slice(0, -1) : shown;
 }

@@ -1,11 +1,11 @@
-import { harmless } from '../../base/harmless.ts';
+import { escapeForTerminal } from '../../base/harmless.ts';
 import type { Millis } from '../../base/machine.ts';
 import { Ring } from '../../base/ring.ts';
 import type { Trace, TraceLevel, TraceRecord } from '../../base/trace.ts';
 import type { BufferOptions } from '../../events/subscription.ts';
 import { journalLine } from './journal.ts';
 import type { JsonLine } from './json-lines.ts';
-import { LogFlood, logLine, logTime, oneLine, QUOTING_LINE_CHARS } from './log-flood.ts';
+import { LogRateLimiter, logLine, logTime, oneLine, QUOTING_LINE_CHARS } from './log-flood.ts';
 import { LogRing } from './log-ring.ts';
 import type { LineWriter } from './output.ts';
 
@@ -57,7 +57,7 @@ export class AgentLog implements Trace {
   readonly #gate: Gate;
   readonly #now: () => Date;
   readonly #clock: () => Millis;
-  readonly #flood = new LogFlood();
+  readonly #rateLimiter = new LogRateLimiter();
   #level: TraceLevel;
   #tap: LogTap | undefined;
   #second = Number.NaN;
@@ -80,11 +80,11 @@ export class AgentLog implements Trace {
   /** What the core or another part tells. It may quote a peer, so it is always one line, and a flood is cut short. */
   note(record: TraceRecord): void {
     const now = this.#clock();
-    for (const { record: kind, count } of this.#flood.takeSuppressed(now)) {
+    for (const { record: kind, count } of this.#rateLimiter.takeSuppressed(now)) {
       const like = oneLine(kind.text ?? kind.message);
       this.write(kind.level, kind.source, `${count} more lines like this one were not written: ${like}`);
     }
-    if (this.#flood.admits(now, record)) this.#write(record, record.text ?? record.message, true);
+    if (this.#rateLimiter.admits(now, record)) this.#write(record, record.text ?? record.message, true);
   }
 
   /** A line of the agent's own, which may hold newlines: `text` follows `source: `. */
@@ -107,17 +107,17 @@ export class AgentLog implements Trace {
     return this.#ring.follow(options);
   }
 
-  #write(record: TraceRecord, told: string, isQuote: boolean): void {
+  #write(record: TraceRecord, original: string, isQuote: boolean): void {
     const { level, source, message, fields } = record;
     const isShown = SEVERITY[level] >= SEVERITY[this.#level];
     // A long text would be kept whole until somebody reads it.
-    const isDue = isShown || told.length > QUOTING_LINE_CHARS;
-    const text = isDue && isQuote ? oneLine(told) : told;
+    const isDue = isShown || original.length > QUOTING_LINE_CHARS;
+    const text = isDue && isQuote ? oneLine(original) : original;
     const entry = { at: this.#now(), level, source, text, isQuote: isQuote && !isDue, written: undefined };
     this.#ring.push(entry);
     if (!isShown) return;
     const line = this.#lineOf(entry);
-    this.#tap?.write(level, `${source}: ${harmless(text)}`);
+    this.#tap?.write(level, `${source}: ${escapeForTerminal(text)}`);
     if (this.#json !== undefined) {
       const details = { source, ...(text !== message && { text }), ...(fields && { fields }) };
       this.#gate.line(this.#json(level, details, message));

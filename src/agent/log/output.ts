@@ -6,7 +6,7 @@ import type { JsonLine } from './json-lines.ts';
 /** The agent's standard output and error: one writer each, for a reader that may be slow or gone. */
 
 /** What a stalled reader may make us hold; more is dropped, because logs must never cost the agent its memory. */
-const LARGEST_BACKLOG_BYTES = 1 << 20;
+const MAX_BACKLOG_BYTES = 1 << 20;
 
 /** A stream of lines that never throws and never grows without bound. */
 export interface LineWriter {
@@ -83,7 +83,7 @@ export function lineWriter(
   return {
     line: (text) => {
       if (broken) return afterwards?.line(text) ?? false;
-      if ((stream.writableLength ?? 0) > LARGEST_BACKLOG_BYTES) return false;
+      if ((stream.writableLength ?? 0) > MAX_BACKLOG_BYTES) return false;
       if (gathered === '') process.nextTick(release);
       gathered += `${text}\n`;
       if (gathered.length > GATHERED_CHARS) release();

@@ -19,19 +19,19 @@ const QUEUE_LINES = 1_024;
 /** What may wait in the pipe before lines are held here. */
 const PIPE_BYTES = 64 * 1024;
 /** Longest message; `logger` would split a longer one. */
-const LONGEST_MESSAGE_BYTES = 8_192;
-const FIRST_PAUSE_MS = 1_000;
-const LONGEST_PAUSE_MS = 60_000;
+const MAX_MESSAGE_BYTES = 8_192;
+const INITIAL_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 60_000;
 /** A `logger` that ran for so long was healthy: the next pause is a short one again. */
 const HEALTHY_MS = 60_000;
 /** How long the last lines may take at the end. */
 const CLOSE_MS = 2_000;
 /** What is kept of what `logger` complains about. */
-const COMPLAINT_CHARS = 300;
+const MAX_STDERR_CHARS = 300;
 /** How long to wait before a complaint of `logger` is logged: where it dies of it, its end is logged instead. */
-const COMPLAINT_WAIT_MS = 1_000;
+const STDERR_WAIT_MS = 1_000;
 /** A `logger` that cannot send complains about every line; one complaint in this time is logged. */
-const COMPLAINT_EVERY_MS = 60_000;
+const STDERR_LOG_INTERVAL_MS = 60_000;
 
 /** The sockets syslog daemons listen on, as Serf looks for them. */
 const SOCKETS = ['/dev/log', '/var/run/syslog', '/var/run/log'];
@@ -50,7 +50,7 @@ export interface SyslogOptions {
   /** In lower case, such as `local0`. */
   readonly facility: string;
   /** Told about trouble and its end, once each; may write to the log, and so to here. */
-  readonly onTrouble: (text: string) => void;
+  readonly onError: (text: string) => void;
   /** Which program to feed; tests have another. */
   readonly command?: string;
   /** Which socket it writes to; absent for the one of this system. */
@@ -58,7 +58,7 @@ export interface SyslogOptions {
   /** Pause before a dead program is started again, doubled each time up to a minute. */
   readonly firstPauseMs?: number;
   /** How long a program that complains may take to die of it. */
-  readonly complaintWaitMs?: number;
+  readonly stderrWaitMs?: number;
 }
 
 /** One long-lived `logger`, started again when it dies. */
@@ -69,17 +69,17 @@ export class Syslog implements LogTap {
   #child: ChildProcess | undefined;
   #lost = 0;
   /** How many of those no line has reported yet. */
-  #untold = 0;
-  #pauseMs: number;
+  #unreported = 0;
+  #backoffMs: number;
   #timer: Timer | undefined;
   #closed = false;
-  #isAway = false;
-  #complaintToldAt = Number.NEGATIVE_INFINITY;
+  #isDown = false;
+  #stderrLoggedAt = Number.NEGATIVE_INFINITY;
 
   /** Starts the program. Where there is no syslog yet, that is logged, and tried again for as long as the agent runs. */
   constructor(options: SyslogOptions) {
     this.#options = options;
-    this.#pauseMs = options.firstPauseMs ?? FIRST_PAUSE_MS;
+    this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
     this.#facility = Math.max(0, FACILITY_CODES.indexOf(options.facility));
     this.#start();
   }
@@ -117,19 +117,19 @@ export class Syslog implements LogTap {
   #hold(line: string): void {
     if (this.#held.push(line) === undefined) return;
     this.#lost += 1;
-    this.#untold += 1;
+    this.#unreported += 1;
   }
 
   #drain(): void {
     const stdin = this.#child?.stdin;
     // What a program gets that is about to die is lost.
-    if (this.#isAway || stdin === undefined || stdin === null || !stdin.writable) return;
+    if (this.#isDown || stdin === undefined || stdin === null || !stdin.writable) return;
     while (stdin.writableLength < PIPE_BYTES) {
       const line = this.#held.shift();
       if (line === undefined) return;
-      if (this.#untold > 0)
-        stdin.write(this.#line('WARN', `agent: ${this.#untold} lines lost: syslog was too slow`));
-      this.#untold = 0;
+      if (this.#unreported > 0)
+        stdin.write(this.#line('WARN', `agent: ${this.#unreported} lines lost: syslog was too slow`));
+      this.#unreported = 0;
       stdin.write(line);
     }
   }
@@ -143,16 +143,16 @@ export class Syslog implements LogTap {
     // The process id is part of the tag: with `--id` logger would send it as a credential too, which root without
     // capabilities, as in a sandbox or container, may not.
     const args = ['--tag', `serf[${process.pid}]`, '--prio-prefix', '--socket-errors=on'];
-    const child = spawn(command, [...args, '--size', String(LONGEST_MESSAGE_BYTES), '--socket', socket], {
+    const child = spawn(command, [...args, '--size', String(MAX_MESSAGE_BYTES), '--socket', socket], {
       stdio: ['pipe', 'ignore', 'pipe'],
       // A group of its own: an interrupt at the terminal is for the agent, whose last lines it still has to send.
       detached: true,
     });
     const startedAt = performance.now();
-    let complaint = '';
+    let stderrText = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      complaint = `${complaint}${text}`.slice(-COMPLAINT_CHARS);
-      this.#complained(child, text.trim());
+      stderrText = `${stderrText}${text}`.slice(-MAX_STDERR_CHARS);
+      this.#reportStderr(child, text.trim());
     });
     // EPIPE: its end tells the same, with the reason.
     child.stdin?.on('error', () => undefined);
@@ -160,49 +160,49 @@ export class Syslog implements LogTap {
     child.once('error', (error) => this.#died(0, notRunning(command, error)));
     if (child.pid === undefined) return;
     this.#child = child;
-    child.once('close', () => this.#died(performance.now() - startedAt, complaint.trim()));
-    this.#whenItLives(child, () => this.#back());
+    child.once('close', () => this.#died(performance.now() - startedAt, stderrText.trim()));
+    this.#ifStillRunning(child, () => this.#recovered());
     this.#drain();
   }
 
   /** Tells of lines that a living program could not send, which are lost. */
-  #complained(child: ChildProcess, text: string): void {
+  #reportStderr(child: ChildProcess, text: string): void {
     const now = performance.now();
-    if (now - this.#complaintToldAt < COMPLAINT_EVERY_MS) return;
-    this.#complaintToldAt = now;
-    const what = oneLine(text).slice(0, COMPLAINT_CHARS);
-    this.#whenItLives(child, () =>
-      this.#options.onTrouble(`syslog: 'logger' could not send a line (${what}); such lines are lost`),
+    if (now - this.#stderrLoggedAt < STDERR_LOG_INTERVAL_MS) return;
+    this.#stderrLoggedAt = now;
+    const what = oneLine(text).slice(0, MAX_STDERR_CHARS);
+    this.#ifStillRunning(child, () =>
+      this.#options.onError(`syslog: 'logger' could not send a line (${what}); such lines are lost`),
     );
   }
 
   /** A program that cannot work dies within a moment, and its end tells why. */
-  #whenItLives(child: ChildProcess, tell: () => void): void {
+  #ifStillRunning(child: ChildProcess, callback: () => void): void {
     const ifAlive = (): void => {
-      if (!this.#closed && this.#child === child) tell();
+      if (!this.#closed && this.#child === child) callback();
     };
-    startTimer(ifAlive, this.#options.complaintWaitMs ?? COMPLAINT_WAIT_MS).unref();
+    startTimer(ifAlive, this.#options.stderrWaitMs ?? STDERR_WAIT_MS).unref();
   }
 
-  #back(): void {
-    if (!this.#isAway) return;
-    this.#isAway = false;
+  #recovered(): void {
+    if (!this.#isDown) return;
+    this.#isDown = false;
     this.#drain();
-    this.#options.onTrouble(`syslog: 'logger' runs again`);
+    this.#options.onError(`syslog: 'logger' runs again`);
   }
 
   #died(afterMs: number, why: string): void {
     this.#child = undefined;
     if (this.#closed) return;
-    if (afterMs >= HEALTHY_MS) this.#pauseMs = FIRST_PAUSE_MS;
-    const pauseMs = this.#pauseMs;
-    this.#pauseMs = Math.min(pauseMs * 2, LONGEST_PAUSE_MS);
-    this.#timer = startTimer(() => this.#start(), pauseMs).unref();
-    if (this.#isAway) return;
-    this.#isAway = true;
+    if (afterMs >= HEALTHY_MS) this.#backoffMs = INITIAL_BACKOFF_MS;
+    const backoffMs = this.#backoffMs;
+    this.#backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS);
+    this.#timer = startTimer(() => this.#start(), backoffMs).unref();
+    if (this.#isDown) return;
+    this.#isDown = true;
     const reason = why === '' ? '' : ` (${oneLine(why)})`;
-    this.#options.onTrouble(
-      `syslog: 'logger' does not run${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${pauseMs / 1000}s`,
+    this.#options.onError(
+      `syslog: 'logger' does not run${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${backoffMs / 1000}s`,
     );
   }
 }

@@ -11,7 +11,7 @@ export interface MetricsSink {
 }
 
 /** Begins the names of measurements that Serf does not have. Its dashboards get exactly its own. */
-const OURS = 'reeve.';
+const REEVE_PREFIX = 'reeve.';
 
 /** Hands measurements to whoever wants them: as lines to every sink, as they are to a listener. It keeps nothing itself. */
 export class MetricsHub implements Metrics {
@@ -59,7 +59,7 @@ export class MetricsHub implements Metrics {
   }
 
   #send(name: string, value: number, kind: LineKind): void {
-    if (this.#sinks.length === 0 || name.startsWith(OURS)) return;
+    if (this.#sinks.length === 0 || name.startsWith(REEVE_PREFIX)) return;
     const line = metricLine(name, value, kind, this.#hostName);
     for (const sink of this.#sinks) sink.line(line);
   }
@@ -74,7 +74,7 @@ export type LineKind = 'c' | 'ms' | 'g';
 const PREFIX = 'serf-agent';
 
 /** Longest key; names of events and scripts are part of some. */
-const LONGEST_KEY_CHARS = 512;
+const MAX_KEY_CHARS = 512;
 
 /**
  * What a key cannot hold: blanks and colons, which Serf replaces too, and what would end the key or the line. A peer
@@ -85,5 +85,5 @@ const UNSAFE = /[\s:|@#\p{Cc}]/gu;
 /** `serf-agent.NAME:VALUE|KIND` and a newline; gauges have the host's name in their key. */
 export function metricLine(name: string, value: number, kind: LineKind, hostName: string): string {
   const path = kind === 'g' ? `${PREFIX}.${hostName}.${name}` : `${PREFIX}.${name}`;
-  return `${path.slice(0, LONGEST_KEY_CHARS).replace(UNSAFE, '_')}:${value.toFixed(6)}|${kind}\n`;
+  return `${path.slice(0, MAX_KEY_CHARS).replace(UNSAFE, '_')}:${value.toFixed(6)}|${kind}\n`;
 }

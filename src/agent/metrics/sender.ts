@@ -10,8 +10,8 @@ import type { MetricsSink } from './hub.ts';
 const BACKLOG_BYTES = 256 * 1024;
 /** How long a line waits for others to be sent with it. */
 const FLUSH_MS = 100;
-const FIRST_PAUSE_MS = 1_000;
-const LONGEST_PAUSE_MS = 60_000;
+const INITIAL_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 60_000;
 /** How long the last lines may take at the end. */
 const CLOSE_MS = 1_000;
 /** A packet of statsd fits every network, as Serf's. */
@@ -21,7 +21,7 @@ export interface SenderOptions {
   readonly target: MetricsTarget;
   readonly lookup: Lookup;
   /** Told of trouble when it begins, and when it is over. */
-  readonly onTrouble: (text: string) => void;
+  readonly onError: (text: string) => void;
   /** Pause before a lost connection is tried again, doubled each time up to a minute. */
   readonly firstPauseMs?: number;
 }
@@ -57,15 +57,15 @@ export class MetricsSender implements MetricsSink {
   #buffer = '';
   #timer: Timer | undefined;
   #retry: Timer | undefined;
-  #pauseMs: number;
+  #backoffMs: number;
   #dropped = 0;
-  #isTroubled = false;
+  #isFailing = false;
   #isClosed = false;
 
   constructor(kind: keyof typeof CONNECT, options: SenderOptions) {
     this.#kind = kind;
     this.#options = options;
-    this.#pauseMs = options.firstPauseMs ?? FIRST_PAUSE_MS;
+    this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
     void this.#open();
   }
 
@@ -109,36 +109,36 @@ export class MetricsSender implements MetricsSink {
         works: () => this.#works(),
         lost: (lines, why) => {
           this.#dropped += countLines(lines);
-          this.#trouble(why);
+          this.#reportError(why);
         },
         broken: (why) => this.#broken(why),
       });
     } catch (error) {
-      this.#trouble(messageOf(error));
+      this.#reportError(messageOf(error));
       this.#broken(messageOf(error));
     }
   }
 
   #works(): void {
-    this.#pauseMs = this.#options.firstPauseMs ?? FIRST_PAUSE_MS;
-    if (this.#isTroubled) this.#options.onTrouble(`metrics: ${this.#kind} can be sent to again`);
-    this.#isTroubled = false;
+    this.#backoffMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    if (this.#isFailing) this.#options.onError(`metrics: ${this.#kind} can be sent to again`);
+    this.#isFailing = false;
     if (this.#timer === undefined) this.#flush();
   }
 
   #broken(why: string): void {
     this.#connection = undefined;
     if (this.#isClosed) return;
-    this.#trouble(why);
-    this.#retry = startTimer(() => void this.#open(), this.#pauseMs).unref();
-    this.#pauseMs = Math.min(this.#pauseMs * 2, LONGEST_PAUSE_MS);
+    this.#reportError(why);
+    this.#retry = startTimer(() => void this.#open(), this.#backoffMs).unref();
+    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
   }
 
-  #trouble(why: string): void {
-    if (this.#isTroubled) return;
-    this.#isTroubled = true;
+  #reportError(why: string): void {
+    if (this.#isFailing) return;
+    this.#isFailing = true;
     const { host, port } = this.#options.target;
-    this.#options.onTrouble(
+    this.#options.onError(
       `metrics: cannot send to ${this.#kind} at ${host}:${port}: ${why}; metrics are lost until it can`,
     );
   }

@@ -13,18 +13,18 @@ const NANOS_PER_MILLI = 1e6;
 /**
  * The metrics of an agent, or undefined where none are configured.
  *
- * @param onTrouble called when they cannot be sent, and when they can again
+ * @param onError called when they cannot be sent, and when they can again
  * @param until ends the runtime's own figures
  */
 export function startMetrics(
   settings: Pick<AgentSettings, 'statsd' | 'statsite' | 'http'>,
   { hostName, lookup }: Pick<ConfigHost, 'hostName' | 'lookup'>,
-  onTrouble: (text: string) => void,
+  onError: (text: string) => void,
   until: AbortSignal,
 ): MetricsHub | undefined {
   const sinks = (['statsite', 'statsd'] as const).flatMap((kind) => {
     const target = settings[kind];
-    return target === undefined ? [] : [new MetricsSender(kind, { target, lookup, onTrouble })];
+    return target === undefined ? [] : [new MetricsSender(kind, { target, lookup, onError })];
   });
   if (sinks.length === 0 && settings.http === undefined) return undefined;
   const hub = new MetricsHub(sinks, hostName(), () => performance.now());

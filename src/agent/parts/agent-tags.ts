@@ -1,5 +1,5 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { TAGS_SIZE_LIMIT } from '../../serf/config.ts';
+import { MAX_TAGS_BYTES } from '../../serf/config.ts';
 import { encodeTags } from '../../serf/members/tags.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import { writeTagsFile } from '../system/tags-file.ts';
@@ -7,15 +7,15 @@ import { writeTagsFile } from '../system/tags-file.ts';
 type Tags = ReadonlyMap<string, string>;
 
 /** Parts of the agent that say something about this node by tags of their own, and where people look for more. */
-const KEEPERS = {
+const TAG_OWNERS = {
   checks: "by the checks of this agent: see 'reeve checks'",
   maint: "by the maintenance of this node: see 'reeve maint'",
   duties: "by the duties of this agent: see 'reeve duty list'",
 } as const;
-export type TagKeeper = keyof typeof KEEPERS;
+export type TagOwner = keyof typeof TAG_OWNERS;
 
 /** What changes within this time is gossiped together. */
-const TOGETHER_MS = 200;
+const BATCH_MS = 200;
 
 export interface AgentTagsOptions {
   /** Those that people set: by the configuration, the tags file or `reeve tags`. */
@@ -30,7 +30,7 @@ export interface AgentTagsOptions {
 export class AgentTags {
   readonly #options: AgentTagsOptions;
   #given: Tags;
-  readonly #kept = new Map<TagKeeper, Tags>();
+  readonly #kept = new Map<TagOwner, Tags>();
   #publish: ((tags: Tags) => Promise<void>) | undefined;
   #timer: Timer | undefined;
 
@@ -52,9 +52,9 @@ export class AgentTags {
   /** Minus `remove`, plus `set`: a key in both is set (agent.md 3.3). Throws a CodedError with Serf's text. */
   async update(set: Tags, remove: readonly string[]): Promise<void> {
     for (const name of [...set.keys(), ...remove]) {
-      const keeper = this.#keeperOf(name);
-      if (keeper !== undefined)
-        throw new CodedError('ERR_TAG_KEPT', `Tag '${name}' is kept ${KEEPERS[keeper]}`);
+      const owner = this.#ownerOf(name);
+      if (owner !== undefined)
+        throw new CodedError('ERR_TAG_KEPT', `Tag '${name}' is kept ${TAG_OWNERS[owner]}`);
     }
     await this.replace(new Map([...this.#without(remove), ...set]));
   }
@@ -65,7 +65,7 @@ export class AgentTags {
    */
   reconfigured(before: Tags, after: Tags): Tags | undefined {
     // Rejects a set that cannot possibly fit before it is copied and compared.
-    if (after.size > TAGS_SIZE_LIMIT) this.#encode(after);
+    if (after.size > MAX_TAGS_BYTES) this.#encode(after);
     const removed = [...before.keys()].filter((key) => !after.has(key));
     const changed = [...after].filter(([key, value]) => before.get(key) !== value);
     if (removed.length === 0 && changed.length === 0) return undefined;
@@ -88,10 +88,10 @@ export class AgentTags {
    *
    * @throws CodedError `ERR_TAGS_SIZE` when there is no room for it; nothing has changed then
    */
-  keep(keeper: TagKeeper, tags: Tags): void {
-    const before: Tags = this.#kept.get(keeper) ?? new Map();
+  keep(owner: TagOwner, tags: Tags): void {
+    const before: Tags = this.#kept.get(owner) ?? new Map();
     if (before.size === tags.size && [...tags].every(([name, value]) => before.get(name) === value)) return;
-    const kept = new Map(this.#kept).set(keeper, tags);
+    const kept = new Map(this.#kept).set(owner, tags);
     try {
       this.#encode(merged(this.#given, kept));
     } catch (error) {
@@ -101,10 +101,11 @@ export class AgentTags {
     }
     for (const name of tags.keys()) {
       if (!this.#given.has(name) || before.has(name)) continue;
-      this.#options.warn(`Tag '${name}' is also set by hand; what counts is kept ${KEEPERS[keeper]}`);
+      this.#options.warn(`Tag '${name}' is also set by hand; what counts is kept ${TAG_OWNERS[owner]}`);
     }
-    this.#kept.set(keeper, tags);
-    if (this.#publish !== undefined) this.#timer ??= startTimer(() => void this.#tell(), TOGETHER_MS).unref();
+    this.#kept.set(owner, tags);
+    if (this.#publish !== undefined)
+      this.#timer ??= startTimer(() => void this.#publishTags(), BATCH_MS).unref();
   }
 
   /** Gossips all changes now; resolves when others have been told. */
@@ -120,13 +121,13 @@ export class AgentTags {
     this.#publish = undefined;
   }
 
-  async #tell(): Promise<void> {
+  async #publishTags(): Promise<void> {
     await this.flush().catch((error: unknown) => {
       this.#options.warn(`Others may hear late of changed tags: ${messageOf(error)}`);
     });
   }
 
-  #keeperOf(name: string): TagKeeper | undefined {
+  #ownerOf(name: string): TagOwner | undefined {
     return [...this.#kept].find(([, tags]) => tags.has(name))?.[0];
   }
 
@@ -139,6 +140,6 @@ export class AgentTags {
   }
 }
 
-function merged(given: Tags, kept: ReadonlyMap<TagKeeper, Tags>): Tags {
+function merged(given: Tags, kept: ReadonlyMap<TagOwner, Tags>): Tags {
   return new Map([...given, ...[...kept.values()].flatMap((tags) => [...tags])]);
 }

@@ -9,17 +9,17 @@ import type { HandlerOperations, RpcBackend } from '../../rpc/backend.ts';
 import { joinAdvice } from '../../rpc/client/join-advice.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
-import { strangersFound } from '../search/strangers.ts';
+import { incompatiblePeers } from '../search/strangers.ts';
 import type { AgentTags } from './agent-tags.ts';
 import { examineMember, explainMember } from './explain.ts';
 import { healthOf } from './health.ts';
-import type { OwnNetwork } from './own-network.ts';
+import type { NetworkMonitor } from './own-network.ts';
 import type { Renderers } from './renderers.ts';
 
 /** What the commands of the RPC port act on. */
 interface Parts extends AgentContext {
   readonly tags: AgentTags;
-  readonly network: Pick<OwnNetwork, 'problems'>;
+  readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly maintenance: RpcBackend['maintenance'];
   readonly duties: RpcBackend['duties'] & { release(): Promise<void> };
   readonly checks: RpcBackend['checks'];
@@ -33,7 +33,7 @@ interface Parts extends AgentContext {
 }
 
 /** Serf's words in the log for key operations. */
-const KEY_WORDS = {
+const KEY_LOG_MESSAGES = {
   install: 'key installation',
   use: 'primary key change',
   remove: 'key removal',
@@ -59,7 +59,7 @@ export function agentBackend(parts: Parts): RpcBackend {
     health: () => healthOf({ ...parts, handlers: () => supervision.list() }),
     networkProblems: () => [
       ...network.problems().values(),
-      ...strangersFound(cluster).map(({ text, next }) => `${text}; ${next}`),
+      ...incompatiblePeers(cluster).map(({ text, next }) => `${text}; ${next}`),
     ],
     afterLeave: parts.onLeft,
     respond: (queryId, payload) => cluster.respond(queryId, payload),
@@ -81,44 +81,44 @@ type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userE
 
 /** What is asked of the cluster, with Serf's log lines (agent.md 11). */
 function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
-  const tell = (level: TraceLevel, text: string): void => log.write(level, 'agent', text);
+  const writeLog = (level: TraceLevel, text: string): void => log.write(level, 'agent', text);
   const failed = (what: string, error: unknown): never => {
-    tell('WARN', `${what}: ${messageOf(error)}`);
+    writeLog('WARN', `${what}: ${messageOf(error)}`);
     throw error;
   };
   return {
-    async join(addresses, replay, isGuest, onWarning) {
-      tell('INFO', `joining: [${oneLine(addresses.join(' '))}] replay: ${replay}`);
+    async join(addresses, replay, isUnprivileged, onWarning) {
+      writeLog('INFO', `joining: [${oneLine(addresses.join(' '))}] replay: ${replay}`);
       try {
         const joined = await cluster.join(addresses, {
           replay,
-          isGuest,
+          isGuest: isUnprivileged,
           onWarning: (text) => {
-            tell('WARN', `joined, but ${oneLine(text)}`);
+            writeLog('WARN', `joined, but ${oneLine(text)}`);
             onWarning?.(text);
           },
         });
-        if (joined > 0) tell('INFO', `joined: ${joined} nodes`);
+        if (joined > 0) writeLog('INFO', `joined: ${joined} nodes`);
         return joined;
       } catch (error) {
-        tell('WARN', `error joining: ${messageOf(error)}`);
-        for (const advice of joinAdvice(messageOf(error))) tell('INFO', advice);
+        writeLog('WARN', `error joining: ${messageOf(error)}`);
+        for (const advice of joinAdvice(messageOf(error))) writeLog('INFO', advice);
         throw error;
       }
     },
     async leave() {
       // While this node is a member, whoever owns them next can see that they are free.
       await duties.release();
-      tell('INFO', 'requesting graceful leave from Serf');
+      writeLog('INFO', 'requesting graceful leave from Serf');
       await cluster.leave();
     },
     async forceLeave(node, prune) {
-      tell('INFO', `Force leaving node${prune ? ' (prune)' : ''}: ${oneLine(node)}`);
+      writeLog('INFO', `Force leaving node${prune ? ' (prune)' : ''}: ${oneLine(node)}`);
       await cluster.forceLeave(node, { prune }).catch((error) => failed('failed to remove node', error));
     },
     userEvent(name, payload, coalesce) {
       const size = payload?.length ?? 0;
-      tell(
+      writeLog(
         'DEBUG',
         `Requesting user event send: ${oneLine(name)}. Coalesced: ${coalesce}. Payload: ${size} bytes`,
       );
@@ -128,7 +128,7 @@ function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
     },
     query(request) {
       const size = request.payload?.length ?? 0;
-      tell('DEBUG', `Requesting query send: ${oneLine(request.name)}. Payload: ${size} bytes`);
+      writeLog('DEBUG', `Requesting query send: ${oneLine(request.name)}. Payload: ${size} bytes`);
       try {
         return cluster.query(request);
       } catch (error) {
@@ -136,7 +136,7 @@ function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
       }
     },
     keys(request) {
-      tell('INFO', `Initiating ${KEY_WORDS[request.action]}`);
+      writeLog('INFO', `Initiating ${KEY_LOG_MESSAGES[request.action]}`);
       return cluster.keys(request);
     },
   };

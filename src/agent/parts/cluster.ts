@@ -5,7 +5,7 @@ import { Cluster } from '../../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../../runtime/cluster-options.ts';
 import type { SnapshotOptions } from '../../runtime/snapshot/file.ts';
 import { systemClock } from '../../runtime/system.ts';
-import { serfConfigFaults } from '../../serf/config.ts';
+import { serfConfigErrors } from '../../serf/config.ts';
 import { encodeTags } from '../../serf/members/tags.ts';
 import { PROFILES } from '../../swim/config.ts';
 import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
@@ -34,18 +34,18 @@ export interface StartState {
 }
 
 /**
- * Reads the tags and keyring files; `tell` gets Serf's log lines about them.
+ * Reads the tags and keyring files; `report` gets Serf's log lines about them.
  *
  * @throws CodedError with Serf's text
  */
-export function readStartState(settings: AgentSettings, tell: (text: string) => void): StartState {
+export function readStartState(settings: AgentSettings, report: (text: string) => void): StartState {
   const { values } = settings.config;
   try {
     refuseConflicts(settings);
     const tags = values.tags_file === '' ? undefined : readTagsFile(values.tags_file);
     const keys = values.keyring_file === '' ? undefined : readKeyringFile(values.keyring_file);
-    if (tags !== undefined) tell(`Restored ${tags.size} tag(s) from ${values.tags_file}`);
-    if (keys !== undefined) tell(`Restored keyring with ${keys.length} keys from ${values.keyring_file}`);
+    if (tags !== undefined) report(`Restored ${tags.size} tag(s) from ${values.tags_file}`);
+    if (keys !== undefined) report(`Restored keyring with ${keys.length} keys from ${values.keyring_file}`);
     return {
       tags: tags ?? settings.tags,
       keys: keys ?? (settings.encryptKey === undefined ? [] : [settings.encryptKey]),
@@ -120,7 +120,7 @@ function clusterOptions(settings: AgentSettings, state: StartState): ClusterOpti
 }
 
 /** What a start would refuse of the node's own settings. Opens nothing. */
-export function nodeFaults(settings: AgentSettings, state: StartState): readonly CodedError[] {
+export function nodeConfigErrors(settings: AgentSettings, state: StartState): readonly CodedError[] {
   const { bind, advertise } = settings;
   const options = clusterOptions(settings, state);
   // Which address this host would choose is no matter of the configuration.
@@ -128,13 +128,13 @@ export function nodeFaults(settings: AgentSettings, state: StartState): readonly
   const known = isChosen
     ? { ...options, advertise: { ip: '127.0.0.1' }, swim: { ...options.swim, cidrsAllowed: [] } }
     : options;
-  const faults = serfConfigFaults(serfConfigOf({ ...known, keys: [] }, bind.port));
+  const errors = serfConfigErrors(serfConfigOf({ ...known, keys: [] }, bind.port));
   try {
     encodeTags(state.tags, settings.config.values.protocol);
-    return faults;
+    return errors;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    return [...faults, error];
+    return [...errors, error];
   }
 }
 
@@ -205,7 +205,7 @@ function bindHint({ bind }: AgentSettings, code: string): string {
 const SILENT_INTERVALS = 3;
 
 /** How long a node may hear no member before it counts as cut off. */
-export function silenceLimitMs({ profile }: AgentSettings): number {
+export function maxSilenceMs({ profile }: AgentSettings): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
@@ -222,24 +222,23 @@ export function steadyFacts(context: Parameters<typeof clusterFacts>[0]): Cluste
 export function clusterFacts({
   cluster,
   settings,
-  rollCall,
-}: Pick<AgentContext, 'cluster' | 'settings' | 'rollCall'>): ClusterFacts {
+  reachability,
+}: Pick<AgentContext, 'cluster' | 'settings' | 'reachability'>): ClusterFacts {
   const members = cluster.members();
   const { heardAt, suspects } = cluster.peerHealth();
   return {
     members,
     suspects,
     silent:
-      hasOthers(members) &&
-      systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > silenceLimitMs(settings()),
+      hasOthers(members) && systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(settings()),
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
-    nobodyToJoin: hasNobodyToJoin(cluster, settings()),
-    rollCall,
+    nobodyToJoin: hasNoJoinTargets(cluster, settings()),
+    reachability,
   };
 }
 
 /** True when this node knows no address to join: then it is the cluster, and need not wait for one. */
-export function hasNobodyToJoin(cluster: Cluster, settings: AgentSettings): boolean {
+export function hasNoJoinTargets(cluster: Cluster, settings: AgentSettings): boolean {
   const { start_join, retry_join, anchors, discover } = settings.config.values;
   const configured = start_join.length + retry_join.length + anchors.length;
   return configured === 0 && discover === '' && cluster.remembered().length === 0;

@@ -4,19 +4,19 @@ import { distance } from '../../coordinates/coordinate.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { Explanation } from '../../events/history.ts';
 import type { WhyFacts } from '../../history/why/facts.ts';
-import { explain, rivalOf } from '../../history/why/why.ts';
+import { explain, lastConflictOf } from '../../history/why/why.ts';
 import { capital } from '../../history/words.ts';
-import { portAnswer } from '../../system/port-answer.ts';
+import { probePort } from '../../system/port-answer.ts';
 import type { AgentContext } from '../context.ts';
-import { strangersFound } from '../search/strangers.ts';
-import type { OwnNetwork } from './own-network.ts';
+import { incompatiblePeers } from '../search/strangers.ts';
+import type { NetworkMonitor } from './own-network.ts';
 import type { Renderers } from './renderers.ts';
 
 /** How long the port of a member that is gone has for an answer: somebody waits. */
 const ANSWER_MS = 500;
 
 type Parts = {
-  readonly network: Pick<OwnNetwork, 'problems'>;
+  readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly renderers: Pick<Renderers, 'reports'>;
 };
 type Context = Pick<AgentContext, 'cluster' | 'history' | 'settings' | 'world'>;
@@ -34,11 +34,11 @@ export async function examineMember(context: Context, parts: Parts, node: string
   const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
     if (address === undefined) return undefined;
     const { host: ip, port } = splitHostPort(address);
-    return portAnswer({ ip, port: Number(port) }, ANSWER_MS);
+    return probePort({ ip, port: Number(port) }, ANSWER_MS);
   };
   const [port, rivalPort] = await Promise.all([
     ask(isGone ? addressOf(member) : undefined),
-    ask(rivalOf(node, context.history.journal, context.world.now())?.address),
+    ask(lastConflictOf(node, context.history.journal, context.world.now())?.address),
   ]);
   return explainMember(context, parts, node, { port, rivalPort });
 }
@@ -58,19 +58,19 @@ export function explainMember(
   answers: Answers = {},
 ): Explanation {
   const found = explainStatus(context, parts.network, node, answers);
-  const strangers = strangersFound(context.cluster);
+  const incompatible = incompatiblePeers(context.cluster);
   const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
   return {
     ...found,
     sentences: [
-      ...strangers.map(({ text }) => `${capital(text)}.`),
+      ...incompatible.map(({ text }) => `${capital(text)}.`),
       ...found.sentences,
       ...held.map(
         ({ target, holds }) => `${target} here still lists it, because it is held: ${holds[0]?.text}.`,
       ),
     ],
     next: [
-      ...strangers.map(({ next }) => capital(next)),
+      ...incompatible.map(({ next }) => capital(next)),
       ...held.map(
         ({ name, target }) =>
           `Is ${node} really gone? This takes it out of ${target}: reeve handlers approve ${name}`,

@@ -1,14 +1,14 @@
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
-import { seenLatelyIn } from '../../policy/cluster-memory.ts';
-import type { KeptMemory, MemoryStore } from '../../policy/governance.ts';
+import { parseRecentlySeen } from '../../policy/cluster-memory.ts';
+import type { GuardStateStore, SavedGuardState } from '../../policy/governance.ts';
 import { makePrivateDirectory } from '../../system/files.ts';
 import { StateFile } from '../../system/state-file.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 
 /** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
-export class GuardMemory implements MemoryStore {
+export class GuardStateFile implements GuardStateStore {
   readonly #context: Pick<AgentContext, 'world' | 'log' | 'settings'>;
   readonly #kind: 'renderer' | 'handler';
   #warned = false;
@@ -18,19 +18,19 @@ export class GuardMemory implements MemoryStore {
     this.#kind = kind;
   }
 
-  recall(name: string): KeptMemory | undefined {
+  restore(name: string): SavedGuardState | undefined {
     const path = this.#path(name);
     if (path === undefined) return undefined;
     try {
       const found = this.#file(path).read();
-      return found && memoryOf(found.values[0], this.#now());
+      return found && parseState(found.values[0], this.#now());
     } catch (error) {
       this.#warn(path, error);
       return undefined;
     }
   }
 
-  keep(name: string, memory: KeptMemory | undefined): void {
+  keep(name: string, memory: SavedGuardState | undefined): void {
     const path = this.#path(name);
     if (path === undefined || memory === undefined) return;
     const { applied, seen, foreign } = memory;
@@ -68,7 +68,7 @@ export class GuardMemory implements MemoryStore {
 }
 
 /** A memory from JSON; a clock that was set back makes nothing younger than it was. Throws for anything else. */
-function memoryOf(found: unknown, now: number): KeptMemory {
+function parseState(found: unknown, now: number): SavedGuardState {
   const { at, applied, seen, foreign } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen))
     throw new Error('no memory of guards');
@@ -77,11 +77,11 @@ function memoryOf(found: unknown, now: number): KeptMemory {
     agoMs,
     ...foreignOf(foreign),
     applied: applied.filter((name) => typeof name === 'string'),
-    seen: seenLatelyIn(seen, agoMs),
+    seen: parseRecentlySeen(seen, agoMs),
   };
 }
 
-function foreignOf(found: unknown): Pick<KeptMemory, 'foreign'> {
+function foreignOf(found: unknown): Pick<SavedGuardState, 'foreign'> {
   const { target, lines } = (found ?? {}) as Readonly<Record<string, unknown>>;
   return typeof target === 'string' && typeof lines === 'number' ? { foreign: { target, lines } } : {};
 }

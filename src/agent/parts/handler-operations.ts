@@ -71,20 +71,20 @@ export class AgentHandlerOperations implements HandlerOperations {
   async test(request: HandlerTestRequest): Promise<HandlerTestRecord> {
     const unit = this.#find(request.name);
     const event = this.#eventOf(unit, request);
-    const rehearsal = unit.rehearse(event);
+    const dryRun = unit.dryRun(event);
     let executed: OutcomeRecord | null = null;
-    if (request.execute && (rehearsal.runs || unit.spec.kind === 'state')) {
+    if (request.execute && (dryRun.runs || unit.spec.kind === 'state')) {
       this.#note(`Handler '${unit.spec.name}' is tried by request`);
       const outcome = await unit.again(event, 'test');
       executed = outcome === undefined ? null : outcomeRecord(outcome);
     }
     return {
       handler: unit.spec.name,
-      verdict: rehearsal.verdict,
-      would_run: rehearsal.runs,
+      verdict: dryRun.verdict,
+      would_run: dryRun.runs,
       command: unit.spec.shown,
-      environment: rehearsal.environment,
-      stdin: textOf(rehearsal.input),
+      environment: dryRun.environment,
+      stdin: textOf(dryRun.input),
       executed,
     };
   }

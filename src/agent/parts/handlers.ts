@@ -8,7 +8,7 @@ import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 import { sandboxHints } from '../system/sandbox.ts';
 import { steadyFacts } from './cluster.ts';
-import { GuardMemory } from './guard-memory.ts';
+import { GuardStateFile } from './guard-memory.ts';
 
 /** The record of runs in a state directory. */
 const HISTORY_NAME = 'handler-runs.jsonl';
@@ -43,7 +43,7 @@ export function startHandlers(context: AgentContext): HandlerRunner {
       metrics,
       onHold: (kind, name, text) => history.held(kind, name, text),
       secretNames: SECRET_NAMES,
-      memory: new GuardMemory(context, 'handler'),
+      memory: new GuardStateFile(context, 'handler'),
     },
   });
 }

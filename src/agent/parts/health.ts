@@ -5,15 +5,15 @@ import { type HandlerRecord, shownHandler } from '../../events/runs.ts';
 import { listed } from '../../history/words.ts';
 import { describeNewerFile, newerStateFiles } from '../../system/state-file.ts';
 import type { AgentContext } from '../context.ts';
-import { strangersFound } from '../search/strangers.ts';
+import { incompatiblePeers } from '../search/strangers.ts';
 import { bridgeProblems } from './bridge-address.ts';
-import { hasNobodyToJoin } from './cluster.ts';
-import type { OwnNetwork } from './own-network.ts';
+import { hasNoJoinTargets } from './cluster.ts';
+import type { NetworkMonitor } from './own-network.ts';
 import type { Renderers } from './renderers.ts';
 
 /** What is looked at to say how the agent is. */
 export interface HealthSources extends Pick<AgentContext, 'cluster' | 'settings'> {
-  readonly network: Pick<OwnNetwork, 'problems'>;
+  readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly renderers: Pick<Renderers, 'reports'>;
   readonly handlers: () => readonly HandlerRecord[];
   readonly checks: () => readonly CheckRecord[];
@@ -72,11 +72,11 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   const found = [...network.problems()].map(([what, text]): HealthProblem => {
     return { what, severity: 'critical', text, next: NETWORK_STEPS[what] };
   });
-  const strangers = strangersFound(cluster);
-  if (strangers.length > 0) return [...found, ...strangers];
+  const incompatible = incompatiblePeers(cluster);
+  if (incompatible.length > 0) return [...found, ...incompatible];
   // Failed members from the snapshot are listed before any peer has answered.
   const hasMetNobody = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
-  const isAlone = hasMetNobody && !hasNobodyToJoin(cluster, settings());
+  const isAlone = hasMetNobody && !hasNoJoinTargets(cluster, settings());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
   const next =

@@ -5,9 +5,9 @@ import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import { HISTORY_TYPES, type HistoryEntry } from '../../events/history.ts';
 import { type RunRecord, shownHandler } from '../../events/runs.ts';
 import type { Verdict } from '../../events/service.ts';
-import { Flood } from '../../history/flood.ts';
+import { HistoryRateLimiter } from '../../history/flood.ts';
 import { type Fact, Journal } from '../../history/journal.ts';
-import { phraseOf } from '../../history/phrases.ts';
+import { describeEntry } from '../../history/phrases.ts';
 import { clock } from '../../history/words.ts';
 import type { Finding } from '../../serf/findings.ts';
 import type { Unanswered } from '../../swim/findings.ts';
@@ -35,7 +35,7 @@ export class HistoryRecorder {
   readonly #self: string;
   readonly #now: () => Date;
   readonly #startedAt: number;
-  readonly #flood = new Flood();
+  readonly #rateLimiter = new HistoryRateLimiter();
   /** Handlers and renderers that a guard holds. */
   readonly #held = new Set<string>();
   #hasLeft = false;
@@ -55,7 +55,7 @@ export class HistoryRecorder {
 
   /** The agent stops. */
   async stop(): Promise<void> {
-    this.#flood.close();
+    this.#rateLimiter.close();
     this.#add({
       type: 'stop',
       text: this.#hasLeft ? 'after it left the cluster' : 'without leaving the cluster',
@@ -191,9 +191,9 @@ export class HistoryRecorder {
         return;
       default: {
         const { death } = finding;
-        const told = type === 'failed' ? death : death && { by: death.by };
+        const details = type === 'failed' ? death : death && { by: death.by };
         const proof = finding.isLate === true ? 'told' : 'force-leave';
-        this.#add({ type, node, ...(death === undefined ? { proof } : told) });
+        this.#add({ type, node, ...(death === undefined ? { proof } : details) });
       }
     }
   }
@@ -219,11 +219,11 @@ export class HistoryRecorder {
   #limited(type: Fact['type'], ok: boolean, details: () => Omit<Fact, 'type'>): void {
     const more = (left: number): void =>
       void this.#add({ type, ok, text: `${left} more of these within 10 seconds` });
-    if (this.#flood.admits(`${type} ${ok}`, more)) this.#add({ type, ...details() });
+    if (this.#rateLimiter.admits(`${type} ${ok}`, more)) this.#add({ type, ...details() });
   }
 
   #add(fact: Fact): void {
-    const text = fact.text ?? phraseOf(fact, this.#self);
+    const text = fact.text ?? describeEntry(fact, this.#self);
     this.journal.add(text === undefined ? fact : { ...fact, text });
   }
 }

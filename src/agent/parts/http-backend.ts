@@ -4,11 +4,11 @@ import type { HttpBackend } from '../../http/backend.ts';
 import type { RpcBackend } from '../../rpc/backend.ts';
 import type { AgentContext } from '../context.ts';
 import { MemberRecords } from './member-records.ts';
-import type { OwnNetwork } from './own-network.ts';
+import type { NetworkMonitor } from './own-network.ts';
 
 /** What the pages of the HTTP server are made of. */
 interface Parts extends AgentContext {
-  readonly network: Pick<OwnNetwork, 'problems'>;
+  readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly backend: RpcBackend;
   /** Counts of other servers, once they run. */
   readonly serverCounters: () => ReadonlyMap<string, number>;
@@ -38,7 +38,7 @@ export function httpBackend(parts: Parts): HttpBackend {
     handlers: () => backend.supervision.list(),
     renderers: () => backend.renderers(),
     history: backend.history,
-    figures: () => ({
+    nodeMetrics: () => ({
       members: cluster.members(),
       counters: new Map([...cluster.counters(), ...parts.serverCounters()]),
       stats: cluster.stats(),

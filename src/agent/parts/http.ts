@@ -4,7 +4,7 @@ import type { HttpServer } from '../../http/server.ts';
 import { isOurs } from '../../system/clients/room.ts';
 import { peerUser } from '../../system/clients/socket-owner.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
-import { pause } from '../../system/timers.ts';
+import { sleep } from '../../system/timers.ts';
 import type { HttpSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
@@ -50,8 +50,8 @@ async function run(
   until: AbortSignal,
 ): Promise<void> {
   const { log, settings, metrics, world } = context;
-  const { HttpServer: Server, Measured } = await import('../../http/server.ts');
-  const measured = new Measured();
+  const { HttpServer: Server, Histograms } = await import('../../http/server.ts');
+  const measured = new Histograms();
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port, hosts, token } = http;
   const { rpcOthers, rpcAuth } = settings();
@@ -66,24 +66,24 @@ async function run(
     access: { hosts, token, mayRead: async (socket) => isOpen || isOurs(await peerUser(socket)) },
     onError: (text) => log.write('WARN', 'agent', `HTTP: ${oneLine(text)}`),
   } satisfies Parameters<typeof Server.listen>[0];
-  let told = '';
+  let lastError = '';
   while (!until.aborted) {
     try {
       await using server = await Server.listen(options);
       onListening(server);
       const address = hostPort({ ip: host, port: server.port });
       log.write('INFO', 'agent', `HTTP answers at http://${address}/`);
-      await pause(Number.POSITIVE_INFINITY, { signal: until, ref: false });
+      await sleep(Number.POSITIVE_INFINITY, { signal: until, ref: false });
     } catch (error) {
       const why = systemText(error);
-      if (why !== told) log.write('WARN', 'agent', trouble(http, why, codeOf(error)));
-      told = why;
-      await pause(RETRY_MS, { signal: until, ref: false });
+      if (why !== lastError) log.write('WARN', 'agent', listenError(http, why, codeOf(error)));
+      lastError = why;
+      await sleep(RETRY_MS, { signal: until, ref: false });
     }
   }
 }
 
-function trouble({ host, port }: HttpSettings, why: string, code: string): string {
+function listenError({ host, port }: HttpSettings, why: string, code: string): string {
   const owner = code === 'EADDRINUSE' ? ownerOfPort({ ip: host, port }, ['tcp']) : undefined;
   const by = owner === undefined ? '' : ` (by ${owner})`;
   return `HTTP cannot listen at ${hostPort({ ip: host, port })}: ${why}${by}; it is tried again, and all else works`;

@@ -3,14 +3,14 @@ import { type Coordinate, distance, isCompatible } from '../../coordinates/coord
 import { Plane } from '../../coordinates/plane.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { MemberListRecord, MemberRecord } from '../../events/health.ts';
-import { standingOf } from '../../events/history.ts';
+import { statusOriginOf } from '../../events/history.ts';
 import type { AgentContext } from '../context.ts';
-import type { OwnNetwork } from './own-network.ts';
+import type { NetworkMonitor } from './own-network.ts';
 
 const MS_PER_SECOND = 1_000;
 
 interface Parts extends Pick<AgentContext, 'cluster' | 'settings' | 'world' | 'history'> {
-  readonly network: Pick<OwnNetwork, 'problems'>;
+  readonly network: Pick<NetworkMonitor, 'problems'>;
 }
 
 /** Tells of the members as this node sees them, and where they are. */
@@ -27,10 +27,10 @@ export class MemberRecords {
     const { cluster, world, network } = this.#parts;
     const { name: self } = cluster.localMember();
     const members = cluster.members();
-    const own = this.#place(self);
+    const own = this.#coordinateOf(self);
     const places = new Map<string, Coordinate>();
     for (const { name } of members) {
-      const place = this.#place(name);
+      const place = this.#coordinateOf(name);
       if (own !== undefined && place !== undefined && isCompatible(own, place)) places.set(name, place);
     }
     const drawn = this.#plane.draw([...places.values()].map(({ vec }) => vec));
@@ -53,14 +53,14 @@ export class MemberRecords {
     };
   }
 
-  #place(name: string): Coordinate | undefined {
+  #coordinateOf(name: string): Coordinate | undefined {
     const { cluster, settings } = this.#parts;
     return settings().config.values.disable_coordinates ? undefined : cluster.coordinate(name);
   }
 
   #record(member: MemberInfo): Omit<MemberRecord, 'self'> {
     const { name, addr, port, status, tags, agent = '' } = member;
-    const { since, reportedBy } = standingOf(this.#parts.history.journal, member);
+    const { since, reportedBy } = statusOriginOf(this.#parts.history.journal, member);
     return {
       name,
       address: ipText(addr) ?? '',

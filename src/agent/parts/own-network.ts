@@ -7,7 +7,7 @@ import { repeat } from '../../system/timers.ts';
 import type { AgentContext } from '../context.ts';
 import { logTime } from '../log/log-flood.ts';
 import { bridgeProblems } from './bridge-address.ts';
-import { silenceLimitMs } from './cluster.ts';
+import { maxSilenceMs } from './cluster.ts';
 
 /**
  * What is wrong with this node's own network. A node that is cut off believes what it knew last, and then calls everybody
@@ -15,11 +15,11 @@ import { silenceLimitMs } from './cluster.ts';
  */
 
 /** Pause between two looks; a request gets the state of that moment. */
-const LOOK_INTERVAL_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 /** Who has heard a member so lately has its address, unless that member is on this host: most looks are left out then. */
-const LATELY_MS = 2_000;
-const LOOKS_LEFT_OUT = 5;
+const RECENT_MS = 2_000;
+const SKIPPED_POLLS = 5;
 
 /** Counts datagrams for which this host has no way out. */
 const UNREACHABLE = 'undeliverable:unreachable';
@@ -34,23 +34,23 @@ const OVER = {
   peers: 'this node hears others again',
 } as const satisfies Record<'address' | 'peers', string>;
 
-type OwnNetworkContext = Pick<AgentContext, 'cluster' | 'log' | 'settings' | 'world' | 'history'>;
+type NetworkMonitorContext = Pick<AgentContext, 'cluster' | 'log' | 'settings' | 'world' | 'history'>;
 
 /** Looks after the network of this node, and tells the log what begins and what is over. */
-export class OwnNetwork {
-  readonly #context: OwnNetworkContext;
+export class NetworkMonitor {
+  readonly #context: NetworkMonitorContext;
   readonly #addresses: () => readonly InterfaceAddress[];
   readonly #clock: () => Millis;
   /** What the host had when it last told. */
   #present: readonly InterfaceAddress[] = [];
   /** The interface that had the address when it was last seen. */
-  #home: string | undefined;
+  #lastInterface: string | undefined;
   /** Datagrams without a route when a member was last heard. */
   #lostBefore = 0;
-  #told: NetworkProblems = new Map();
-  #leftOut = 0;
+  #reported: NetworkProblems = new Map();
+  #skipped = 0;
 
-  constructor(context: OwnNetworkContext, addresses = hostAddresses, clock = systemClock) {
+  constructor(context: NetworkMonitorContext, addresses = hostAddresses, clock = systemClock) {
     this.#context = context;
     this.#addresses = addresses;
     this.#clock = clock;
@@ -60,34 +60,34 @@ export class OwnNetwork {
   start(): void {
     for (const { text, next } of bridgeProblems(this.#context, this.#addresses))
       this.#context.log.write('WARN', 'agent', `${text}; ${next}`);
-    this.look();
-    repeat(() => this.glance(), LOOK_INTERVAL_MS, this.#context.cluster.signal);
+    this.check();
+    repeat(() => this.poll(), POLL_INTERVAL_MS, this.#context.cluster.signal);
   }
 
   /** Looks, or mostly not while all seems well: to ask the system would be a twentieth of all that a quiet agent does. */
-  glance(): void {
+  poll(): void {
     const { heardAt = Number.NEGATIVE_INFINITY } = this.#context.cluster.peerHealth();
-    const seemsWell = this.#told.size === 0 && this.#clock() - heardAt <= LATELY_MS;
-    this.#leftOut = seemsWell && this.#leftOut < LOOKS_LEFT_OUT ? this.#leftOut + 1 : 0;
-    if (this.#leftOut === 0) this.look();
+    const seemsWell = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
+    this.#skipped = seemsWell && this.#skipped < SKIPPED_POLLS ? this.#skipped + 1 : 0;
+    if (this.#skipped === 0) this.check();
   }
 
   /** Tells the log what has begun since the last look, and what is over. */
-  look(): void {
+  check(): void {
     const { cluster, log, history } = this.#context;
     if (cluster.state !== 'alive') return;
     const found = this.problems();
     for (const [what, text] of found) {
-      if (this.#told.has(what)) continue;
+      if (this.#reported.has(what)) continue;
       log.write('WARN', 'agent', text);
       history.network(false, text);
     }
-    for (const what of this.#told.keys()) {
+    for (const what of this.#reported.keys()) {
       if (found.has(what)) continue;
       log.write('INFO', 'agent', OVER[what]);
       history.network(true, OVER[what]);
     }
-    this.#told = found;
+    this.#reported = found;
   }
 
   /** What is wrong at this moment; that nobody is heard comes first, for then all else may be out of date. */
@@ -105,11 +105,13 @@ export class OwnNetwork {
     const own = this.#ownAddress();
     const addresses = this.#hostAddresses();
     const found = addresses.find(({ ip }) => sameIp(ipBytes(ip) ?? NO_BYTES, own));
-    if (found !== undefined) this.#home = found.name;
+    if (found !== undefined) this.#lastInterface = found.name;
     // An address that was never seen here is that of a router, or one of the many that loopback has without listing them.
-    if (found !== undefined || this.#home === undefined) return undefined;
-    const isUp = addresses.some(({ name }) => name === this.#home);
-    const why = isUp ? `${this.#home} does not have it any more` : `${this.#home} is down or has no address`;
+    if (found !== undefined || this.#lastInterface === undefined) return undefined;
+    const isUp = addresses.some(({ name }) => name === this.#lastInterface);
+    const why = isUp
+      ? `${this.#lastInterface} does not have it any more`
+      : `${this.#lastInterface} is down or has no address`;
     return `this node has lost its address ${ipText(own)}: ${why}; see 'ip address'`;
   }
 
@@ -142,7 +144,7 @@ export class OwnNetwork {
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
     const silentMs = this.#clock() - (heardAt ?? Number.POSITIVE_INFINITY);
-    if (silentMs <= silenceLimitMs(settings()) || !this.#hasPeers()) {
+    if (silentMs <= maxSilenceMs(settings()) || !this.#hasPeers()) {
       this.#lostBefore = lost;
       return undefined;
     }

@@ -14,13 +14,13 @@ import { repeat } from '../../system/timers.ts';
 import type { AgentContext } from '../context.ts';
 import { oneLine } from '../log/log-flood.ts';
 import { steadyFacts } from './cluster.ts';
-import { GuardMemory } from './guard-memory.ts';
+import { GuardStateFile } from './guard-memory.ts';
 
 /**
  * Variables of the agent that a renderer's commands see: what programs need to run at all. Nothing else is handed down,
  * so that no secret can be.
  */
-const HANDED_DOWN = [
+const INHERITED_VARIABLES = [
   'PATH',
   'HOME',
   'USER',
@@ -84,8 +84,8 @@ export class Renderers {
   }
 
   /** The members may have changed. */
-  poke(): void {
-    for (const runner of this.#runners) runner.poke();
+  wake(): void {
+    for (const runner of this.#runners) runner.wake();
   }
 
   /** Swaps the set: those that stay render anew, removed ones end and leave their files as they are. */
@@ -179,7 +179,7 @@ export class Renderers {
 /** The environment of commands. */
 export function commandEnvironment(env: Environment): Readonly<Record<string, string>> {
   const out: Record<string, string> = { PATH: DEFAULT_PATH };
-  for (const name of HANDED_DOWN) {
+  for (const name of INHERITED_VARIABLES) {
     const value = env[name];
     if (value !== undefined) out[name] = value;
   }
@@ -204,7 +204,7 @@ function renderContext(context: AgentContext, history: RunHistory): RenderContex
     recorder: attemptRecorder(history),
     metrics,
     onHold: (kind, name, text) => recorder.held(kind, name, text),
-    memory: new GuardMemory(context, 'renderer'),
+    memory: new GuardStateFile(context, 'renderer'),
   };
 }
 

@@ -12,7 +12,7 @@ import {
   shareSocket,
 } from '../../rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../system/files.ts';
-import { pause } from '../../system/timers.ts';
+import { sleep } from '../../system/timers.ts';
 import { NO_PORT } from '../config/address.ts';
 import type { AgentContext } from '../context.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
@@ -38,7 +38,7 @@ export async function startRpc(context: AgentContext, backend: RpcBackend): Prom
     tcp = rpcPort(address);
     return await listenAt(context, backend, tcp).catch((error: unknown) => {
       // Only now: the system's table of connections takes longer to read than all else here.
-      if (!isInUse(error) || tcp === undefined || !isTakenByStranger(context, tcp)) throw error;
+      if (!isInUse(error) || tcp === undefined || !isTakenByUntrustedUser(context, tcp)) throw error;
       tcp = undefined;
       return listenAt(context, backend, undefined);
     });
@@ -89,7 +89,7 @@ async function listenAt(
       await server.close();
       throw error;
     }
-    tell(context, 'WARN', `No unix socket: ${messageOf(error)}; trying again every minute`);
+    writeLog(context, 'WARN', `No unix socket: ${messageOf(error)}; trying again every minute`);
     void openLater(context, openSocket);
   }
   return server;
@@ -99,11 +99,11 @@ async function listenAt(
 async function openLater(context: AgentContext, openSocket: () => Promise<void>): Promise<void> {
   const { signal } = context.cluster;
   for (;;) {
-    await pause(RETRY_MS, { signal, ref: false });
+    await sleep(RETRY_MS, { signal, ref: false });
     if (signal.aborted) return;
     try {
       await openSocket();
-      tell(context, 'INFO', 'The unix socket is there now');
+      writeLog(context, 'INFO', 'The unix socket is there now');
       return;
     } catch {
       // Told of at the start.
@@ -112,13 +112,13 @@ async function openLater(context: AgentContext, openSocket: () => Promise<void>)
 }
 
 /** Any user can take a free port. That must not keep an agent of root from starting, which has its socket. */
-function isTakenByStranger(context: AgentContext, tcp: TcpAddress): boolean {
+function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean {
   const { uid } = context.world;
   const user = uid === 0 ? userOfPort({ ip: tcp.host, port: tcp.port }) : 0;
   if (user === undefined || user === 0) return false;
   const where = hostPort({ ip: tcp.host, port: tcp.port });
   const text = `User ${user} listens on the RPC port ${where}: this agent answers through its unix socket alone`;
-  tell(context, 'ERR', `${text}; end that process and restart the agent`);
+  writeLog(context, 'ERR', `${text}; end that process and restart the agent`);
   return true;
 }
 
@@ -130,7 +130,7 @@ function share(context: AgentContext, path: string): void {
     shareSocket(path, gid, config.values.rpc_socket === '');
   } catch (error) {
     const text = `rpc_socket_group '${config.values.rpc_socket_group}' cannot use ${path}: ${messageOf(error)}`;
-    tell(context, 'WARN', `${text}; run the agent as root, or as a member of the group`);
+    writeLog(context, 'WARN', `${text}; run the agent as root, or as a member of the group`);
   }
 }
 
@@ -155,7 +155,7 @@ function listen(
   });
 }
 
-function tell({ log }: AgentContext, level: TraceLevel, message: string): void {
+function writeLog({ log }: AgentContext, level: TraceLevel, message: string): void {
   log.note({ level, source: 'agent.ipc', message });
 }
 

@@ -2,15 +2,15 @@ import { systemRandom } from '../../runtime/system.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { RunningAgent } from '../running.ts';
-import type { AgentWorld } from '../world.ts';
+import type { ProcessHost } from '../world.ts';
 import {
   ABSENT_INTERVAL_MS,
-  ABSENT_SEEKERS,
+  ABSENT_RETRIERS,
   ANCHOR_INTERVAL_MS,
-  FIRST_PAUSE_MS,
+  INITIAL_BACKOFF_MS,
+  rejoinLoop,
   retryJoin,
   type Schedule,
-  seek,
 } from './seek.ts';
 import { expandSources, isSource } from './sources.ts';
 
@@ -21,25 +21,25 @@ import { expandSources, isSource } from './sources.ts';
 
 const chance = systemRandom();
 
-export interface SearchContext {
-  readonly world: AgentWorld;
+export interface DiscoveryContext {
+  readonly world: ProcessHost;
   readonly log: AgentLog;
   /** Ends the search with the run. */
   readonly until: AbortSignal;
 }
 
 /**
- * The addresses that configured join entries stand for now, and those `heard` besides.
+ * The addresses that configured join entries stand for now, and those `discovered` besides.
  *
  * @throws CodedError `ERR_JOIN_SOURCE` when sources were asked and none gave an address
  */
-export async function placesToTry(
+export async function joinAddresses(
   entries: readonly string[],
-  { world, log, until }: SearchContext,
-  heard: readonly string[] = [],
+  { world, log, until }: DiscoveryContext,
+  discovered: readonly string[] = [],
 ): Promise<readonly string[]> {
   const { addresses, problems } = await expandSources(entries, {
-    heard,
+    discovered,
     env: withoutSecrets(world.env),
     signal: until,
   });
@@ -48,17 +48,17 @@ export async function placesToTry(
 }
 
 /** Starts every search the configuration asks for; none of them ends before the run does. */
-export function lookForMembers(agent: RunningAgent, context: SearchContext): void {
+export function startDiscovery(agent: RunningAgent, context: DiscoveryContext): void {
   void joinAndStayJoined(agent, context);
   const { cluster, settings } = agent;
   const { anchors } = settings.config.values;
   if (anchors.length === 0) return;
   // Anchors are wanted always, at a steady pace.
-  void seek({
+  void rejoinLoop({
     ...schedule(context, ANCHOR_INTERVAL_MS, ANCHOR_INTERVAL_MS),
     what: 'anchors',
     wanted: () => cluster.state === 'alive',
-    reach: async () => cluster.reach(await placesToTry(anchors, context)),
+    reach: async () => cluster.reach(await joinAddresses(anchors, context)),
   });
 }
 
@@ -66,7 +66,7 @@ export function lookForMembers(agent: RunningAgent, context: SearchContext): voi
  * `retry_join` until a member answers; from then on every known place is tried whenever the agent is alone. Some members
  * of a cluster also look for configured addresses where no member is: one that was restarted there may know only itself.
  */
-async function joinAndStayJoined(agent: RunningAgent, context: SearchContext): Promise<void> {
+async function joinAndStayJoined(agent: RunningAgent, context: DiscoveryContext): Promise<void> {
   const { cluster, settings } = agent;
   const { values } = settings.config;
   const live = (): number => cluster.peerHealth().live;
@@ -81,13 +81,13 @@ async function joinAndStayJoined(agent: RunningAgent, context: SearchContext): P
   if (later.length > 0) {
     // Plain addresses are tried at the pace Serf has; sources may have news at any moment.
     const pace = later.some(isSource)
-      ? schedule(context, FIRST_PAUSE_MS, intervalMs)
+      ? schedule(context, INITIAL_BACKOFF_MS, intervalMs)
       : { ...schedule(context, intervalMs, intervalMs), random: () => 1 };
     const outcome = await retryJoin({
       ...pace,
       maxAttempts: values.retry_max_attempts,
       replay,
-      join: async () => agent.join(await placesToTry(later, context), replay),
+      join: async () => agent.join(await joinAddresses(later, context), replay),
       isAlone,
     });
     if (outcome === 'gave-up') agent.finish(1);
@@ -95,22 +95,22 @@ async function joinAndStayJoined(agent: RunningAgent, context: SearchContext): P
   }
   const entries = [...new Set([...atStart, ...later])];
   if (entries.length === 0 && values.discover === '') return;
-  void seek({
+  void rejoinLoop({
     ...schedule(context, ABSENT_INTERVAL_MS, ABSENT_INTERVAL_MS),
     what: 'configured members',
     isQuiet: true,
-    wanted: () => isStaying() && !isAlone() && chance.float() * live() < ABSENT_SEEKERS,
-    reach: async () => cluster.reach(await placesToTry(entries, context)),
+    wanted: () => isStaying() && !isAlone() && chance.float() * live() < ABSENT_RETRIERS,
+    reach: async () => cluster.reach(await joinAddresses(entries, context)),
   });
-  await seek({
-    ...schedule(context, FIRST_PAUSE_MS, intervalMs),
+  await rejoinLoop({
+    ...schedule(context, INITIAL_BACKOFF_MS, intervalMs),
     what: 'members',
     wanted: () => isStaying() && isAlone(),
-    reach: async () => cluster.reach(await placesToTry(entries, context, agent.heardNearby())),
+    reach: async () => cluster.reach(await joinAddresses(entries, context, agent.mdnsPeers())),
   });
 }
 
-function schedule({ world, log, until }: SearchContext, firstMs: number, capMs: number): Schedule {
+function schedule({ world, log, until }: DiscoveryContext, firstMs: number, capMs: number): Schedule {
   return {
     firstMs,
     capMs,
@@ -122,6 +122,6 @@ function schedule({ world, log, until }: SearchContext, firstMs: number, capMs: 
 }
 
 /** The agent's environment as commands may see it. */
-function withoutSecrets(env: AgentWorld['env']): AgentWorld['env'] {
+function withoutSecrets(env: ProcessHost['env']): ProcessHost['env'] {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_NAMES.includes(name)));
 }

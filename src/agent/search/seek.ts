@@ -8,11 +8,11 @@ import type { ReachReport } from '../../runtime/network/join-failures.ts';
 /** Pause between two looks for anchors: soon enough to heal within a minute, and no burden when one is gone. */
 export const ANCHOR_INTERVAL_MS = 30_000;
 /** First pause of an agent that finds itself alone; each is twice the one before, up to a cap. */
-export const FIRST_PAUSE_MS = 1_000;
+export const INITIAL_BACKOFF_MS = 1_000;
 /** Pause between two looks at configured addresses without a live member, while there are other members. */
 export const ABSENT_INTERVAL_MS = 10_000;
 /** How many members of a cluster look for them in that time, on average: enough to miss none, whatever its size. */
-export const ABSENT_SEEKERS = 4;
+export const ABSENT_RETRIERS = 4;
 /** How often an reeve checks whether members have to be looked for by now. */
 export const IDLE_CHECK_MS = 5_000;
 
@@ -56,7 +56,7 @@ export function backoffMs(attempt: number, firstMs: number, capMs: number, chanc
   return Math.round(whole * (0.5 + chance / 2));
 }
 
-export interface SeekOptions extends Schedule {
+export interface RejoinOptions extends Schedule {
   /** What is looked for, for the log. */
   readonly what: string;
   /** False while no member has to be looked for. */
@@ -68,17 +68,17 @@ export interface SeekOptions extends Schedule {
 }
 
 /** Looks for members that should be there, until the signal aborts. Only what changes is told at INFO. */
-export async function seek(options: SeekOptions): Promise<void> {
+export async function rejoinLoop(options: RejoinOptions): Promise<void> {
   const { what, wanted, reach, log, signal, isQuiet = false } = options;
-  let told = '';
+  let lastLogged = '';
   await keepTrying(options, wanted, async (number) => {
-    if (number === 1) told = '';
+    if (number === 1) lastLogged = '';
     try {
       const { missing, contacted } = await reach();
       const text = [...missing].sort().join(', ');
-      if (text !== '') log(isQuiet || text === told ? 'DEBUG' : 'INFO', `looking for ${what}: ${text}`);
+      if (text !== '') log(isQuiet || text === lastLogged ? 'DEBUG' : 'INFO', `looking for ${what}: ${text}`);
       if (contacted > 0) log('INFO', `reached ${contacted} of ${what}`);
-      told = text;
+      lastLogged = text;
     } catch (error) {
       if (!signal.aborted) log('WARN', `cannot look for ${what}: ${messageOf(error)}`);
     }

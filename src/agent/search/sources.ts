@@ -14,7 +14,7 @@ import { decodeText } from '../../system/decode-text.ts';
 import { codeOf } from '../../system/errors.ts';
 import type { Environment } from '../../system/programs.ts';
 import { type ProgramEnd, runProgram } from '../../system/programs.ts';
-import { commandMistake } from '../../system/scripts/script-mistakes.ts';
+import { diagnoseCommand } from '../../system/scripts/script-mistakes.ts';
 import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
 
 /** Where join addresses come from besides being written out. Each is looked up anew for every attempt. */
@@ -25,7 +25,7 @@ type Scheme = (typeof SCHEMES)[number];
 export interface SourceOptions {
   readonly signal: AbortSignal;
   /** Addresses that are known already, such as those heard by multicast DNS. */
-  readonly heard?: readonly string[];
+  readonly discovered?: readonly string[];
   /** Environment of commands. */
   readonly env: Environment;
   /** Finds SRV records; absent, the name servers of the system do. */
@@ -59,7 +59,7 @@ export async function expandSources(entries: readonly string[], options: SourceO
       : `Failed to get join addresses from ${entry}: ${messageOf(result.reason)}`;
   });
   const named = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-  const found = [...named, ...(options.heard ?? [])];
+  const found = [...named, ...(options.discovered ?? [])];
   if (found.length === 0 && problems.length > 0) throw new CodedError('ERR_JOIN_SOURCE', problems.join('; '));
   return { addresses: [...new Set(found)].slice(0, MAX_JOIN_ENTRIES), problems };
 }
@@ -207,9 +207,9 @@ function failureOf(
   if (exit.type === 'error') return exit.message;
   if (exit.type === 'code' && exit.code === 0) return undefined;
   const how = exit.type === 'signal' ? `signal ${exit.signal}` : `exit code ${exit.code}`;
-  const mistake = exit.type === 'code' ? commandMistake(command, exit.code) : undefined;
-  const said = [stderr.trim().slice(-ERROR_TAIL_CHARS), mistake ?? '']
+  const hint = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
+  const details = [stderr.trim().slice(-ERROR_TAIL_CHARS), hint ?? '']
     .filter((text) => text !== '')
     .join('; ');
-  return `it ended with ${how}${said && `: ${said}`}`;
+  return `it ended with ${how}${details && `: ${details}`}`;
 }

@@ -26,7 +26,9 @@ const DIFFERENCES: readonly (readonly [words: string, what: string, next: string
 ];
 
 /** One problem for each way in which others differ; none while another member is alive. */
-export function strangersFound(cluster: Pick<Cluster, 'members' | 'joinFailures'>): readonly HealthProblem[] {
+export function incompatiblePeers(
+  cluster: Pick<Cluster, 'members' | 'joinFailures'>,
+): readonly HealthProblem[] {
   if (cluster.members().filter(({ status }) => status === 'alive').length > 1) return [];
   const failures = cluster.joinFailures();
   return DIFFERENCES.flatMap(([words, what, next]): HealthProblem[] => {

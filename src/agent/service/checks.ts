@@ -60,7 +60,7 @@ export class AgentChecks {
           }
         },
         onVerdict: (name, verdict, text) => this.#changed(name, verdict, text),
-        onLook: (spec, { verdict, text, output, at }) => {
+        onRun: (spec, { verdict, text, output, at }) => {
           const outcome = {
             ok: verdict !== 'failing',
             exit: text,

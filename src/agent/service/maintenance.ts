@@ -32,7 +32,7 @@ export function maintenanceOf(
       keep: (kept) => tags.keep('maint', kept),
       flush: () => tags.flush(),
     },
-    tell(text, by) {
+    notify(text, by) {
       log.write('INFO', 'agent', oneLine(`Maintenance ${text}`));
       history.maint(text, by);
     },
@@ -51,7 +51,7 @@ export async function answerMaint(
   maintenance: Maintenance,
   { id, payload, sourceNode }: QueryEvent,
 ): Promise<void> {
-  const carryOut = async (): Promise<MaintAnswer> => {
+  const execute = async (): Promise<MaintAnswer> => {
     if (!settings().config.values.remote_maint) {
       return {
         error:
@@ -62,7 +62,7 @@ export async function answerMaint(
     if (request === undefined) return { error: 'it does not understand the question' };
     return { record: await maintenance.set({ ...request, by: `${request.by} at ${sourceNode}` }) };
   };
-  const answer = await carryOut().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
+  const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
   const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';
   log.write('INFO', 'agent', oneLine(`Maintenance asked for by ${sourceNode}: ${outcome}`));
   try {

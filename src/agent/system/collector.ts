@@ -3,32 +3,32 @@ import { runInNewContext } from 'node:vm';
 import { repeat } from '../../system/timers.ts';
 
 /** How often it looks whether the process has become quiet. */
-const LOOK_MS = 5000;
+const POLL_INTERVAL_MS = 5000;
 
 /** Processor time between two looks, above which the process is at work: 3 %. */
 const BUSY_MS = 150;
 
 /** The least work that leaves enough behind. */
-const WORTH_MS = 500;
+const MIN_WORK_MS = 500;
 
 /** To learn of so many members leaves enough behind, however fast it went. With fewer, V8's own collection is enough. */
-const WORTH_MEMBERS = 300;
+const MIN_NEW_MEMBERS = 300;
 
 /** Work costs at most a tenth more for what is done after it. */
-const WORTH_OF_COST = 10;
+const WORK_TO_GC_RATIO = 10;
 
 /**
  * Has the garbage collected once after each busy time, and after a large cluster was joined. V8 looks for it when it needs room: a
  * process that was busy and is quiet would stay as large as it has become for days.
  */
-export class Collector {
+export class IdleGc {
   readonly #collect: () => void;
   readonly #cpuMs: () => number;
   readonly #members: () => number;
   #seenMs: number;
   #workedMs = 0;
   #isLarge = false;
-  #worthMs = WORTH_MS;
+  #minWorkMs = MIN_WORK_MS;
 
   /**
    * @param collect collects all garbage
@@ -43,28 +43,28 @@ export class Collector {
   }
 
   /** To be called every five seconds. */
-  look(): void {
+  poll(): void {
     const now = this.#cpuMs();
     const spent = now - this.#seenMs;
     this.#seenMs = now;
-    if (!this.#isLarge && this.#members() >= WORTH_MEMBERS) {
+    if (!this.#isLarge && this.#members() >= MIN_NEW_MEMBERS) {
       this.#isLarge = true;
-      this.#worthMs = 0;
+      this.#minWorkMs = 0;
     }
     if (spent > BUSY_MS) {
       this.#workedMs += spent;
-    } else if (this.#workedMs >= this.#worthMs) {
+    } else if (this.#workedMs >= this.#minWorkMs) {
       this.#collect();
       this.#seenMs = this.#cpuMs();
       this.#workedMs = 0;
-      this.#worthMs = Math.max(WORTH_MS, WORTH_OF_COST * (this.#seenMs - now));
+      this.#minWorkMs = Math.max(MIN_WORK_MS, WORK_TO_GC_RATIO * (this.#seenMs - now));
     }
   }
 }
 
 /** Collects the garbage of this process whenever it has become quiet, until the abort. */
 export function collectWhenQuiet(members: () => number, until: AbortSignal): void {
-  const collector = new Collector(
+  const collector = new IdleGc(
     collectAll,
     () => {
       const { user, system } = process.cpuUsage();
@@ -72,7 +72,7 @@ export function collectWhenQuiet(members: () => number, until: AbortSignal): voi
     },
     members,
   );
-  repeat(() => collector.look(), LOOK_MS, until);
+  repeat(() => collector.poll(), POLL_INTERVAL_MS, until);
 }
 
 /**

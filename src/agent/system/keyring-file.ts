@@ -44,8 +44,8 @@ function parse(path: string): JsonNode {
   }
   if (file === undefined) throw failure(`stat ${path}: no such file or directory`);
   const { bytes, stats } = file;
-  const fault = openToAll(path, stats);
-  if (fault !== undefined) throw failure(`Keyring file ${fault}`);
+  const problem = openToAll(path, stats);
+  if (problem !== undefined) throw failure(`Keyring file ${problem}`);
   return attempt(`Failed to decode keyring file: ${path}`, () => parseWholeJson(decodeText(bytes)));
 }
 

@@ -14,18 +14,18 @@ export function sandboxHints(
 ): (printed: string) => string | undefined {
   // systemd gives it to every service.
   if (env['INVOCATION_ID'] === undefined) return () => undefined;
-  const told = new Set<string>();
+  const reported = new Set<string>();
   return (printed) => {
     const found = READ_ONLY.exec(printed);
     if (found === null) return undefined;
     const folder = found[1] === undefined ? 'FOLDER' : dirname(found[1]);
     const hint = `the sandbox of the service keeps scripts from writing there: write to /var/lib/reeve, or run 'systemctl edit reeve', add [Service] and ReadWritePaths=${folder}, and restart it`;
-    if (!told.has(folder) && told.size < MOST_FOLDERS) {
-      told.add(folder);
+    if (!reported.has(folder) && reported.size < MAX_FOLDERS) {
+      reported.add(folder);
       warn(`A handler met a read-only file system: ${hint}`);
     }
     return `reeve: ${hint}`;
   };
 }
 
-const MOST_FOLDERS = 100;
+const MAX_FOLDERS = 100;

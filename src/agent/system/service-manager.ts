@@ -1,5 +1,5 @@
 import { runProgram } from '../../system/programs.ts';
-import { pause, repeat } from '../../system/timers.ts';
+import { repeat, sleep } from '../../system/timers.ts';
 
 /**
  * Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so `systemd-notify`
@@ -66,9 +66,9 @@ export class ServiceManager {
   /**
    * Reports readiness, and pings the watchdog until the abort.
    *
-   * @param onTrouble called when systemd could not be notified
+   * @param onError called when systemd could not be notified
    */
-  async ready(onTrouble: (text: string) => void, until: AbortSignal): Promise<void> {
+  async ready(onError: (text: string) => void, until: AbortSignal): Promise<void> {
     const { retryMs = RETRY_MS } = this.#options;
     const delivery = await this.#delivery();
     const periodMs = this.periodMs(delivery);
@@ -81,12 +81,12 @@ export class ServiceManager {
       if (error === undefined && delivery === 'reliable') return;
       if (error !== undefined) failures += 1;
       if (failures === MAX_READY_ATTEMPTS.reliable) {
-        onTrouble(
+        onError(
           `Cannot notify systemd that the agent is ready: ${error}. systemd may stop the agent after TimeoutStartSec. Fix the command, or set Type=simple and WatchdogSec=0 in the unit.`,
         );
         return;
       }
-      await pause(retryMs * attempt, { signal: until, ref: false });
+      await sleep(retryMs * attempt, { signal: until, ref: false });
     }
   }
 

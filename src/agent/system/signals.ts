@@ -16,7 +16,7 @@ export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGQUIT';
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const satisfies readonly AgentSignal[];
 
 /** Asks for the figures. It decides nothing, so it never counts as the further signal that ends a leave. */
-const FIGURES_SIGNAL = 'SIGUSR1';
+const METRICS_SIGNAL = 'SIGUSR1';
 
 /** These say nothing to Serf, and would end Node.js. */
 const IGNORED = ['SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU', 'SIGIO', 'SIGPWR'] as const;
@@ -28,14 +28,14 @@ export interface SignalSource {
   /** The oldest signal that waits. */
   take(): AgentSignal | undefined;
   /** Sets what shows the figures when they are asked for; until then nothing does. */
-  onFigures(show: () => void): void;
+  onDumpMetrics(show: () => void): void;
 }
 
 /** A first-in-first-out of signals. */
 export class SignalQueue implements SignalSource {
   readonly #pending: AgentSignal[] = [];
   #waiting: (() => void)[] = [];
-  #showFigures: () => void = () => undefined;
+  #dumpMetrics: () => void = () => undefined;
 
   /** One reload that waits reads what the next one would, and must not take the place of an INT or TERM. */
   push(signal: AgentSignal): void {
@@ -55,13 +55,13 @@ export class SignalQueue implements SignalSource {
     return this.#pending.shift();
   }
 
-  onFigures(show: () => void): void {
-    this.#showFigures = show;
+  onDumpMetrics(show: () => void): void {
+    this.#dumpMetrics = show;
   }
 
   /** Somebody asks for the figures. */
-  askForFigures(): void {
-    this.#showFigures();
+  requestMetrics(): void {
+    this.#dumpMetrics();
   }
 }
 
@@ -70,7 +70,7 @@ export function processSignals(signal: AbortSignal): SignalSource {
   const queue = new SignalQueue();
   const listeners = new Map<NodeJS.Signals, () => void>([
     ...SIGNALS.map((name) => [name, () => queue.push(name)] as const),
-    [FIGURES_SIGNAL, () => queue.askForFigures()],
+    [METRICS_SIGNAL, () => queue.requestMetrics()],
     ...IGNORED.map((name) => [name, () => undefined] as const),
   ]);
   for (const [name, listener] of listeners) process.on(name, listener);
@@ -103,7 +103,7 @@ export interface SupervisorOptions {
 /** Waits for the end of the agent and returns its exit code. The caller shuts everything down. */
 export async function supervise(options: SupervisorOptions): Promise<number> {
   const { ui, signals } = options;
-  signals.onFigures(options.dumpMetrics);
+  signals.onDumpMetrics(options.dumpMetrics);
   for (;;) {
     const code = await Promise.race([signals.arrived(), options.ended]);
     if (code !== undefined) return code;
@@ -135,9 +135,9 @@ async function leaveGracefully(options: SupervisorOptions): Promise<number> {
       return new Promise<number>(() => undefined);
     },
   );
-  const impatient = options.signals.arrived().then(() => 1);
+  const secondSignal = options.signals.arrived().then(() => 1);
   const late = options.sleep(GRACEFUL_TIMEOUT_MS).then(() => 1);
-  const code = await Promise.race([left, options.ended, impatient, late]);
+  const code = await Promise.race([left, options.ended, secondSignal, late]);
   over = true;
   return code;
 }

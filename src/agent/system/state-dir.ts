@@ -3,7 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import { codeOf } from '../../system/errors.ts';
 import { makePrivateDirectory } from '../../system/files.ts';
 import { holderOf, type Lock, lockFile } from '../../system/lock.ts';
-import { refusePassersBy } from '../../system/place.ts';
+import { refuseUntrustedPath } from '../../system/place.ts';
 import { repeat } from '../../system/timers.ts';
 import { fileErrorText } from '../config/read/file.ts';
 import { commandOf } from './processes.ts';
@@ -46,7 +46,7 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
 
 async function lockNow(path: string, file: string): Promise<Lock> {
   makePrivateDirectory(path);
-  refusePassersBy(path);
+  refuseUntrustedPath(path);
   const lock = await lockFile(file, path, 0);
   if (lock !== undefined) return lock;
   throw new CodedError(

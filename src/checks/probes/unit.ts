@@ -4,7 +4,7 @@ import type { CheckSpec } from '../spec.ts';
 import { OUTPUT_BYTES } from './network.ts';
 
 /** States of a unit that serves. */
-const WELL = ['active', 'reloading', 'refreshing'];
+const HEALTHY_STATES = ['active', 'reloading', 'refreshing'];
 
 /** Whether a unit of systemd is active. */
 export async function unitProbe(
@@ -20,13 +20,13 @@ export async function unitProbe(
     signal,
     keepBytes: OUTPUT_BYTES,
   });
-  const said = stderr.trimEnd().split('\n').at(-1) || exitText(exit);
-  const failed = exitText(exit) === undefined ? undefined : said;
-  const trouble = why === 'finished' ? failed : `no answer from systemd within ${timeoutMs / 1_000}s`;
-  if (trouble !== undefined) return { verdict: 'failing', text: trouble, output: stderr };
+  const lastLine = stderr.trimEnd().split('\n').at(-1) || exitText(exit);
+  const failed = exitText(exit) === undefined ? undefined : lastLine;
+  const error = why === 'finished' ? failed : `no answer from systemd within ${timeoutMs / 1_000}s`;
+  if (error !== undefined) return { verdict: 'failing', text: error, output: stderr };
   const facts = new Map(stdout.split('\n').map((line) => line.split('=', 2) as [string, string]));
   const state = facts.get('ActiveState') ?? '';
   const text =
     facts.get('LoadState') === 'not-found' ? 'there is no such unit' : `${state} (${facts.get('SubState')})`;
-  return { verdict: WELL.includes(state) ? 'passing' : 'failing', text, output: '' };
+  return { verdict: HEALTHY_STATES.includes(state) ? 'passing' : 'failing', text, output: '' };
 }

@@ -12,13 +12,13 @@ import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { columns, goJson, type Json, sortedByBytes } from '../format.ts';
 import { nameText } from '../style.ts';
 
-interface Words {
+interface Messages {
   readonly start: string;
   readonly done: string;
   readonly error: string;
 }
 
-const WORDS = {
+const MESSAGES = {
   install: {
     start: 'Installing key on all members...',
     done: 'Successfully installed key!',
@@ -39,7 +39,7 @@ const WORDS = {
     done: 'Keys gathered, listing cluster keys...',
     error: 'Failed to gather member keys',
   },
-} as const satisfies Record<KeyRequest['action'], Words>;
+} as const satisfies Record<KeyRequest['action'], Messages>;
 
 /** `keys` (agent.md 15.6): changes the keyring of every member at once. */
 export const command = defineCommand({
@@ -86,13 +86,14 @@ export const command = defineCommand({
     const json = outputFormat(flags) === 'json';
     if (json && request.action !== 'list') throw usageError('-format=json goes with -list only.');
     return withAgent(context, flags, async (client) => {
-      const words = WORDS[request.action];
-      if (!json) context.out.line(`==> ${words.start}`);
-      const report = await explained(words.error, client.keys(request));
+      const messages = MESSAGES[request.action];
+      if (!json) context.out.line(`==> ${messages.start}`);
+      const report = await explained(messages.error, client.keys(request));
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
-      if (report.error !== undefined) throw reportFailure(report, `${words.error}: ${report.error}`, context);
-      succeed(request, report, words, context);
+      if (report.error !== undefined)
+        throw reportFailure(report, `${messages.error}: ${report.error}`, context);
+      succeed(request, report, messages, context);
       return EXIT.ok;
     });
   },
@@ -105,10 +106,10 @@ function reportJson({ keys, messages, numNodes, numResp, numErr }: KeyReport): J
 function succeed(
   request: KeyRequest,
   report: KeyReport,
-  words: Words,
+  messages: Messages,
   { out, screen }: CommandContext,
 ): void {
-  out.line(`==> ${words.done}`);
+  out.line(`==> ${messages.done}`);
   const warned = new Map<string, string[]>();
   for (const [node, message] of sortedByBytes(report.messages)) {
     warned.set(message, [...(warned.get(message) ?? []), nameText(node, screen)]);

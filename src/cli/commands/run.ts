@@ -1,7 +1,7 @@
 import { FILE_FLAGS } from '../../agent/config/read/flags.ts';
 import type { KeySpec } from '../../agent/config/table/spec.ts';
 import { CONFIG_KEYS, groupOf, specOf } from '../../agent/config/table/table.ts';
-import { processWorld } from '../../agent/world.ts';
+import { processHost } from '../../agent/world.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { defineCommand } from '../command.ts';
 import { pageFiles } from '../entry.ts';
@@ -29,7 +29,7 @@ export const command = defineCommand({
   handler: async ({ _: args }, { out }, given) => {
     if (args.length > 0) out.error(`==> Warning: ignored, as they follow an argument: ${args.join(' ')}`);
     const { runAgent } = await import('../../agent/agent.ts');
-    return runAgent(given, processWorld(pageFiles));
+    return runAgent(given, processHost(pageFiles));
   },
 });
 

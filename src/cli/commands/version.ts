@@ -8,7 +8,7 @@ const SERF_VERSION = '0.9.4';
 
 /** Serf's agent protocol: the newest version this program speaks, and the oldest it understands. */
 const AGENT_PROTOCOL = 5;
-const AGENT_PROTOCOL_MIN = 2;
+const MIN_AGENT_PROTOCOL = 2;
 
 /** `version`: works without an agent. */
 export const command = defineCommand({
@@ -22,13 +22,13 @@ export const command = defineCommand({
   builder: { ...FORMAT_FLAGS },
   handler: async (flags, { out, program, screen }) => {
     if (outputFormat(flags) === 'json') {
-      const protocol = { max: AGENT_PROTOCOL, min: AGENT_PROTOCOL_MIN };
+      const protocol = { max: AGENT_PROTOCOL, min: MIN_AGENT_PROTOCOL };
       out.line(goJson({ name: 'reeve', version: VERSION, protocol, node: process.versions.node }));
       return EXIT.ok;
     }
     const isSerf = program === 'serf';
     out.line(isSerf ? `Serf v${SERF_VERSION}` : `reeve v${VERSION}`);
-    out.line(`Agent Protocol: ${AGENT_PROTOCOL} (Understands back to: ${AGENT_PROTOCOL_MIN})`);
+    out.line(`Agent Protocol: ${AGENT_PROTOCOL} (Understands back to: ${MIN_AGENT_PROTOCOL})`);
     if (isSerf && screen.interactive) out.line(`This is reeve v${VERSION}, called serf.`);
     return EXIT.ok;
   },

@@ -6,22 +6,22 @@ import { handlerInput } from './stdin.ts';
 export interface DutyCall {
   /** The duty's. */
   readonly name: string;
-  readonly news: 'acquired' | 'lost';
+  readonly transition: 'acquired' | 'lost';
   /** 0: this node never had it. */
   readonly epoch: number;
   readonly self: MemberInfo;
 }
 
 /** What the program of a duty is given: variables, and a line on standard input. */
-export function dutyWork({ name, news, epoch, self }: DutyCall) {
+export function dutyWork({ name, transition, epoch, self }: DutyCall) {
   return {
     input: handlerInput({ type: 'member-update', members: [self] }),
     about: new Map([
-      ['SERF_EVENT', `duty-${news}`],
+      ['SERF_EVENT', `duty-${transition}`],
       ['REEVE_DUTY', name],
       ['REEVE_DUTY_EPOCH', epoch === 0 ? '' : String(epoch)],
       ['REEVE_SELF_ADDR', ipText(self.addr) ?? ''],
     ]),
-    subject: `duty-${news}`,
+    subject: `duty-${transition}`,
   };
 }

@@ -54,7 +54,7 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
         retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
       },
       concerns: (event) => spec.filters.filter((filter) => matches(filter, event)).map(() => event),
-      run: (job) => startInTurn(job.event, (earlier) => start(spec, job, parts, earlier)),
+      run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier)),
       environment: (event) =>
         handlerEnvironment(event, { inherited: {}, secretNames: [], self: context.self() }),
     },
@@ -74,7 +74,7 @@ const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
 const EARLIER_WAIT_MS = 250;
 
 /** Starts a run, and gives it the end of the runs before it on the same query. */
-function startInTurn(
+function startInOrder(
   event: ClusterEvent,
   begin: (earlier: Promise<unknown> | undefined) => Promise<HandlerRun>,
 ): Promise<HandlerRun> {

@@ -2,20 +2,20 @@ import { NO_BYTES } from '../../base/bytes.ts';
 import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { HandlerStatus, RunCause } from '../../events/runs.ts';
-import { pause } from '../../system/timers.ts';
+import { sleep } from '../../system/timers.ts';
 import type { HandlerRun, RunOutcome } from '../context.ts';
 import { handlerInput } from '../input/stdin.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import {
+  type DryRun,
   type HandlerUnit,
   notConcerned,
-  type Rehearsal,
   recordedRun,
   type UnitParts,
   type UnitSpec,
 } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
-import { pauseAfter, triesAgain } from './retry.ts';
+import { backoffAfter, triesAgain } from './retry.ts';
 
 /** One event for one handler. */
 export interface Job {
@@ -47,7 +47,7 @@ export class EventUnit implements HandlerUnit {
   readonly #waiting: Ring<Job>;
   readonly #running = new Set<HandlerRun>();
   /** What fails after its abort has failed. */
-  readonly #ending = new AbortController();
+  readonly #abortController = new AbortController();
   #workers = 0;
   #idle: (() => void)[] = [];
   #runs = 0;
@@ -86,7 +86,7 @@ export class EventUnit implements HandlerUnit {
     return new Promise((settled) => this.#push({ event, cause, settled }));
   }
 
-  rehearse(event: ClusterEvent | undefined): Rehearsal {
+  dryRun(event: ClusterEvent | undefined): DryRun {
     const parts = event === undefined ? [] : this.#work.concerns(event);
     const [first] = parts;
     if (first === undefined) {
@@ -115,11 +115,11 @@ export class EventUnit implements HandlerUnit {
     for (let job = this.#waiting.shift(); job !== undefined; job = this.#waiting.shift()) {
       job.settled?.(undefined);
     }
-    this.#ending.abort();
+    this.#abortController.abort();
   }
 
   stop(graceMs: number): void {
-    this.#ending.abort();
+    this.#abortController.abort();
     for (const run of this.#running) run.stop(graceMs);
   }
 
@@ -132,13 +132,13 @@ export class EventUnit implements HandlerUnit {
       this.#dropped += 1;
       lost.settled?.(undefined);
     }
-    if (this.#workers < concurrency) void this.#workOff();
+    if (this.#workers < concurrency) void this.#drain();
   }
 
-  async #workOff(): Promise<void> {
+  async #drain(): Promise<void> {
     this.#workers += 1;
     for (let job = this.#waiting.shift(); job !== undefined; job = this.#waiting.shift()) {
-      await this.#carryOut(job);
+      await this.#execute(job);
     }
     this.#workers -= 1;
     if (this.#workers > 0) return;
@@ -146,9 +146,9 @@ export class EventUnit implements HandlerUnit {
     this.#backlog.caughtUp();
   }
 
-  async #carryOut(job: Job): Promise<void> {
+  async #execute(job: Job): Promise<void> {
     const { name, retry } = this.spec;
-    const { signal } = this.#ending;
+    const { signal } = this.#abortController;
     let outcome: RunOutcome;
     for (let attempt = 1; ; attempt += 1) {
       const start = { handler: name, cause: job.cause, attempt, about: job.event };
@@ -159,7 +159,7 @@ export class EventUnit implements HandlerUnit {
       this.#runs += 1;
       if (!outcome.ok) this.#failures += 1;
       if (outcome.ok || signal.aborted || !triesAgain(attempt, retry)) break;
-      await pause(pauseAfter(attempt, retry, Math.random()), { signal });
+      await sleep(backoffAfter(attempt, retry, Math.random()), { signal });
       if (signal.aborted) break;
     }
     job.settled?.(outcome);

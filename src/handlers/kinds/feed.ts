@@ -68,7 +68,7 @@ export class Feed {
     // Without acknowledgements a line written is delivered.
     if (acknowledge) this.#inFlight.set(sent.id, sent);
     else this.counts.delivered += 1;
-    if (sent.event.type === 'query') this.#noteQuery(sent.id, sent.event.id);
+    if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
     const again = sent.attempt === 1 ? {} : { attempt: sent.attempt };
     return `${jsonText({ id: sent.id, ...eventJson(sent.event), ...again })}\n`;
   }
@@ -115,7 +115,7 @@ export class Feed {
     return { id: this.#lastId, event, attempt: 1 };
   }
 
-  #noteQuery(id: number, handle: number): void {
+  #trackQuery(id: number, handle: number): void {
     this.#queries.set(id, handle);
     if (this.#queries.size <= MAX_OPEN_QUERIES) return;
     const [oldest] = this.#queries.keys();

@@ -4,17 +4,17 @@ import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import type { HandlerStatus } from '../../events/runs.ts';
 import { exitText } from '../../system/programs.ts';
-import { pause, startTimer, type Timer } from '../../system/timers.ts';
+import { sleep, startTimer, type Timer } from '../../system/timers.ts';
 import { type HandlerRun, plainOutcome, type RunOutcome } from '../context.ts';
 import { selectEvent } from '../input/selection.ts';
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../process/program.ts';
 import { ScriptProcess } from '../process/script.ts';
 import { eventJson } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { type HandlerUnit, notConcerned, type Rehearsal, recordedRun, type UnitParts } from '../unit.ts';
+import { type DryRun, type HandlerUnit, notConcerned, recordedRun, type UnitParts } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
 import { acknowledgementIn, Feed, lineSplitter } from './feed.ts';
-import { pauseAfter } from './retry.ts';
+import { backoffAfter } from './retry.ts';
 
 /** Lines are gathered up to this size, for few system calls. */
 const BATCH_CHARACTERS = 65_536;
@@ -31,14 +31,14 @@ export class PersistentUnit implements HandlerUnit {
   readonly #backlog: BacklogNotice;
   readonly #ended: Promise<void>;
   #process: ScriptProcess | undefined;
-  #endPause: () => void = () => {};
+  #cancelBackoff: () => void = () => {};
   #pumping = false;
   #finishing = false;
   /** Set when the process is to end: what is left of its time. */
   #graceMs: number | undefined;
   #starts = 0;
   #failures = 0;
-  #toldStray = false;
+  #hasLoggedStray = false;
   /** Runs while the process owes something; it had delivered so much when that began. */
   #watchdog: Timer | undefined;
   #deliveredBefore = 0;
@@ -76,14 +76,14 @@ export class PersistentUnit implements HandlerUnit {
   /** With an event it is handed to the process; without one the process is started anew. */
   again(event: ClusterEvent | undefined): Promise<RunOutcome | undefined> {
     if (event === undefined) {
-      this.#endProcess(this.spec.stopGraceMs);
+      this.#stopProcess(this.spec.stopGraceMs);
       return Promise.resolve(plainOutcome(true, 'the process is started again'));
     }
     this.#take(event);
     return Promise.resolve(plainOutcome(true, `handed to the process (${describeEvent(event)})`));
   }
 
-  rehearse(event: ClusterEvent | undefined): Rehearsal {
+  dryRun(event: ClusterEvent | undefined): DryRun {
     const self = this.#parts.context.self().name;
     const part =
       event === undefined ? undefined : selectEvent(this.spec.filters, this.spec.members, event, self);
@@ -112,11 +112,11 @@ export class PersistentUnit implements HandlerUnit {
   stop(graceMs: number): void {
     this.#finishing = true;
     this.#graceMs = graceMs;
-    this.#endProcess(graceMs);
+    this.#stopProcess(graceMs);
   }
 
-  #endProcess(graceMs: number): void {
-    this.#endPause();
+  #stopProcess(graceMs: number): void {
+    this.#cancelBackoff();
     this.#process?.input?.end();
     this.#process?.stop(graceMs);
   }
@@ -139,7 +139,7 @@ export class PersistentUnit implements HandlerUnit {
       const wasUseful = this.spec.acknowledge && this.#feed.counts.delivered > deliveredBefore;
       failures = wasGood || wasUseful ? 1 : failures + 1;
       if (!outcome.ok) this.#failures += 1;
-      await this.#pause(outcome, pauseAfter(failures, this.spec.retry, Math.random()));
+      await this.#backOff(outcome, backoffAfter(failures, this.spec.retry, Math.random()));
     }
   }
 
@@ -157,16 +157,16 @@ export class PersistentUnit implements HandlerUnit {
     return this.#graceMs !== undefined || (this.#finishing && this.#starts > 0 && this.#feed.queued === 0);
   }
 
-  async #pause(outcome: RunOutcome, ms: number): Promise<void> {
+  async #backOff(outcome: RunOutcome, ms: number): Promise<void> {
     if (this.#graceMs !== undefined) return;
     this.#parts.context.log(
       'WARN',
       `Handler '${this.spec.name}' has ended (${outcome.exit}${lastLine(outcome.errors)}), started again in ${(ms / 1000).toFixed(1)}s`,
     );
     const pausing = new AbortController();
-    this.#endPause = () => pausing.abort();
-    await pause(ms, { signal: pausing.signal });
-    this.#endPause = () => {};
+    this.#cancelBackoff = () => pausing.abort();
+    await sleep(ms, { signal: pausing.signal });
+    this.#cancelBackoff = () => {};
   }
 
   #runOnce(): HandlerRun {
@@ -187,7 +187,7 @@ export class PersistentUnit implements HandlerUnit {
       launch,
       timeoutMs: 0,
       termGraceMs: 0,
-      onOutput: lineSplitter((line) => this.#heard(line)),
+      onOutput: lineSplitter((line) => this.#receiveLine(line)),
     });
     process.input?.on('drain', () => this.#pump());
     this.#process = process;
@@ -214,7 +214,7 @@ export class PersistentUnit implements HandlerUnit {
   #pump(): void {
     const process = this.#process;
     if (process === undefined) {
-      if (this.#finishing && this.#feed.queued === 0) this.#endPause();
+      if (this.#finishing && this.#feed.queued === 0) this.#cancelBackoff();
       return;
     }
     let more = true;
@@ -248,10 +248,10 @@ export class PersistentUnit implements HandlerUnit {
     this.#watchdog = undefined;
     this.#deliveredBefore = delivered;
     const { timeoutMs } = this.spec;
-    if (owes && timeoutMs > 0) this.#watchdog = startTimer(() => this.#endHung(), timeoutMs).unref();
+    if (owes && timeoutMs > 0) this.#watchdog = startTimer(() => this.#killHung(), timeoutMs).unref();
   }
 
-  #endHung(): void {
+  #killHung(): void {
     const { timeoutMs, stopGraceMs } = this.spec;
     this.#parts.context.log(
       'ERR',
@@ -261,15 +261,15 @@ export class PersistentUnit implements HandlerUnit {
   }
 
   /** `{"ack": ID}`, with an `answer` when it was a query. Anything else is plain output. */
-  #heard(line: string): void {
-    const said = acknowledgementIn(line);
-    if (said === undefined) {
+  #receiveLine(line: string): void {
+    const ack = acknowledgementIn(line);
+    if (ack === undefined) {
       this.#stray(line);
       return;
     }
-    const query = this.#feed.takeQuery(said.ack);
-    if (query !== undefined && said.answer !== undefined) this.#answer(query, said.answer);
-    if (this.#feed.acknowledge(said.ack)) this.#schedulePump();
+    const query = this.#feed.takeQuery(ack.ack);
+    if (query !== undefined && ack.answer !== undefined) this.#answer(query, ack.answer);
+    if (this.#feed.acknowledge(ack.ack)) this.#schedulePump();
   }
 
   #answer(query: number, answer: string): void {
@@ -284,8 +284,8 @@ export class PersistentUnit implements HandlerUnit {
   #stray(line: string): void {
     const { context } = this.#parts;
     context.log('DEBUG', `Handler '${this.spec.name}' stdout: ${line}`);
-    if (!this.spec.acknowledge || this.#toldStray || line.trim() === '') return;
-    this.#toldStray = true;
+    if (!this.spec.acknowledge || this.#hasLoggedStray || line.trim() === '') return;
+    this.#hasLoggedStray = true;
     context.log(
       'WARN',
       `Handler '${this.spec.name}' printed a line that is no acknowledgement {"ack": ID}: ${line.slice(0, 200)}`,

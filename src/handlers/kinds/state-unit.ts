@@ -10,7 +10,7 @@ import type { HandlerRun, RunOutcome } from '../context.ts';
 import { runSupervised, supervisedVariables } from '../process/program.ts';
 import { type StateInput, stateInput, viewText } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { type HandlerUnit, type Rehearsal, recordedRun, type UnitParts } from '../unit.ts';
+import { type DryRun, type HandlerUnit, recordedRun, type UnitParts } from '../unit.ts';
 
 /** Starts one run on an action. */
 type StartRun = (action: Action, spec: SupervisedSpec) => HandlerRun | Promise<HandlerRun>;
@@ -40,7 +40,7 @@ export class StateUnit implements HandlerUnit, Governed {
     this.#spec = spec;
     this.#parts = parts;
     this.#start = start ?? ((action, current) => programRun(action, current, parts));
-    this.#loop = new GovernorLoop(this, parts.context, clock, parts.context.memory?.recall(spec.name));
+    this.#loop = new GovernorLoop(this, parts.context, clock, parts.context.memory?.restore(spec.name));
     this.#loop.governor.foundContent(leftContent(parts, spec.name));
     clock.wakeAt(clock.now(), () => this.#loop.wake());
   }
@@ -92,7 +92,7 @@ export class StateUnit implements HandlerUnit, Governed {
     });
   }
 
-  rehearse(): Rehearsal {
+  dryRun(): DryRun {
     const { context } = this.#parts;
     const self = context.self();
     const { status } = this.#loop.governor;

@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.ts';
 import { codeOf } from '../../system/errors.ts';
 import type { PipeOwner } from '../../system/pipes.ts';
 import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
-import { scriptMistake } from '../../system/scripts/script-mistakes.ts';
+import { diagnoseScript } from '../../system/scripts/script-mistakes.ts';
 import type { HandlerEnvironment } from '../input/environment.ts';
 import type { HandlerUser, SupervisedSpec } from '../supervised.ts';
 
@@ -81,7 +81,7 @@ function asUser({ uid, gid }: HandlerUser): readonly string[] {
 /** Why a program could not be started. The system says ENOENT also when it is the directory that is missing. */
 export function launchFailure({ file, directory, environment }: Launch, error: unknown): string {
   if (directory !== undefined && !existsSync(directory)) return `directory '${directory}' does not exist`;
-  const mistake = scriptMistake(file, { directory, path: environment['PATH'] });
+  const mistake = diagnoseScript(file, { directory, path: environment['PATH'] });
   if (mistake !== undefined) return mistake;
   return codeOf(error) === 'ENOENT' ? `program '${file}' not found` : messageOf(error);
 }

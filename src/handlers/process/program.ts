@@ -1,7 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { exitText } from '../../system/programs.ts';
-import { commandMistake } from '../../system/scripts/script-mistakes.ts';
+import { diagnoseCommand } from '../../system/scripts/script-mistakes.ts';
 import { type HandlerRun, plainOutcome, type RunOutcome, SUCCESS } from '../context.ts';
 import { type HandlerEnvironment, supervisedEnvironment } from '../input/environment.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -78,7 +78,7 @@ export function outcomeOf({ output, errors }: ScriptResult, failure: string | un
 function failureText({ why, exit }: ScriptResult, timeoutMs: number, command: string): string | undefined {
   if (why === 'timeout') return `ended after its timeout of ${timeoutMs / 1000}s`;
   if (why === 'stopped') return 'ended because the agent stops';
-  const mistake = exit.type === 'code' ? commandMistake(command, exit.code) : undefined;
+  const mistake = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
   return mistake === undefined ? exitText(exit) : `${exitText(exit)}; ${mistake}`;
 }
 

@@ -1,6 +1,6 @@
 import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../../base/bytes.ts';
-import { endGroup, type GroupEnd } from '../../system/groups.ts';
+import { type GroupTermination, terminateGroup } from '../../system/groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../../system/outputs.ts';
 import type { ProgramExit } from '../../system/programs.ts';
 import { startTimer, type Timer, within } from '../../system/timers.ts';
@@ -59,7 +59,7 @@ export class ScriptProcess {
   #isWhole = true;
   #why: ScriptResult['why'] = 'finished';
   #settled = false;
-  #ending: GroupEnd | undefined;
+  #ending: GroupTermination | undefined;
 
   constructor(options: ScriptOptions) {
     this.#options = options;
@@ -127,7 +127,7 @@ export class ScriptProcess {
   #end(why: 'timeout' | 'stopped', graceMs: number): void {
     if (this.#settled) return;
     if (this.#ending !== undefined) {
-      this.#ending.hurry(graceMs);
+      this.#ending.shortenGrace(graceMs);
       return;
     }
     const program = this.#program;
@@ -137,7 +137,7 @@ export class ScriptProcess {
       return;
     }
     this.#why = why;
-    this.#ending = endGroup(group, graceMs);
+    this.#ending = terminateGroup(group, graceMs);
     void this.#ending.gone.then(() => within(EXIT_WAIT_MS, program.exited)).then(() => this.#finish());
   }
 

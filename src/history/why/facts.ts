@@ -31,14 +31,14 @@ export interface WhyFacts {
 }
 
 /** The same, and what everybody needs of it. */
-export interface Case extends WhyFacts {
+export interface WhyContext extends WhyFacts {
   readonly member: KnownMember | undefined;
   /** The entries about the member, oldest first. */
-  readonly story: readonly HistoryEntry[];
+  readonly memberHistory: readonly HistoryEntry[];
 }
 
 /** What one look at a member brings to its explanation. */
-export interface Found {
+export interface PartialExplanation {
   readonly verdict?: string;
   readonly sentences: readonly string[];
   readonly next: readonly string[];

@@ -1,7 +1,7 @@
 import { plural, shellWord } from '../../base/text.ts';
 import type { Explanation, HistoryEntry } from '../../events/history.ts';
 import { clock, listed, span } from '../words.ts';
-import { askThere, type Case, hostOf, type KnownMember, timeOf, WHY_ENDED } from './facts.ts';
+import { askThere, hostOf, type KnownMember, timeOf, WHY_ENDED, type WhyContext } from './facts.ts';
 import { failedWith, sharedTrait } from './shared.ts';
 
 /** What is most likely wrong with a failed member. */
@@ -18,12 +18,12 @@ const VERDICTS = {
 } as const satisfies Record<Cause, string>;
 
 /** Doubts so long before a failure belong to it, where it is not known how long they lasted. */
-const DOUBT_MS = 60_000;
+const SUSPICION_WINDOW_MS = 60_000;
 /** With so many others gone at once, what they share is at fault. */
 const MANY = 2;
 
 /** Why a member is failed. */
-export function explainFailed(facts: Case, member: KnownMember): Explanation {
+export function explainFailed(facts: WhyContext, member: KnownMember): Explanation {
   const { node, now, history, members } = facts;
   const entry = history.statusOf(node);
   if (entry?.type !== 'failed') {
@@ -40,9 +40,9 @@ export function explainFailed(facts: Case, member: KnownMember): Explanation {
   return {
     verdict: `${node} is failed since ${clock(entry.at, now)} (${ago} ago): ${VERDICTS[cause]}.`,
     sentences: [
-      ...doubts(facts, entry),
-      ending(facts, entry),
-      ...speaking(facts, entry),
+      ...describeSuspicions(facts, entry),
+      describeDeclaration(facts, entry),
+      ...describeTrafficAfterDeath(facts, entry),
       ...answering(facts, entry),
       ...(others.length === 0
         ? []
@@ -54,48 +54,49 @@ export function explainFailed(facts: Case, member: KnownMember): Explanation {
 }
 
 function causeOf(
-  facts: Case,
+  facts: WhyContext,
   entry: HistoryEntry,
   others: readonly KnownMember[],
   trait: string | undefined,
 ): Cause {
   // What its port answers now outranks what was seen earlier.
   if (facts.port === 'refused') return 'process';
-  if (speaking(facts, entry).length > 0) return 'one-way';
+  if (describeTrafficAfterDeath(facts, entry).length > 0) return 'one-way';
   if (facts.port === 'accepts') return 'apart';
   if (facts.port !== 'silent' && wasRefused(facts, entry)) return 'process';
   const alive = facts.members.filter(({ name, status }) => status === 'alive' && name !== facts.self);
   if (others.length >= MANY && others.length >= alive.length) return 'this-side';
   if (others.length >= MANY || trait !== undefined) return 'together';
   // Who only heard of it does not know whether its host is on.
-  const isSilent = facts.port === 'silent' || doubtsBefore(facts, entry).some(({ tcp }) => tcp === 'silent');
+  const isSilent =
+    facts.port === 'silent' || suspicionsBefore(facts, entry).some(({ tcp }) => tcp === 'silent');
   return isSilent ? 'host' : 'unknown';
 }
 
 /** Its host said at the time that no agent listens there. */
-function wasRefused(facts: Case, entry: HistoryEntry): boolean {
-  return isProcessGone(facts, entry) || doubtsBefore(facts, entry).some(({ tcp }) => tcp === 'refused');
+function wasRefused(facts: WhyContext, entry: HistoryEntry): boolean {
+  return isProcessGone(facts, entry) || suspicionsBefore(facts, entry).some(({ tcp }) => tcp === 'refused');
 }
 
 /** What its port says now, where that is news. */
-function answering(facts: Case, entry: HistoryEntry): readonly string[] {
+function answering(facts: WhyContext, entry: HistoryEntry): readonly string[] {
   return facts.port === 'refused' && !wasRefused(facts, entry)
     ? ["Its host refuses connections to the agent's port just now: nothing listens there."]
     : [];
 }
 
 /** Agents like ours suspect a member first, unless its host refuses connections to the agent's port. */
-function isProcessGone(facts: Case, entry: HistoryEntry): boolean {
+function isProcessGone(facts: WhyContext, entry: HistoryEntry): boolean {
   if (entry.proof === 'process-gone') return true;
   // This node may also have missed the suspicion, so a port that does not refuse connections now disproves the inference.
   if (facts.port === 'silent' || facts.port === 'accepts') return false;
-  return entry.proof === 'told' && entry.tookMs === undefined && doubtsBefore(facts, entry).length === 0;
+  return entry.proof === 'told' && entry.tookMs === undefined && suspicionsBefore(facts, entry).length === 0;
 }
 
-function doubtsBefore({ story }: Case, entry: HistoryEntry): readonly HistoryEntry[] {
-  const from = timeOf(entry) - (entry.tookMs ?? DOUBT_MS) - 1_000;
-  const isDoubt = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
-  const found = story.filter((one) => isDoubt(one) && one.id < entry.id && timeOf(one) >= from);
+function suspicionsBefore({ memberHistory }: WhyContext, entry: HistoryEntry): readonly HistoryEntry[] {
+  const from = timeOf(entry) - (entry.tookMs ?? SUSPICION_WINDOW_MS) - 1_000;
+  const isSuspicion = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
+  const found = memberHistory.filter((one) => isSuspicion(one) && one.id < entry.id && timeOf(one) >= from);
   // Earlier ones were answered.
   return found.slice(
     Math.max(
@@ -106,15 +107,15 @@ function doubtsBefore({ story }: Case, entry: HistoryEntry): readonly HistoryEnt
 }
 
 /** Who got no answer, and what was tried, in the order of time. */
-function doubts(facts: Case, entry: HistoryEntry): readonly string[] {
+function describeSuspicions(facts: WhyContext, entry: HistoryEntry): readonly string[] {
   const { node, self, now } = facts;
-  const found = doubtsBefore(facts, entry);
+  const found = suspicionsBefore(facts, entry);
   const own = found.find(({ by, asked }) => by === self && asked !== undefined);
   const others = found.filter(({ by }) => by !== undefined && by !== self);
   const names = listed([...new Set(others.flatMap(({ by }) => by ?? []))]);
   const isOwnFirst = own !== undefined && own === found[0];
   const [first] = others;
-  const told =
+  const description =
     first === undefined
       ? []
       : [
@@ -122,11 +123,11 @@ function doubts(facts: Case, entry: HistoryEntry): readonly string[] {
             ? `${names} got no answer either.`
             : `At ${clock(first.at, now)} ${names} got no answer from it.`,
         ];
-  const seen = own === undefined ? [] : [`At ${clock(own.at, now)} ${ownDoubt(node, own)}`];
-  return isOwnFirst ? [...seen, ...told] : [...told, ...seen];
+  const seen = own === undefined ? [] : [`At ${clock(own.at, now)} ${describeOwnSuspicion(node, own)}`];
+  return isOwnFirst ? [...seen, ...description] : [...description, ...seen];
 }
 
-function ownDoubt(node: string, { asked = 0, tcp, unsent }: HistoryEntry): string {
+function describeOwnSuspicion(node: string, { asked = 0, tcp, unsent }: HistoryEntry): string {
   if (unsent === true) return `this host had no way to send ${node} a ping.`;
   const others = asked === 0 ? '' : `, nor one by way of ${plural(asked, 'other')}`;
   const port = {
@@ -137,7 +138,7 @@ function ownDoubt(node: string, { asked = 0, tcp, unsent }: HistoryEntry): strin
 }
 
 /** How it was called failed, and how long it had to object. */
-function ending(facts: Case, entry: HistoryEntry): string {
+function describeDeclaration(facts: WhyContext, entry: HistoryEntry): string {
   const { node, self, now } = facts;
   const { proof, by = '', tookMs, confirmations = 0 } = entry;
   const at = clock(entry.at, now);
@@ -156,13 +157,16 @@ function ending(facts: Case, entry: HistoryEntry): string {
 }
 
 /** It sends, though it is held for dead. */
-function speaking({ story, now }: Case, entry: HistoryEntry): readonly string[] {
-  const last = story.findLast(({ type, id }) => type === 'speaks' && id > entry.id);
+function describeTrafficAfterDeath(
+  { memberHistory, now }: WhyContext,
+  entry: HistoryEntry,
+): readonly string[] {
+  const last = memberHistory.findLast(({ type, id }) => type === 'speaks' && id > entry.id);
   return last === undefined ? [] : [`Its packets still arrived here at ${clock(last.at, now)}.`];
 }
 
 /** What to look at, the most likely first. */
-function nextSteps(cause: Cause, { node }: Case, { address }: KnownMember): readonly string[] {
+function nextSteps(cause: Cause, { node }: WhyContext, { address }: KnownMember): readonly string[] {
   const host = hostOf(address);
   const port = address.slice(address.lastIndexOf(':') + 1);
   const back = `It comes back by itself once it answers. If it never will: reeve force-leave ${shellWord(node)}`;

@@ -2,12 +2,12 @@ import { nearest } from '../../base/nearest.ts';
 import { shellWord } from '../../base/text.ts';
 import type { Explanation, HistoryEntry } from '../../events/history.ts';
 import { clock, span } from '../words.ts';
-import { askThere, type Case, hostOf, type KnownMember, timeOf } from './facts.ts';
+import { askThere, hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
 /** Members that left, and names that are no members. */
 
 /** Why a member has left. */
-export function explainLeft(facts: Case, { address }: KnownMember): Explanation {
+export function explainLeft(facts: WhyContext, { address }: KnownMember): Explanation {
   const { node, self, now, history, members } = facts;
   const entry = history.statusOf(node);
   const own = members.find(({ name }) => name === self)?.address ?? '';
@@ -32,7 +32,7 @@ export function explainLeft(facts: Case, { address }: KnownMember): Explanation 
       next,
     };
   }
-  const last = facts.story.findLast(
+  const last = facts.memberHistory.findLast(
     ({ type, id }) => ['join', 'leave', 'failed'].includes(type) && id < entry.id,
   );
   const failed = last?.type === 'failed' ? last : undefined;
@@ -54,7 +54,7 @@ export function explainLeft(facts: Case, { address }: KnownMember): Explanation 
 }
 
 /** A member that said that it leaves, and is still here. */
-export function explainLeaving({ node }: Case): Explanation {
+export function explainLeaving({ node }: WhyContext): Explanation {
   return {
     verdict: `${node} is leaving the cluster.`,
     sentences: ['It, or somebody with reeve force-leave, has said so. It is called left once it is gone.'],
@@ -63,8 +63,8 @@ export function explainLeaving({ node }: Case): Explanation {
 }
 
 /** A name that no member has now. */
-export function explainUnknown({ node, story, members, now }: Case): Explanation {
-  const last = story.at(-1);
+export function explainUnknown({ node, memberHistory, members, now }: WhyContext): Explanation {
+  const last = memberHistory.at(-1);
   if (last === undefined) {
     const like = nearest(
       node,
@@ -76,9 +76,9 @@ export function explainUnknown({ node, story, members, now }: Case): Explanation
       next: ['reeve members lists all names'],
     };
   }
-  const end = story.findLast(({ type }) => type === 'failed' || type === 'leave');
+  const end = memberHistory.findLast(({ type }) => type === 'failed' || type === 'leave');
   return {
-    verdict: `${node} is no member now: ${lastWord(last, now)}.`,
+    verdict: `${node} is no member now: ${describeLastEntry(last, now)}.`,
     sentences:
       end === undefined
         ? []
@@ -87,7 +87,7 @@ export function explainUnknown({ node, story, members, now }: Case): Explanation
   };
 }
 
-function lastWord({ type, at, text }: HistoryEntry, now: Date): string {
+function describeLastEntry({ type, at, text }: HistoryEntry, now: Date): string {
   const when = clock(at, now);
   if (type === 'reap') return `it was forgotten at ${when}, ${text ?? ''}`;
   return `it was last heard of at ${when}, in an earlier run of this agent, and has not come back`;

@@ -1,28 +1,35 @@
 import { plural, shellWord } from '../../base/text.ts';
 import type { Explanation, HistoryEntry } from '../../events/history.ts';
 import { capital, clock, listed, span } from '../words.ts';
-import { type Case, type Found, hostOf, type KnownMember, timeOf, WHY_ENDED } from './facts.ts';
+import {
+  hostOf,
+  type KnownMember,
+  type PartialExplanation,
+  timeOf,
+  WHY_ENDED,
+  type WhyContext,
+} from './facts.ts';
 import { explainService } from './service.ts';
 
 /** What happened longer ago has nothing to do with how a member is now. */
 const RECENT_MS = 60 * 60_000;
 const DAY_MS = 24 * RECENT_MS;
 /** Failures within a day that make a member an unsteady one. */
-const UNSTEADY = 3;
+const FLAPPING_FAILURES = 3;
 /** Members doubted by one that make it the one at fault. */
-const DOUBTED = 2;
+const MIN_SUSPECTED_MEMBERS = 2;
 /** So many failed members, and more than live, say something about this node. */
 const MANY_FAILED = 2;
 /**
  * A member that was cut off brings back what it believed. Whoever hears that first repeats it under its own name, and is not at
  * fault.
  */
-const BROUGHT_BACK_MS = 3_000;
+const REJOIN_WINDOW_MS = 3_000;
 
-const NOTHING: Found = { sentences: [], next: [] };
+const NOTHING: PartialExplanation = { sentences: [], next: [] };
 
 /** How a live member is, and what was said of it and by it. */
-export function explainLiving(facts: Case, member: KnownMember): Explanation {
+export function explainLiving(facts: WhyContext, member: KnownMember): Explanation {
   const { node, self, now, history } = facts;
   const joined = history.statusOf(node);
   const since = joined?.type === 'join' ? ` since ${clock(joined.at, now)}` : '';
@@ -30,14 +37,14 @@ export function explainLiving(facts: Case, member: KnownMember): Explanation {
   const stalled = stalls(facts);
   const found = [
     suspectedNow(facts, member),
-    loneliness(facts),
+    explainIsolation(facts),
     stalled,
     restarts(facts),
     explainService(facts, member) ?? NOTHING,
-    ownDoubts(facts, member),
+    explainOwnSuspicions(facts, member),
     returns(facts, member),
     // Who did not run could not answer.
-    stalled === NOTHING ? objections(facts) : NOTHING,
+    stalled === NOTHING ? explainRefutations(facts) : NOTHING,
   ];
   const sentences = found.flatMap((one) => one.sentences);
   const next = found.flatMap((one) => one.next);
@@ -51,8 +58,11 @@ export function explainLiving(facts: Case, member: KnownMember): Explanation {
 }
 
 /** A doubt that is not settled yet. */
-function suspectedNow({ node, self, story, now }: Case, { address }: KnownMember): Found {
-  const last = story.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
+function suspectedNow(
+  { node, self, memberHistory, now }: WhyContext,
+  { address }: KnownMember,
+): PartialExplanation {
+  const last = memberHistory.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
   if (last?.type !== 'suspect') return NOTHING;
   const since = span(now.getTime() - timeOf(last));
   return {
@@ -65,7 +75,7 @@ function suspectedNow({ node, self, story, now }: Case, { address }: KnownMember
 }
 
 /** This node holds most of the others for failed. They may say the same of it. */
-function loneliness({ node, self, members }: Case): Found {
+function explainIsolation({ node, self, members }: WhyContext): PartialExplanation {
   const others = members.filter(({ name }) => name !== self);
   const failed = others.filter(({ status }) => status === 'failed');
   const alive = others.filter(({ status }) => status === 'alive');
@@ -81,7 +91,7 @@ function loneliness({ node, self, members }: Case): Found {
 }
 
 /** This very process was kept from running. */
-function stalls({ node, self, history, now }: Case): Found {
+function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
   const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found = node === self ? history.entries({ types: ['stalled'], since }) : [];
   const last = found.at(-1);
@@ -101,7 +111,7 @@ function stalls({ node, self, history, now }: Case): Found {
 }
 
 /** This agent was started lately, and not for the first time. */
-function restarts({ node, self, history, now }: Case): Found {
+function restarts({ node, self, history, now }: WhyContext): PartialExplanation {
   const runs = node === self ? history.entries({ types: ['start', 'stop'] }) : [];
   const last = runs.findLast(({ type }) => type === 'start');
   if (last?.text === undefined || now.getTime() - timeOf(last) > RECENT_MS) return NOTHING;
@@ -115,13 +125,13 @@ function restarts({ node, self, history, now }: Case): Found {
 }
 
 /** It doubted several that objected: the fault is its own. */
-function ownDoubts(facts: Case, { address }: KnownMember): Found {
+function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): PartialExplanation {
   const { node, self, now } = facts;
-  const doubts = wrongDoubts(facts).filter(({ by }) => by === node);
-  const doubted = [...new Set(doubts.flatMap((entry) => entry.node ?? []))];
-  const [first] = doubts;
-  if (doubted.length < DOUBTED || first === undefined) return NOTHING;
-  const names = doubted.map((name) => (name === self ? 'this node' : name));
+  const suspicions = refutedSuspicions(facts).filter(({ by }) => by === node);
+  const suspected = [...new Set(suspicions.flatMap((entry) => entry.node ?? []))];
+  const [first] = suspicions;
+  if (suspected.length < MIN_SUSPECTED_MEMBERS || first === undefined) return NOTHING;
+  const names = suspected.map((name) => (name === self ? 'this node' : name));
   return {
     verdict: `${node} is alive, but it had trouble to hear others that are well.`,
     sentences: [
@@ -134,9 +144,12 @@ function ownDoubts(facts: Case, { address }: KnownMember): Found {
 }
 
 /** It was failed, and is back. */
-function returns({ node, self, story, now }: Case, { address }: KnownMember): Found {
+function returns(
+  { node, self, memberHistory, now }: WhyContext,
+  { address }: KnownMember,
+): PartialExplanation {
   const from = now.getTime() - DAY_MS;
-  const about = story.filter((entry) => timeOf(entry) >= from);
+  const about = memberHistory.filter((entry) => timeOf(entry) >= from);
   const failures = about.filter(({ type }) => type === 'failed');
   const last = failures.at(-1);
   const back = about.find(({ type, id }) => type === 'join' && id > (last?.id ?? Number.POSITIVE_INFINITY));
@@ -144,7 +157,7 @@ function returns({ node, self, story, now }: Case, { address }: KnownMember): Fo
   const gone = span(timeOf(back) - timeOf(last));
   const sentence = `It was failed from ${clock(last.at, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
   const ask = `Its own agent knows whether it was restarted, paused or cut off: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
-  if (failures.length < UNSTEADY) return { sentences: [sentence], next: [ask] };
+  if (failures.length < FLAPPING_FAILURES) return { sentences: [sentence], next: [ask] };
   return {
     verdict: `${node} is alive, but not steadily: it failed ${failures.length} times within a day.`,
     sentences: [`The last time: ${sentence}`],
@@ -153,18 +166,18 @@ function returns({ node, self, story, now }: Case, { address }: KnownMember): Fo
 }
 
 /** Others doubted it within the last hour, and it objected in time. */
-function objections(facts: Case): Found {
+function explainRefutations(facts: WhyContext): PartialExplanation {
   const { node, self, members, now } = facts;
-  const doubts = wrongDoubts(facts).filter((entry) => entry.node === node);
-  const last = doubts.at(-1);
+  const suspicions = refutedSuspicions(facts).filter((entry) => entry.node === node);
+  const last = suspicions.at(-1);
   if (last === undefined) return NOTHING;
-  const names = [...new Set(doubts.flatMap(({ by }) => by ?? []))];
+  const names = [...new Set(suspicions.flatMap(({ by }) => by ?? []))];
   const who = listed(names.map((name) => (name === self ? 'this node' : name)));
   const at = clock(last.at, now);
   const text =
-    doubts.length === 1
+    suspicions.length === 1
       ? `At ${at} ${who} got no answer from it. It said that it lives.`
-      : `${who === 'this node' ? 'This node' : who} got no answer from it ${doubts.length} times within the last hour, last at ${at}. It said each time that it lives.`;
+      : `${who === 'this node' ? 'This node' : who} got no answer from it ${suspicions.length} times within the last hour, last at ${at}. It said each time that it lives.`;
   if (names.length > 1) {
     const where = node === self ? 'this host' : `the host of ${node}`;
     return {
@@ -173,14 +186,14 @@ function objections(facts: Case): Found {
     };
   }
   const isGone = members.some(({ name, status }) => name === names[0] && status === 'failed');
-  const fault = isGone
+  const problem = isGone
     ? ` ${names[0]} is failed now, so the fault was there.`
     : ' Nobody else had trouble with it.';
-  return { sentences: [text + fault], next: [] };
+  return { sentences: [text + problem], next: [] };
 }
 
 /** Doubts of the last hour that their member objected to in time. */
-function wrongDoubts({ history, now }: Case): readonly HistoryEntry[] {
+function refutedSuspicions({ history, now }: WhyContext): readonly HistoryEntry[] {
   const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found: HistoryEntry[] = [];
   /** By member: who doubts it and got no objection yet. */
@@ -192,8 +205,8 @@ function wrongDoubts({ history, now }: Case): readonly HistoryEntry[] {
   })) {
     const { type, node = '' } = entry;
     if (type === 'join') joinedAt = timeOf(entry);
-    const isDoubt = type === 'accused' || type === 'suspect' || type === 'confirm';
-    if (type === 'join' || (isDoubt && timeOf(entry) - joinedAt < BROUGHT_BACK_MS)) continue;
+    const isSuspicion = type === 'accused' || type === 'suspect' || type === 'confirm';
+    if (type === 'join' || (isSuspicion && timeOf(entry) - joinedAt < REJOIN_WINDOW_MS)) continue;
     if (type === 'accused') found.push(entry);
     else if (type === 'suspect') open.set(node, [entry]);
     else if (type === 'confirm') open.get(node)?.push(entry);

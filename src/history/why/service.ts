@@ -1,9 +1,9 @@
 import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../events/service.ts';
 import { clock } from '../words.ts';
-import { type Case, type Found, hostOf, type KnownMember } from './facts.ts';
+import { hostOf, type KnownMember, type PartialExplanation, type WhyContext } from './facts.ts';
 
 /** What a live member says of its own fitness, and since when: why balancers send it nothing. */
-export function explainService(facts: Case, member: KnownMember): Found | undefined {
+export function explainService(facts: WhyContext, member: KnownMember): PartialExplanation | undefined {
   const { node, self } = facts;
   const there = node === self ? '' : `on ${hostOf(member.address)}, `;
   const checks = `Which check, and what it printed: ${there}reeve checks`;
@@ -28,8 +28,8 @@ export function explainService(facts: Case, member: KnownMember): Found | undefi
 }
 
 /** The last change of a tag, where this node saw it. Of its own it has no updates, but notes each maintenance. */
-function sinceOf({ story, now }: Case, tag: string): string {
-  const last = story.findLast(
+function sinceOf({ memberHistory, now }: WhyContext, tag: string): string {
+  const last = memberHistory.findLast(
     ({ type, changed }) => type === tag || (type === 'update' && changed?.includes(tag)),
   );
   return last === undefined ? '' : ` since ${clock(last.at, now)}`;

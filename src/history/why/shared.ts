@@ -1,17 +1,28 @@
 import { byName } from '../../base/text.ts';
-import { type Case, hostOf, type KnownMember, timeOf } from './facts.ts';
+import { hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
 /** Several members that fail at once have something in common. This finds out what. */
 
 /** Failures so close to each other have one cause. */
 const TOGETHER_MS = 30_000;
 /** Tags that say where a member is count before those that say what it does. */
-const PLACES = ['dc', 'datacenter', 'region', 'site', 'zone', 'az', 'room', 'rack', 'row', 'hypervisor'];
+const LOCATION_TAGS = [
+  'dc',
+  'datacenter',
+  'region',
+  'site',
+  'zone',
+  'az',
+  'room',
+  'rack',
+  'row',
+  'hypervisor',
+];
 /** Another site is so many times as far away as everybody who is left. */
-const FAR = 3;
+const DISTANT_SITE_FACTOR = 3;
 
 /** Members that failed about when this one did and are still failed, itself excluded. */
-export function failedWith({ node, members, history }: Case): readonly KnownMember[] {
+export function failedWith({ node, members, history }: WhyContext): readonly KnownMember[] {
   const own = history.statusOf(node);
   if (own === undefined) return [];
   return members
@@ -31,7 +42,8 @@ export function sharedTrait(
   const [first] = group;
   if (first === undefined || group.length < 2 || living.length < 2) return undefined;
   const isOwn = (has: (member: KnownMember) => boolean): boolean => group.every(has) && !living.some(has);
-  const rank = (tag: string): number => (PLACES.includes(tag) ? PLACES.indexOf(tag) : PLACES.length);
+  const rank = (tag: string): number =>
+    LOCATION_TAGS.includes(tag) ? LOCATION_TAGS.indexOf(tag) : LOCATION_TAGS.length;
   const tags = [...first.tags].sort(([a], [b]) => rank(a) - rank(b));
   const tag = tags.find(([key, value]) => isOwn((member) => member.tags.get(key) === value));
   if (tag !== undefined) return `Only they have the tag ${tag[0]}=${tag[1]}.`;
@@ -41,7 +53,7 @@ export function sharedTrait(
   }
   const [far, near] = [distances(group), distances(living)];
   if (far.length < group.length || near.length < 2) return undefined;
-  if (Math.min(...far) < FAR * Math.max(1, ...near)) return undefined;
+  if (Math.min(...far) < DISTANT_SITE_FACTOR * Math.max(1, ...near)) return undefined;
   return `Only they are far away, by ${Math.round(Math.min(...far))} ms and more: they are another site.`;
 }
 

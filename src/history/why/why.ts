@@ -1,7 +1,7 @@
 import { shellWord } from '../../base/text.ts';
 import type { Explanation, HistoryEntry } from '../../events/history.ts';
 import { capital, clock } from '../words.ts';
-import { type Case, hostOf, type WhyFacts } from './facts.ts';
+import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
 import { explainLeaving, explainLeft, explainUnknown } from './gone.ts';
 import { explainLiving } from './living.ts';
@@ -15,7 +15,7 @@ export function explain(facts: WhyFacts): Explanation {
   const member = members.find(({ name }) => name === node);
   // The filter also matches what this member reported about others.
   const story = history.entries({ node: (name) => name === node }).filter((entry) => entry.node === node);
-  const found = withConflict({ ...facts, member, story });
+  const found = withConflict({ ...facts, member, memberHistory: story });
   const [problem, ...others] = problems;
   if (problem === undefined) return found;
   return {
@@ -32,7 +32,7 @@ export function explain(facts: WhyFacts): Explanation {
   };
 }
 
-function byStatus(facts: Case): Explanation {
+function byStatus(facts: WhyContext): Explanation {
   const { member } = facts;
   switch (member?.status) {
     case 'failed':
@@ -49,17 +49,21 @@ function byStatus(facts: Case): Explanation {
 }
 
 /** The last word of a second node of this name, if that was lately. */
-export function rivalOf(node: string, history: WhyFacts['history'], now: Date): HistoryEntry | undefined {
+export function lastConflictOf(
+  node: string,
+  history: WhyFacts['history'],
+  now: Date,
+): HistoryEntry | undefined {
   const since = new Date(now.getTime() - CONFLICT_MS).toISOString();
   const found = history.entries({ since, types: ['conflict'], node: (name) => name === node });
   return found.at(-1);
 }
 
 /** Of two nodes with one name only one can be a member, and whatever is said of it may mean the other. */
-function withConflict(facts: Case): Explanation {
+function withConflict(facts: WhyContext): Explanation {
   const { node, member, members, history, rivalPort, now } = facts;
   const found = byStatus(facts);
-  const last = rivalOf(node, history, now);
+  const last = lastConflictOf(node, history, now);
   if (last?.address === undefined || member === undefined || last.address === member.address) return found;
   const rival = hostOf(last.address);
   const isRenamed = members.some(({ name, address }) => name !== node && address === last.address);

@@ -3,12 +3,12 @@ import { VERSION } from '../../base/release.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
 import { outOfService, VERDICTS } from '../../events/service.ts';
 import type { HttpBackend } from '../backend.ts';
-import { handlersForReaders, renderersForReaders } from '../readers.ts';
+import { redactHandlers, redactRenderers } from '../readers.ts';
 
 /** What `/metrics` tells of the moment of a scrape, by Prometheus' conventions. */
 
 /** Failed members that are named; a partition could fail thousands at once. */
-const MOST_NAMED = 100;
+const MAX_NAMED_MEMBERS = 100;
 
 const MS_PER_SECOND = 1_000;
 
@@ -16,7 +16,7 @@ const MS_PER_SECOND = 1_000;
 type Value = readonly [value: number, ...labels: string[]];
 
 /** One name with all its values. */
-export interface Figure {
+export interface MetricFamily {
   readonly name: string;
   readonly type: 'counter' | 'gauge';
   readonly help: string;
@@ -24,27 +24,37 @@ export interface Figure {
   readonly values: readonly Value[];
 }
 
-function gauge(name: string, help: string, labels: readonly string[], values: readonly Value[]): Figure {
+function gauge(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  values: readonly Value[],
+): MetricFamily {
   return { name, type: 'gauge', help, labels, values };
 }
 
 /** `name` ends in `_total`. */
-function counter(name: string, help: string, labels: readonly string[], values: readonly Value[]): Figure {
+function counter(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  values: readonly Value[],
+): MetricFamily {
   return { name, type: 'counter', help, labels, values };
 }
 
 /** Everything but histograms. The names are always the same; of values there may be none. */
-export function figuresOf(backend: HttpBackend): readonly Figure[] {
+export function metricsOf(backend: HttpBackend): readonly MetricFamily[] {
   return [
-    ...memberFigures(backend),
-    ...protocolFigures(backend),
-    ...workFigures(backend),
-    ...processFigures(),
+    ...memberMetrics(backend),
+    ...protocolMetrics(backend),
+    ...workMetrics(backend),
+    ...processMetrics(),
   ];
 }
 
-function memberFigures(backend: HttpBackend): readonly Figure[] {
-  const { members } = backend.figures();
+function memberMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const { members } = backend.nodeMetrics();
   const health = backend.health();
   const alive = members.filter(({ status }) => status === 'alive');
   const failed = members.filter(({ status }) => status === 'failed');
@@ -57,9 +67,9 @@ function memberFigures(backend: HttpBackend): readonly Figure[] {
     ),
     gauge(
       'reeve_failed_member',
-      `1 for each member that has failed; at most ${MOST_NAMED} are named.`,
+      `1 for each member that has failed; at most ${MAX_NAMED_MEMBERS} are named.`,
       ['member'],
-      failed.slice(0, MOST_NAMED).map(({ name }) => [1, name]),
+      failed.slice(0, MAX_NAMED_MEMBERS).map(({ name }) => [1, name]),
     ),
     gauge(
       'reeve_out_of_service',
@@ -110,8 +120,8 @@ function counted(all: readonly (readonly string[])[]): readonly Value[] {
   return [...counts.values()];
 }
 
-function protocolFigures(backend: HttpBackend): readonly Figure[] {
-  const { counters, stats, loads } = backend.figures();
+function protocolMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const { counters, stats, loads } = backend.nodeMetrics();
   const of = (name: string): number => counters.get(name) ?? 0;
   const dropped = [...counters].filter(([name]) => name.startsWith('drop:'));
   const queue = (what: string): string => what.replaceAll(' ', '_');
@@ -176,9 +186,9 @@ function protocolFigures(backend: HttpBackend): readonly Figure[] {
 }
 
 /** Handlers and renderers. */
-function workFigures(backend: HttpBackend): readonly Figure[] {
-  const handlers = handlersForReaders(backend.handlers());
-  const renderers = renderersForReaders(backend.renderers());
+function workMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const handlers = redactHandlers(backend.handlers());
+  const renderers = redactRenderers(backend.renderers());
   const all = [
     ...handlers.map((handler) => ({ what: 'handler', ...handler })),
     ...renderers.map((renderer) => ({ what: 'renderer', ...renderer })),
@@ -232,7 +242,7 @@ function workFigures(backend: HttpBackend): readonly Figure[] {
 }
 
 /** Names that dashboards know from every program. */
-function processFigures(): readonly Figure[] {
+function processMetrics(): readonly MetricFamily[] {
   const { user, system } = process.cpuUsage();
   const startedAt = Date.now() / MS_PER_SECOND - process.uptime();
   return [

@@ -30,10 +30,10 @@ const HISTOGRAMS = {
 } as const;
 
 /** Keeps the distribution of what the node measures; everything else it tells is passed over. */
-export class Measured implements Metrics {
+export class Histograms implements Metrics {
   readonly #histograms: ReadonlyMap<string, Histogram> = new Map(
-    Object.entries(HISTOGRAMS).map(([told, { name, help, buckets }]) => {
-      return [told, new Histogram({ name, help, buckets: [...buckets], registers: [] })];
+    Object.entries(HISTOGRAMS).map(([source, { name, help, buckets }]) => {
+      return [source, new Histogram({ name, help, buckets: [...buckets], registers: [] })];
     }),
   );
 

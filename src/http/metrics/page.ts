@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Histogram, Registry } from 'prom-client';
 import type { HttpBackend } from '../backend.ts';
-import { type Figure, figuresOf } from './figures.ts';
+import { type MetricFamily, metricsOf } from './figures.ts';
 
 /** One scrape. */
 export interface MetricsText {
@@ -20,12 +20,12 @@ export async function metricsText(
   const registry = new Registry();
   // The library's types tell registries of both kinds apart; its metrics are the same.
   if (accept.includes(OPEN_METRICS)) registry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
-  for (const figure of figuresOf(backend)) register(registry, figure);
+  for (const metric of metricsOf(backend)) register(registry, metric);
   for (const histogram of histograms) registry.registerMetric(histogram);
   return { type: registry.contentType, text: await registry.metrics() };
 }
 
-function register(registry: Registry, { name, type, help, labels: labelNames, values }: Figure): void {
+function register(registry: Registry, { name, type, help, labels: labelNames, values }: MetricFamily): void {
   const settings = { name, help, labelNames: [...labelNames], registers: [registry] };
   const metric = type === 'counter' ? new Counter(settings) : new Gauge(settings);
   for (const [value, ...labels] of values) metric.labels(...labels).inc(value);

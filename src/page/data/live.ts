@@ -1,7 +1,7 @@
 import { batch } from '@preact/signals';
 import type { HealthRecord, MemberListRecord } from '../../events/health.ts';
 import type { EventList, HistoryEntry } from '../../events/history.ts';
-import type { HandlerForReaders, RendererForReaders } from '../../events/readers.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../events/readers.ts';
 import { LANE_TYPES } from '../model/lanes.ts';
 import { withEntries } from '../model/members.ts';
 import { DeniedError, read } from './api.ts';
@@ -9,16 +9,16 @@ import { ahead, answer, handlers, health, link, now, past, recent, renderers } f
 import { follow } from './stream.ts';
 
 /** Entries kept for lanes, and for the list of what happens. */
-const PAST_MAX = 20_000;
-const RECENT_MAX = 400;
+const MAX_PAST_ENTRIES = 20_000;
+const MAX_RECENT_ENTRIES = 400;
 
 /** Coordinates, round trips and health change without an entry. */
 const REFRESH_MS = 15_000;
 /** Entries come in bursts: the agent is asked once for what they do not tell. */
 const SETTLE_MS = 400;
 const TICK_MS = 5000;
-const RETRY_LEAST_MS = 1000;
-const RETRY_MOST_MS = 10_000;
+const MIN_RETRY_MS = 1000;
+const MAX_RETRY_MS = 10_000;
 
 let settling = false;
 
@@ -26,10 +26,10 @@ let settling = false;
 export async function keepUp(): Promise<never> {
   setInterval(tick, TICK_MS);
   setInterval(() => void refresh(), REFRESH_MS);
-  for (let wait = RETRY_LEAST_MS; ; wait = Math.min(wait * 1.6, RETRY_MOST_MS)) {
+  for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
     try {
       const last = await loadAll();
-      wait = RETRY_LEAST_MS;
+      wait = MIN_RETRY_MS;
       await follow(last, take);
     } catch (error) {
       lose(error);
@@ -53,8 +53,8 @@ function lose(error: unknown): void {
 /** Reads everything; returns the last entry's id. */
 async function loadAll(): Promise<number> {
   const [lanes, newest] = await Promise.all([
-    read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${PAST_MAX}`),
-    read<EventList>(`v1/events?limit=${RECENT_MAX}`),
+    read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${MAX_PAST_ENTRIES}`),
+    read<EventList>(`v1/events?limit=${MAX_RECENT_ENTRIES}`),
     loadMembers(),
     loadRest(),
   ]);
@@ -70,9 +70,9 @@ function take(entries: readonly HistoryEntry[]): void {
   const lanes = entries.filter(({ type }) => LANE_TYPES.includes(type));
   batch(() => {
     tick();
-    recent.value = joined(recent.value, entries, RECENT_MAX);
+    recent.value = joined(recent.value, entries, MAX_RECENT_ENTRIES);
     if (lanes.length === 0) return;
-    past.value = joined(past.value, lanes, PAST_MAX);
+    past.value = joined(past.value, lanes, MAX_PAST_ENTRIES);
     if (answer.value !== undefined) {
       answer.value = { ...answer.value, members: withEntries(answer.value.members, lanes) };
     }
@@ -88,10 +88,10 @@ function take(entries: readonly HistoryEntry[]): void {
 function joined(
   before: readonly HistoryEntry[],
   entries: readonly HistoryEntry[],
-  most: number,
+  max: number,
 ): readonly HistoryEntry[] {
   const last = before.at(-1)?.id ?? 0;
-  return [...before, ...entries.filter(({ id }) => id > last)].slice(-most);
+  return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
 }
 
 /** An agent that is gone without a word is noticed here: its connection may stay open for long. */
@@ -115,8 +115,8 @@ async function loadMembers(): Promise<void> {
 async function loadRest(): Promise<void> {
   const [well, files, runs] = await Promise.all([
     read<HealthRecord>('v1/health'),
-    read<{ readonly renderers: readonly RendererForReaders[] }>('v1/renderers'),
-    read<{ readonly handlers: readonly HandlerForReaders[] }>('v1/handlers'),
+    read<{ readonly renderers: readonly PublicRendererStatus[] }>('v1/renderers'),
+    read<{ readonly handlers: readonly PublicHandlerStatus[] }>('v1/handlers'),
   ]);
   batch(() => {
     health.value = well;

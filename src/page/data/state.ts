@@ -1,9 +1,9 @@
 import { computed, signal } from '@preact/signals';
 import type { HealthRecord, MemberListRecord, MemberRecord } from '../../events/health.ts';
 import type { HistoryEntry } from '../../events/history.ts';
-import type { HandlerForReaders, RendererForReaders } from '../../events/readers.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../events/readers.ts';
 import { isOut } from '../model/fitness.ts';
-import { type Chronicle, chronicleOf } from '../model/lanes.ts';
+import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
 import { inOrder } from '../model/members.ts';
 import { finder } from '../model/search.ts';
 
@@ -19,8 +19,8 @@ export interface Link {
 export const link = signal<Link>({ state: 'starting', since: 0 });
 export const answer = signal<MemberListRecord | undefined>(undefined);
 export const health = signal<HealthRecord | undefined>(undefined);
-export const renderers = signal<readonly RendererForReaders[] | undefined>(undefined);
-export const handlers = signal<readonly HandlerForReaders[] | undefined>(undefined);
+export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
+export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
 /** What lanes are made of, oldest first. */
 export const past = signal<readonly HistoryEntry[]>([]);
 /** The newest entries of all kinds, oldest first. */
@@ -37,26 +37,26 @@ export const hours = signal(6);
 export const selected = signal('');
 
 export const members = computed<readonly MemberRecord[]>(() => inOrder(answer.value?.members ?? []));
-export const chronicle = computed<Chronicle>(() => chronicleOf(past.value));
+export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
 
 /** So short a time is shown at least. */
-const LEAST_MS = 5 * 60_000;
+const MIN_SPAN_MS = 5 * 60_000;
 
 /** What lanes show: the chosen time, but none from which nothing is known. */
 export const stretch = computed(() => {
   const to = now.value;
   const first = past.value[0] === undefined ? to : Date.parse(past.value[0].at);
-  return { from: Math.max(to - hours.value * 3_600_000, Math.min(first, to - LEAST_MS)), to };
+  return { from: Math.max(to - hours.value * 3_600_000, Math.min(first, to - MIN_SPAN_MS)), to };
 });
 
 /** Members that the search finds, whatever their status. */
 export const found = computed(() => members.value.filter(finder(query.value)));
 
 /** Members that failed or came back lately are troubled, whatever they are now. */
-export const troubled = computed(() => {
+export const unstable = computed(() => {
   const { from } = stretch.value;
   const names = new Set<string>();
-  for (const [name, entries] of chronicle.value.of) {
+  for (const [name, entries] of memberHistories.value.of) {
     if (entries.some(({ type, at }) => type === 'failed' && Date.parse(at) >= from)) names.add(name);
   }
   for (const member of members.value) if (member.status === 'failed') names.add(member.name);
@@ -66,7 +66,7 @@ export const troubled = computed(() => {
 export const shown = computed(() => {
   const wanted = status.value;
   if (wanted === '') return found.value;
-  if (wanted === 'troubled') return found.value.filter(({ name }) => troubled.value.has(name));
+  if (wanted === 'troubled') return found.value.filter(({ name }) => unstable.value.has(name));
   if (wanted === 'out') return found.value.filter(isOut);
   return found.value.filter((member) => member.status === wanted);
 });

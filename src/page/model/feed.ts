@@ -1,8 +1,8 @@
 import type { HistoryEntry } from '../../events/history.ts';
-import { phraseOf, subjectOf } from './words.ts';
+import { describeEntry, subjectOf } from './words.ts';
 
 /** Entries of one kind that came together, newest first: a thousand joins are one line. */
-export interface Happening {
+export interface ActivityGroup {
   readonly key: number;
   readonly type: HistoryEntry['type'];
   readonly at: number;
@@ -15,8 +15,8 @@ export interface Happening {
 const BURST_MS = 5000;
 
 /** The newest things that happened. */
-export function happeningsOf(entries: readonly HistoryEntry[], most: number): Happening[] {
-  const found: { happening: Happening; subjects: string[]; oldest: number }[] = [];
+export function activityOf(entries: readonly HistoryEntry[], max: number): ActivityGroup[] {
+  const found: { group: ActivityGroup; subjects: string[]; oldest: number }[] = [];
   for (let index = entries.length - 1; index >= 0; index -= 1) {
     const entry = entries[index];
     if (entry === undefined) continue;
@@ -27,28 +27,28 @@ export function happeningsOf(entries: readonly HistoryEntry[], most: number): Ha
       if (!last.subjects.includes(subject)) last.subjects.push(subject);
       last.oldest = at;
       // One reporter must not be named for what several reported.
-      if (entry.by !== last.happening.entry.by) {
-        last.happening = { ...last.happening, entry: withoutReporter(last.happening.entry) };
+      if (entry.by !== last.group.entry.by) {
+        last.group = { ...last.group, entry: withoutReporter(last.group.entry) };
       }
       continue;
     }
-    if (found.length === most) break;
+    if (found.length === max) break;
     const subjects = [subject];
-    found.push({ happening: { key: entry.id, type: entry.type, at, entry, subjects }, subjects, oldest: at });
+    found.push({ group: { key: entry.id, type: entry.type, at, entry, subjects }, subjects, oldest: at });
   }
-  return found.map(({ happening }) => happening);
+  return found.map(({ group }) => group);
 }
 
 function withoutReporter({ by: _by, ...entry }: HistoryEntry): HistoryEntry {
   return entry;
 }
 
-function belongs(entry: HistoryEntry, at: number, last: { happening: Happening; oldest: number }): boolean {
-  const { type, entry: newest } = last.happening;
+function belongs(entry: HistoryEntry, at: number, last: { group: ActivityGroup; oldest: number }): boolean {
+  const { type, entry: newest } = last.group;
   if (entry.type !== type || last.oldest - at > BURST_MS || entry.ok !== newest.ok) return false;
-  if (phraseOf(withoutReporter(entry)) !== phraseOf(withoutReporter(newest))) return false;
+  if (describeEntry(withoutReporter(entry)) !== describeEntry(withoutReporter(newest))) return false;
   // An entry without a subject only counts the entries that were dropped in a flood.
-  if (subjectOf(entry) === '' || last.happening.subjects.includes('')) return false;
+  if (subjectOf(entry) === '' || last.group.subjects.includes('')) return false;
   // Who told of a member does not matter here; who sent an event does.
   return entry.name === undefined || entry.by === newest.by;
 }

@@ -34,12 +34,12 @@ export const LANE_TYPES: readonly HistoryEntry['type'][] = [
 ];
 
 /** Entries by the member they are about; those about this agent itself concern every lane. */
-export interface Chronicle {
+export interface MemberHistories {
   readonly own: readonly HistoryEntry[];
   readonly of: ReadonlyMap<string, readonly HistoryEntry[]>;
 }
 
-export function chronicleOf(entries: readonly HistoryEntry[]): Chronicle {
+export function memberHistoriesOf(entries: readonly HistoryEntry[]): MemberHistories {
   const own: HistoryEntry[] = [];
   const of = new Map<string, HistoryEntry[]>();
   for (const entry of entries) {
@@ -54,11 +54,11 @@ export function chronicleOf(entries: readonly HistoryEntry[]): Chronicle {
 }
 
 /** The lane of one member. */
-export function laneOf(chronicle: Chronicle, member: MemberRecord, stretch: Stretch): Lane {
-  const about = chronicle.of.get(member.name) ?? [];
+export function laneOf(histories: MemberHistories, member: MemberRecord, stretch: Stretch): Lane {
+  const about = histories.of.get(member.name) ?? [];
   const spans: Span[] = [];
   const marks: Mark[] = [];
-  let state = member.self ? selfBefore(chronicle.own[0]) : stateBefore(about[0], member);
+  let state = member.self ? selfBefore(histories.own[0]) : stateBefore(about[0], member);
   let since = stretch.from;
   /** Before the agent stopped. Who is found again after its start is no news to it. */
   let before = state;
@@ -69,7 +69,7 @@ export function laneOf(chronicle: Chronicle, member: MemberRecord, stretch: Stre
     state = next;
     since = at;
   };
-  for (const entry of merged(chronicle.own, about)) {
+  for (const entry of merged(histories.own, about)) {
     const at = Date.parse(entry.at);
     const mark = markOf(entry, state);
     if (mark !== undefined && at >= stretch.from && at <= stretch.to) marks.push({ at, type: mark });

@@ -1,7 +1,7 @@
 import type { MemberRecord } from '../../events/health.ts';
 
 /** Members near each other: as far as round trips tell, one place. */
-export interface Place {
+export interface MemberGroup {
   /** A tag that its members share and hardly anybody else has, or what their names begin with; empty without either. */
   readonly label: string;
   readonly members: readonly MemberRecord[];
@@ -24,20 +24,20 @@ const JUMP = 3;
 const NOISE_MS = 0.5;
 
 /** The places of a cluster, the largest first. Members without a coordinate are in none. */
-export function placesOf(members: readonly MemberRecord[]): Place[] {
+export function memberGroupsOf(members: readonly MemberRecord[]): MemberGroup[] {
   const placed = members.flatMap((member) =>
     member.position === undefined ? [] : [{ member, at: member.position }],
   );
   return groupsOf(placed)
     .sort((a, b) => b.length - a.length)
-    .map((group) => placeOf(group, members));
+    .map((group) => memberGroupOf(group, members));
 }
 
-function placeOf(group: readonly Placed[], all: readonly MemberRecord[]): Place {
+function memberGroupOf(group: readonly Placed[], all: readonly MemberRecord[]): MemberGroup {
   const members = group.map(({ member }) => member).sort((a, b) => (a.name < b.name ? -1 : 1));
   const mean = (pick: (placed: Placed) => number): number =>
     group.reduce((sum, each) => sum + pick(each), 0) / group.length;
-  const place: Place = {
+  const place: MemberGroup = {
     label: labelOf(members, all),
     members,
     at: [mean(({ at }) => at[0]), mean(({ at }) => at[1])],
@@ -48,7 +48,7 @@ function placeOf(group: readonly Placed[], all: readonly MemberRecord[]): Place 
 
 /** Members that are near each other, directly or through others between them. */
 function groupsOf(placed: readonly Placed[]): Placed[][] {
-  const steps = shortestSteps(placed);
+  const steps = spanningTree(placed);
   const lengths = [NOISE_MS, ...steps.map(({ length }) => length).sort((a, b) => a - b)];
   const jump = lengths.findIndex(
     (length, index) => length >= APART_MS && length >= JUMP * Math.max(NOISE_MS, lengths[index - 1] ?? 0),
@@ -80,7 +80,7 @@ interface Step {
  * The shortest way to visit all, each from one visited before (Prim's algorithm); the first comes from nowhere. Thousands of
  * members make millions of distances: numbers lie in arrays of their own.
  */
-function shortestSteps(placed: readonly Placed[]): Step[] {
+function spanningTree(placed: readonly Placed[]): Step[] {
   const xs = Float64Array.from(placed, ({ at }) => at[0]);
   const ys = Float64Array.from(placed, ({ at }) => at[1]);
   const lengths = new Float64Array(placed.length).fill(Number.POSITIVE_INFINITY);
@@ -98,7 +98,7 @@ function shortestSteps(placed: readonly Placed[]): Step[] {
     open[place] = open[left] ?? 0;
     const x = xs[to] ?? 0;
     const y = ys[to] ?? 0;
-    let least = Number.POSITIVE_INFINITY;
+    let min = Number.POSITIVE_INFINITY;
     for (let index = 0; index < left; index += 1) {
       const other = open[index] ?? 0;
       const dx = (xs[other] ?? 0) - x;
@@ -109,8 +109,8 @@ function shortestSteps(placed: readonly Placed[]): Step[] {
         lengths[other] = length;
         origins[other] = to;
       }
-      if (length >= least) continue;
-      least = length;
+      if (length >= min) continue;
+      min = length;
       place = index;
     }
   }
@@ -118,7 +118,7 @@ function shortestSteps(placed: readonly Placed[]): Step[] {
 }
 
 /** Tags that name a place go before others. */
-const PLACES = ['dc', 'datacenter', 'site', 'region', 'zone', 'az', 'location', 'rack'];
+const LOCATION_TAGS = ['dc', 'datacenter', 'site', 'region', 'zone', 'az', 'location', 'rack'];
 
 function labelOf(members: readonly MemberRecord[], all: readonly MemberRecord[]): string {
   if (members.length === all.length) return '';
@@ -126,7 +126,8 @@ function labelOf(members: readonly MemberRecord[], all: readonly MemberRecord[])
     list.filter(({ tags }) => tags[key] === value).length / Math.max(1, list.length);
   const others = all.filter((member) => !members.includes(member));
   const keys = Object.keys(members[0]?.tags ?? {});
-  const rank = (key: string): number => (PLACES.indexOf(key) + PLACES.length + 1) % (PLACES.length + 1);
+  const rank = (key: string): number =>
+    (LOCATION_TAGS.indexOf(key) + LOCATION_TAGS.length + 1) % (LOCATION_TAGS.length + 1);
   for (const key of keys.sort((a, b) => rank(a) - rank(b))) {
     const value = mostCommon(members.map(({ tags }) => tags[key]));
     if (value !== undefined && share(members, key, value) >= 0.8 && share(others, key, value) <= 0.1)

@@ -62,7 +62,7 @@ export interface Facet {
 }
 
 /** More values than this are no choice but a list of names. */
-const VALUES_MAX = 24;
+const MAX_FACET_VALUES = 24;
 
 /** The tags worth a choice: several values, or one that not all members have. */
 export function facetsOf(members: readonly MemberRecord[]): Facet[] {
@@ -78,7 +78,7 @@ export function facetsOf(members: readonly MemberRecord[]): Facet[] {
   return [...counts]
     .filter(([, values]) => {
       const [first = 0] = values.values();
-      return values.size <= VALUES_MAX && (values.size > 1 || first < members.length);
+      return values.size <= MAX_FACET_VALUES && (values.size > 1 || first < members.length);
     })
     .map(([key, values]) => ({ key, values: [...values].sort(([a], [b]) => a.localeCompare(b, 'en')) }))
     .sort((a, b) => a.key.localeCompare(b.key, 'en'));

@@ -1,8 +1,8 @@
 import type { MemberRecord } from '../../events/health.ts';
-import { type Place, placesOf } from './places.ts';
+import { type MemberGroup, memberGroupsOf } from './places.ts';
 
 /** A place as a disc of dots. */
-export interface Site extends Place {
+export interface Site extends MemberGroup {
   readonly x: number;
   readonly y: number;
   readonly radius: number;
@@ -32,20 +32,20 @@ const LABEL_HALF_WIDTH = 38;
 /** Room for the ring around a disc. */
 const EDGE = 5;
 
-const RADIUS_LEAST = 0.8;
+const MIN_RADIUS = 0.8;
 /** About a fingertip. */
-const RADIUS_MOST = 7;
+const MAX_RADIUS = 7;
 
 /** Puts members on a map of this size. Distances between sites follow the round trips; within one, all dots have room. */
 export function chartOf(members: readonly MemberRecord[], width: number, height: number): Chart {
-  const places = placesOf(members);
+  const places = memberGroupsOf(members);
   const count = places.reduce((sum, place) => sum + place.members.length, 0);
   const unplaced = members.length - count;
-  if (count === 0) return { sites: [], dots: [], radius: RADIUS_MOST, height: 0, unplaced };
+  if (count === 0) return { sites: [], dots: [], radius: MAX_RADIUS, height: 0, unplaced };
   // Together the dots take a fifth of the map at most.
-  let radius = Math.min(RADIUS_MOST, Math.sqrt((width * height) / count / 5 / Math.PI));
+  let radius = Math.min(MAX_RADIUS, Math.sqrt((width * height) / count / 5 / Math.PI));
   let discs = spread(places, radius, width, height);
-  while (discs.isTight && radius > RADIUS_LEAST) {
+  while (discs.isTight && radius > MIN_RADIUS) {
     radius *= 0.92;
     discs = spread(places, radius, width, height);
   }
@@ -68,7 +68,7 @@ interface Disc {
 
 /** Fits places into the map and pushes them apart; tight: some still cover each other. */
 function spread(
-  places: readonly Place[],
+  places: readonly MemberGroup[],
   dot: number,
   width: number,
   height: number,
@@ -101,8 +101,8 @@ function boundsOf(values: readonly number[]): [number, number] {
   return [Math.min(...values), Math.max(...values)];
 }
 
-function within(value: number, least: number, most: number): number {
-  return least > most ? (least + most) / 2 : Math.min(most, Math.max(least, value));
+function within(value: number, min: number, max: number): number {
+  return min > max ? (min + max) / 2 : Math.min(max, Math.max(min, value));
 }
 
 /** One round; false when nothing overlaps any more. */

@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../../events/health.ts';
 import type { HistoryEntry } from '../../events/history.ts';
-import { fitnessNews, unfitnessOf } from './fitness.ts';
+import { describeServiceChange, serviceStatusOf } from './fitness.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -58,39 +58,39 @@ export function sentence(text: string): string {
 }
 
 /** `a`, `a and b`, `a, b and 3 more`. */
-export function listOf(names: readonly string[], most = 3): string {
+export function listOf(names: readonly string[], max = 3): string {
   if (names.length === 1) return names[0] ?? '';
-  const shown = names.length > most ? names.slice(0, most - 1) : names.slice(0, -1);
+  const shown = names.length > max ? names.slice(0, max - 1) : names.slice(0, -1);
   const last =
-    names.length > most ? `${(names.length - shown.length).toLocaleString('en')} more` : names.at(-1);
+    names.length > max ? `${(names.length - shown.length).toLocaleString('en')} more` : names.at(-1);
   return `${shown.join(', ')} and ${last}`;
 }
 
 /** The state of the cluster in one line. */
 export interface Headline {
   /** What needs somebody; absent when all is well. */
-  readonly trouble?: string;
+  readonly problem?: string;
   readonly rest: string;
 }
 
 export function headlineOf(members: readonly MemberRecord[]): Headline {
   const failed = members.filter(({ status }) => status === 'failed').map(({ name }) => name);
   const alive = members.filter(({ status }) => status === 'alive').length;
-  const unfit = members.map((member) => ({ name: member.name, unfit: unfitnessOf(member) }));
+  const unfit = members.map((member) => ({ name: member.name, unfit: serviceStatusOf(member) }));
   const failing = unfit.filter((each) => each.unfit === 'failing').map(({ name }) => name);
   const inMaintenance = unfit.filter((each) => each.unfit === 'maintenance').length;
-  const trouble = [
-    ...(failed.length === 0 ? [] : [`${whoOf(failed)} failed.`]),
-    ...(failing.length === 0 ? [] : [`The checks of ${whoOf(failing)} fail.`]),
+  const error = [
+    ...(failed.length === 0 ? [] : [`${namesText(failed)} failed.`]),
+    ...(failing.length === 0 ? [] : [`The checks of ${namesText(failing)} fail.`]),
   ].join(' ');
   const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
   return {
-    ...(trouble !== '' && { trouble }),
+    ...(error !== '' && { problem: error }),
     rest: `${aliveText(members, alive, failed.length)}${maintenance}.`,
   };
 }
 
-function whoOf(names: readonly string[]): string {
+function namesText(names: readonly string[]): string {
   return names.length > 3 ? countOf(names.length, 'member') : listOf(names);
 }
 
@@ -113,7 +113,7 @@ const RENDER_PHRASES = new Map<string | undefined, string>([
 ]);
 
 /** What happened, after the name of whom or what it happened to. `text`: what the agent adds. */
-export function phraseOf(entry: HistoryEntry): string {
+export function describeEntry(entry: HistoryEntry): string {
   const { type, by, text = '', ok, exit, changed = [] } = entry;
   switch (type) {
     case 'start':
@@ -129,7 +129,9 @@ export function phraseOf(entry: HistoryEntry): string {
     case 'reap':
       return 'is forgotten';
     case 'update':
-      return fitnessNews(entry) || (changed.length === 0 ? 'changed' : `changed ${listOf(changed)}`);
+      return (
+        describeServiceChange(entry) || (changed.length === 0 ? 'changed' : `changed ${listOf(changed)}`)
+      );
     case 'suspect':
     case 'confirm':
       return by === undefined ? 'is suspected' : `is suspected by ${by}`;

@@ -2,13 +2,13 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { selected } from '../data/state.ts';
 import { Files } from './files.tsx';
-import { Happenings } from './happenings.tsx';
+import { Activity } from './happenings.tsx';
 import { Headline } from './headline.tsx';
 import { NetworkMap } from './map.tsx';
 import { MemberView } from './member.tsx';
 import { ThisNode } from './node.tsx';
 import { Notices } from './notices.tsx';
-import { Roll } from './roll.tsx';
+import { MemberList } from './roll.tsx';
 
 /** On a narrow screen one of these is shown at a time. */
 const TABS = ['Members', 'Map', 'Events', 'Node'] as const;
@@ -20,14 +20,14 @@ export function App(): JSX.Element {
       <Notices />
       <Headline />
       <main>
-        <Roll />
+        <MemberList />
         <div class="side">
           <NetworkMap />
           {selected.value === '' ? (
             <>
               <ThisNode />
               <Files />
-              <Happenings />
+              <Activity />
             </>
           ) : (
             <MemberView key={selected.value} name={selected.value} />

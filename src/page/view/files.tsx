@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
-import type { HandlerForReaders, RendererForReaders, ShownRecord } from '../../events/readers.ts';
+import type { PublicHandlerStatus, PublicRendererStatus, ShownRecord } from '../../events/readers.ts';
 import { handlers, now, renderers } from '../data/state.ts';
 import { countOf, sentence, timeOf } from '../model/words.ts';
 import { Prose } from './prose.tsx';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 interface Line {
   readonly key: string;
@@ -30,7 +30,7 @@ export function Files(): JSX.Element {
       <ul>
         {[...files, ...scripts].map(({ key, name, shape, text, reasons }) => (
           <li key={key}>
-            <Sign shape={shape} />
+            <StatusIcon shape={shape} />
             <span>
               <b title={name}>{name}</b> <span class="quiet">{text}</span>
               {reasons.map((reason) => (
@@ -46,7 +46,7 @@ export function Files(): JSX.Element {
   );
 }
 
-function fileLine(record: RendererForReaders): Line {
+function fileLine(record: PublicRendererStatus): Line {
   const { name, target, members, holds, last } = record;
   // A successful render may have left the file untouched. While a guard holds, `members` is not what the file lists.
   const count = holds.length > 0 ? '' : `${countOf(members, 'member')}, `;
@@ -56,7 +56,7 @@ function fileLine(record: RendererForReaders): Line {
   return { key: `renderer ${name}`, name: target, ...stateOf(record, 'file', text) };
 }
 
-function handlerLine(record: HandlerForReaders): Line {
+function handlerLine(record: PublicHandlerStatus): Line {
   const { name, state, last } = record;
   const idle = state === 'running' ? 'running' : 'has not run yet';
   const text = last === null ? idle : `ran ${timeOf(Date.parse(last.at), now.value)}`;

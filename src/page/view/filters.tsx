@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { found, members, query, status, troubled } from '../data/state.ts';
+import { found, members, query, status, unstable } from '../data/state.ts';
 import { isOut } from '../model/fitness.ts';
 import { countByStatus } from '../model/members.ts';
 import { facetsOf, withTag, wordFor } from '../model/search.ts';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 export function Filters(): JSX.Element {
   return (
@@ -93,7 +93,7 @@ function Statuses(): JSX.Element {
   ];
   const out = found.value.filter(isOut).length;
   if (out > 0 || status.value === 'out') choices.push({ value: 'out', label: 'Out of service', count: out });
-  const lately = found.value.filter(({ name }) => troubled.value.has(name)).length;
+  const lately = found.value.filter(({ name }) => unstable.value.has(name)).length;
   if (lately > 0 || status.value === 'troubled') {
     choices.push({ value: 'troubled', label: 'Failed lately', count: lately });
   }
@@ -109,7 +109,7 @@ function Statuses(): JSX.Element {
             status.value = value;
           }}
         >
-          {STATUSES.includes(value) && <Sign shape={value} />}
+          {STATUSES.includes(value) && <StatusIcon shape={value} />}
           {label} <span class="count">{count.toLocaleString('en')}</span>
         </button>
       ))}

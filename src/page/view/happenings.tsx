@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import type { HistoryEntry } from '../../events/history.ts';
 import { now, recent, selected } from '../data/state.ts';
-import { type Happening, happeningsOf } from '../model/feed.ts';
-import { exactTimeOf, listOf, phraseOf, timeOf } from '../model/words.ts';
-import { Sign } from './sign.tsx';
+import { type ActivityGroup, activityOf } from '../model/feed.ts';
+import { describeEntry, exactTimeOf, listOf, timeOf } from '../model/words.ts';
+import { StatusIcon } from './sign.tsx';
 
-const LINES_MAX = 80;
+const MAX_LINES = 80;
 
 const SYMBOLS: Partial<Record<HistoryEntry['type'], string>> = {
   start: 'alive',
@@ -33,24 +33,24 @@ const SYMBOLS: Partial<Record<HistoryEntry['type'], string>> = {
 };
 
 /** What happens, newest first. */
-export function Happenings(): JSX.Element {
-  const list = happeningsOf(recent.value, LINES_MAX);
+export function Activity(): JSX.Element {
+  const list = activityOf(recent.value, MAX_LINES);
   return (
     <section class="events" id="events" aria-labelledby="events-title">
       <h2 id="events-title">Events</h2>
       {list.length === 0 && <p class="quiet">Nothing has happened yet.</p>}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: whoever has no mouse scrolls it with the arrows. */}
       <ol tabIndex={0} aria-labelledby="events-title">
-        {list.map((happening) => (
-          <Line key={happening.key} happening={happening} />
+        {list.map((group) => (
+          <Line key={group.key} group={group} />
         ))}
       </ol>
     </section>
   );
 }
 
-function Line({ happening }: { happening: Happening }): JSX.Element {
-  const { type, at, entry, subjects } = happening;
+function Line({ group }: { group: ActivityGroup }): JSX.Element {
+  const { type, at, entry, subjects } = group;
   const shape = entry.ok === false ? 'failed' : (SYMBOLS[type] ?? 'event');
   const isToday = now.value - at < 12 * 3_600_000;
   return (
@@ -58,7 +58,7 @@ function Line({ happening }: { happening: Happening }): JSX.Element {
       <time dateTime={entry.at} title={entry.at}>
         {isToday ? exactTimeOf(at) : timeOf(at, now.value)}
       </time>
-      <Sign shape={shape} />
+      <StatusIcon shape={shape} />
       <EntryText entry={entry} subjects={subjects} />
     </li>
   );
@@ -69,7 +69,7 @@ function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonl
   const { node } = entry;
   const who = listOf(subjects);
   // Of many at once, the agent lists some and counts the others.
-  const phrase = who === '' && entry.text !== undefined ? entry.text : phraseOf(entry);
+  const phrase = who === '' && entry.text !== undefined ? entry.text : describeEntry(entry);
   return (
     <span>
       {node !== undefined && subjects.length === 1 && entry.name === undefined ? (

@@ -1,27 +1,27 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { harmlessLine } from '../../base/harmless.ts';
+import { escapeLineForTerminal } from '../../base/harmless.ts';
 import { ahead, answer, link, members, stale } from '../data/state.ts';
 import { exactTimeOf, headlineOf } from '../model/words.ts';
 import { ThemeButton } from './theme.tsx';
 
 export function Headline(): JSX.Element {
-  const { trouble, rest } = headlineOf(members.value);
+  const { problem, rest } = headlineOf(members.value);
   const isKnown = answer.value !== undefined;
   const isStale = stale.value;
   useEffect(() => {
     // Whoever sees only the tab must not take old news for new.
-    const text = isStale ? 'Out of date.' : (trouble ?? rest);
-    document.title = isKnown ? harmlessLine(`${text} ${answer.value?.node} · reeve`) : 'reeve';
+    const text = isStale ? 'Out of date.' : (problem ?? rest);
+    document.title = isKnown ? escapeLineForTerminal(`${text} ${answer.value?.node} · reeve`) : 'reeve';
     const icons = document.getElementById('page')?.dataset;
-    const icon = trouble === undefined && !isStale ? icons?.['well'] : icons?.['trouble'];
+    const icon = problem === undefined && !isStale ? icons?.['well'] : icons?.['trouble'];
     if (icon !== undefined) document.querySelector('link[rel="icon"]')?.setAttribute('href', icon);
-  }, [trouble, rest, isKnown, isStale]);
+  }, [problem, rest, isKnown, isStale]);
   return (
     <header class="top">
       <h1 data-stale={isStale}>
         <span role="status">
-          {isKnown && trouble !== undefined && <strong>{trouble} </strong>}
+          {isKnown && problem !== undefined && <strong>{problem} </strong>}
           {isKnown ? rest : link.value.state === 'starting' ? 'Asking this agent…' : 'Nothing is known yet.'}
         </span>
       </h1>

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { MemberRecord } from '../../events/health.ts';
-import { chronicle, stretch } from '../data/state.ts';
+import { memberHistories, stretch } from '../data/state.ts';
 import { type Lane, laneOf, type Stretch } from '../model/lanes.ts';
 import { spanOf, timeOf } from '../model/words.ts';
 
@@ -12,7 +12,7 @@ export function percent(at: number, { from, to }: Stretch): string {
 /** What a member did in the last hours. The bars are for the eye; whoever cannot see them opens the member. */
 export function LaneView({ member }: { member: MemberRecord }): JSX.Element {
   const time = stretch.value;
-  const { spans, marks }: Lane = laneOf(chronicle.value, member, time);
+  const { spans, marks }: Lane = laneOf(memberHistories.value, member, time);
   return (
     <span class="lane" aria-hidden="true">
       {spans.map(({ from, to, state }) => (

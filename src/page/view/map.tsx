@@ -48,7 +48,7 @@ export function NetworkMap(): JSX.Element {
         aria-label={describe(chart)}
         onClick={click}
       >
-        <Ways sites={chart.sites} />
+        <SiteLinks sites={chart.sites} />
         {chart.sites.map((site) => (
           <SiteView key={site.members[0]?.name} site={site} />
         ))}
@@ -90,7 +90,7 @@ function describe({ sites }: Chart): string {
 }
 
 /** Lines from this node's site to the others. */
-function Ways({ sites }: { sites: readonly Site[] }): JSX.Element | null {
+function SiteLinks({ sites }: { sites: readonly Site[] }): JSX.Element | null {
   const home = sites.find(({ rttMs }) => rttMs === undefined);
   if (home === undefined) return null;
   const d = sites.map(({ x, y }) => `M${home.x} ${home.y}L${x} ${y}`).join('');
@@ -126,11 +126,11 @@ function pathOf(status: string, dots: readonly Dot[], radius: number): string {
 
 function nearest(dots: readonly Dot[], x: number, y: number): Dot | undefined {
   let best: Dot | undefined;
-  let least = REACH;
+  let min = REACH;
   for (const dot of dots) {
     const away = Math.hypot(dot.x - x, dot.y - y);
-    if (away >= least) continue;
-    least = away;
+    if (away >= min) continue;
+    min = away;
     best = dot;
   }
   return best;

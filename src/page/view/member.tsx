@@ -3,12 +3,12 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../events/health.ts';
 import type { HistoryEntry, MemberDetail } from '../../events/history.ts';
 import { read } from '../data/api.ts';
-import { chronicle, members, now, query, selected } from '../data/state.ts';
-import { unfitnessOf } from '../model/fitness.ts';
+import { memberHistories, members, now, query, selected } from '../data/state.ts';
+import { serviceStatusOf } from '../model/fitness.ts';
 import { withTag } from '../model/search.ts';
-import { entriesAbout, exactTimeOf, phraseOf, rttOf, timeOf } from '../model/words.ts';
+import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/words.ts';
 import { Prose } from './prose.tsx';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 /** Why a member has the status it has, and what is known about it. */
 export function MemberView({ name }: { name: string }): JSX.Element {
@@ -43,7 +43,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
         ×
       </button>
       <h2 id="member-title">
-        {member && <Sign shape={unfitnessOf(member) ?? member.status} />}
+        {member && <StatusIcon shape={serviceStatusOf(member) ?? member.status} />}
         {name}
       </h2>
       {member === undefined && <p>No member has this name now.</p>}
@@ -59,7 +59,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
 function useWhy(name: string): [MemberDetail | undefined, string] {
   const [found, setFound] = useState<MemberDetail>();
   const [error, setError] = useState('');
-  const last = chronicle.value.of.get(name)?.at(-1)?.id;
+  const last = memberHistories.value.of.get(name)?.at(-1)?.id;
   // `last` says that the answer is another one now.
   useEffect(() => {
     let isWanted = true;
@@ -146,7 +146,7 @@ function Facts({ member }: { member: MemberRecord }): JSX.Element {
   );
 }
 
-const LINES_MAX = 40;
+const MAX_LINES = 40;
 
 function Past({ answer }: { answer: MemberDetail }): JSX.Element | null {
   const history = entriesAbout(answer.member.name, answer.history);
@@ -156,7 +156,7 @@ function Past({ answer }: { answer: MemberDetail }): JSX.Element | null {
       <h3>What was seen</h3>
       <ol class="past">
         {history
-          .slice(-LINES_MAX)
+          .slice(-MAX_LINES)
           .reverse()
           .map((entry) => (
             <li key={entry.id}>
@@ -186,7 +186,7 @@ function Seen({ entry }: { entry: HistoryEntry }): JSX.Element {
   const head = HEADS[type];
   if ((type === 'leave' || type === 'accused') && text !== undefined) return <span>{text}</span>;
   if (name !== undefined) return <span>{`${type} ${name}: ${text ?? ''}`}</span>;
-  if (head === undefined) return <span>{phraseOf(entry)}</span>;
+  if (head === undefined) return <span>{describeEntry(entry)}</span>;
   return (
     <span>
       {head} <span class="quiet">{text}</span>

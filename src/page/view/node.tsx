@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { answer, health } from '../data/state.ts';
 import { sentence } from '../model/words.ts';
 import { Prose } from './prose.tsx';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 /** How the agent that serves this page is itself. */
 export function ThisNode(): JSX.Element {
@@ -14,7 +14,7 @@ export function ThisNode(): JSX.Element {
       <h2 id="node-title">This node</h2>
       {well !== undefined && problems.length === 0 && (
         <p>
-          <Sign shape="alive" />
+          <StatusIcon shape="alive" />
           <span>
             <b>{answer.value?.node}</b> is well{well.score > 0 && `, but slow at times (score ${well.score})`}
             .
@@ -23,7 +23,7 @@ export function ThisNode(): JSX.Element {
       )}
       {problems.map(({ what, text, next, severity }) => (
         <p key={what + text} class={severity}>
-          <Sign shape="warning" />
+          <StatusIcon shape="warning" />
           <span>
             <Prose text={sentence(text)} />{' '}
             <span class="quiet">

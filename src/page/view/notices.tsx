@@ -3,7 +3,7 @@ import { rememberToken } from '../data/api.ts';
 import { answer, link, now } from '../data/state.ts';
 import { sentence, timeOf } from '../model/words.ts';
 import { Prose } from './prose.tsx';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 /** What makes everything below doubtful comes before it. */
 export function Notices(): JSX.Element {
@@ -22,7 +22,7 @@ export function Notices(): JSX.Element {
       {state === 'locked' && <Lock />}
       {lines.map((line) => (
         <p key={line}>
-          <Sign shape="warning" />
+          <StatusIcon shape="warning" />
           <span>
             <Prose text={sentence(line)} />
           </span>

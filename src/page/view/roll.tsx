@@ -3,17 +3,17 @@ import { useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../events/health.ts';
 import { MAINT_TAG } from '../../events/service.ts';
 import { members, now, query, selected, shown, stale, status } from '../data/state.ts';
-import { UNFIT_WORDS, unfitnessOf } from '../model/fitness.ts';
+import { SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/fitness.ts';
 import { briefTimeOf, rttOf } from '../model/words.ts';
 import { Cursor } from './cursor.tsx';
 import { Filters } from './filters.tsx';
 import { LaneView } from './lane.tsx';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 import { CutOff, Timeline } from './timeline.tsx';
 import { useVisibleRows } from './visible-rows.ts';
 
 /** Everybody, one row each, with the last hours beside the name. */
-export function Roll(): JSX.Element {
+export function MemberList(): JSX.Element {
   return (
     <section class="roll" id="members" aria-labelledby="members-title" data-stale={stale.value}>
       <h2 class="hidden" id="members-title">
@@ -22,12 +22,12 @@ export function Roll(): JSX.Element {
       <Filters />
       <Timeline />
       <Cursor />
-      {shown.value.length === 0 ? <Nobody /> : <Rows rows={shown.value} />}
+      {shown.value.length === 0 ? <EmptyList /> : <Rows rows={shown.value} />}
     </section>
   );
 }
 
-function Nobody(): JSX.Element {
+function EmptyList(): JSX.Element {
   if (members.value.length === 0) return <p class="nobody">The list comes with the agent's first answer.</p>;
   const clear = (): void => {
     query.value = '';
@@ -126,7 +126,7 @@ interface RowProps {
 
 function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
   const { name, status: state, since, self, rtt_ms: rtt, address, tags } = member;
-  const unfit = unfitnessOf(member);
+  const unfit = serviceStatusOf(member);
   return (
     <button
       type="button"
@@ -140,7 +140,7 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
         selected.value = selected.value === name ? '' : name;
       }}
     >
-      <Sign shape={unfit ?? state} />
+      <StatusIcon shape={unfit ?? state} />
       <span class="name">
         {name}
         {unfit === 'maintenance' && <Reason text={tags[MAINT_TAG] ?? ''} />}
@@ -149,7 +149,11 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
         {state === 'alive' ? <span class="hidden">alive</span> : state}
         {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
         {state === 'alive' &&
-          (unfit === undefined ? (self ? 'this node' : rtt !== undefined && rttOf(rtt)) : UNFIT_WORDS[unfit])}
+          (unfit === undefined
+            ? self
+              ? 'this node'
+              : rtt !== undefined && rttOf(rtt)
+            : SERVICE_STATUS_LABELS[unfit])}
       </span>
       <span class="address">{address}</span>
       <LaneView member={member} />

@@ -17,7 +17,7 @@ const SHAPES: Readonly<Record<string, string>> = {
   changed: 'M2.5 5h11v2.2h-11zm0 4h11v2.2h-11z',
 };
 
-export function Sign({ shape }: { shape: string }): JSX.Element {
+export function StatusIcon({ shape }: { shape: string }): JSX.Element {
   return (
     <svg class={`symbol ${shape}`} viewBox="0 0 16 16" aria-hidden="true">
       <path fill-rule="evenodd" d={SHAPES[shape] ?? SHAPES['event']} />

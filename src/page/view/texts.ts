@@ -1,5 +1,5 @@
 import { options } from 'preact';
-import { harmlessLine } from '../../base/harmless.ts';
+import { escapeLineForTerminal } from '../../base/harmless.ts';
 
 /**
  * Shows marks of direction and control characters in names and tags of peers as escapes, wherever a text stands: one such mark
@@ -10,7 +10,7 @@ export function showMarks(): void {
   options.vnode = (node) => {
     // A text between tags is a node without a type.
     const text = node as { type: unknown; props: unknown };
-    if (text.type === null && typeof text.props === 'string') text.props = harmlessLine(text.props);
+    if (text.type === null && typeof text.props === 'string') text.props = escapeLineForTerminal(text.props);
     before?.(node);
   };
 }

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './sign.tsx';
 
 const THEMES: readonly string[] = ['auto', 'light', 'dark'];
 const KEY = 'reeve-theme';
@@ -15,7 +15,7 @@ export function ThemeButton(): JSX.Element {
   const next = THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length] ?? 'auto';
   return (
     <button type="button" class="theme" onClick={() => setTheme(next)} title={`Change to ${next}`}>
-      <Sign shape="leaving" />
+      <StatusIcon shape="leaving" />
       <span class="hidden">Colours: </span>
       {theme}
     </button>

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { HOURS } from '../data/address.ts';
-import { chronicle, hours, members, past, stretch } from '../data/state.ts';
+import { hours, memberHistories, members, past, stretch } from '../data/state.ts';
 import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
 import { countOf, dayOf, timeOf } from '../model/words.ts';
 import { percent } from './lane.tsx';
@@ -10,26 +10,26 @@ const PARTS = 240;
 
 /** Minutes between two times on the axis; there is room for six of them. */
 const STEPS: readonly number[] = [1, 5, 15, 60, 240, 1440];
-const TICKS_MOST = 6;
+const MAX_TICKS = 6;
 const TWO_DAYS_MS = 172_800_000;
 
 /** The axis of all lanes, and above it how many members were failed at a time: what happened at night, at a glance. */
 export function Timeline(): JSX.Element {
   const time = stretch.value;
   const lanes = members.value
-    .filter(({ name, status }) => status === 'failed' || chronicle.value.of.has(name))
-    .map((member) => laneOf(chronicle.value, member, time));
+    .filter(({ name, status }) => status === 'failed' || memberHistories.value.of.has(name))
+    .map((member) => laneOf(memberHistories.value, member, time));
   const failed = failedOverTime(lanes, time, PARTS);
-  const most = Math.max(...failed);
+  const max = Math.max(...failed);
   return (
     <div class="timeline">
       <div class="total">
-        <span>{most === 0 ? 'None failed in' : `Peak: ${countOf(most, 'member')} failed in`}</span>
+        <span>{max === 0 ? 'None failed in' : `Peak: ${countOf(max, 'member')} failed in`}</span>
         <Stretches />
       </div>
       <div class="axis" aria-hidden="true">
         <svg aria-hidden="true" class="failures" viewBox={`0 0 ${PARTS} 1`} preserveAspectRatio="none">
-          <path vector-effect="non-scaling-stroke" d={outline(failed, most)} />
+          <path vector-effect="non-scaling-stroke" d={outline(failed, max)} />
         </svg>
         {ticksOf(time).map((at) => (
           <span key={at} class="tick" style={{ left: percent(at, time) }}>
@@ -42,20 +42,20 @@ export function Timeline(): JSX.Element {
 }
 
 /** Steps as high as the counts; nothing where nobody was failed. */
-function outline(counts: readonly number[], most: number): string {
+function outline(counts: readonly number[], max: number): string {
   return counts
     .map((count, index) => {
       if (count === 0) return '';
       const begins = (counts[index - 1] ?? 0) === 0 ? `M${index} 1` : '';
       const ends = (counts[index + 1] ?? 0) === 0 ? 'V1' : '';
-      return `${begins}V${1 - count / most}h1${ends}`;
+      return `${begins}V${1 - count / max}h1${ends}`;
     })
     .join('');
 }
 
 /** Round times of the local clock. */
 function ticksOf({ from, to }: Stretch): number[] {
-  const minutes = STEPS.find((step) => (to - from) / (step * 60_000) <= TICKS_MOST) ?? 1440;
+  const minutes = STEPS.find((step) => (to - from) / (step * 60_000) <= MAX_TICKS) ?? 1440;
   const length = minutes * 60_000;
   const offset = new Date(to).getTimezoneOffset() * 60_000;
   const ticks: number[] = [];

@@ -5,8 +5,8 @@ import { useCallback, useLayoutEffect, useState } from 'preact/hooks';
 const BEYOND = 8;
 
 /** The least height of a row that a mouse hits, and the most that still looks like a list. */
-const LEAST = 26;
-const MOST = 52;
+const MIN_ROW_HEIGHT = 26;
+const MAX_ROW_HEIGHT = 52;
 /** Two lines, and room for a thumb. */
 const NARROW = 60;
 const NARROW_SCREEN = '(max-width: 859px)';
@@ -24,7 +24,7 @@ export interface VisibleRows {
  * members get higher rows: they are read from afar.
  */
 export function useVisibleRows(box: RefObject<HTMLElement | null>, count: number): VisibleRows {
-  const [view, setView] = useState({ first: 0, last: Math.min(count, 40), height: LEAST });
+  const [view, setView] = useState({ first: 0, last: Math.min(count, 40), height: MIN_ROW_HEIGHT });
   useLayoutEffect(() => {
     const measure = (): void => {
       const element = box.current;
@@ -32,7 +32,7 @@ export function useVisibleRows(box: RefObject<HTMLElement | null>, count: number
       if (element === null || !list) return;
       const height = matchMedia(NARROW_SCREEN).matches
         ? NARROW
-        : Math.round(Math.min(MOST, Math.max(LEAST, element.clientHeight / count)));
+        : Math.round(Math.min(MAX_ROW_HEIGHT, Math.max(MIN_ROW_HEIGHT, element.clientHeight / count)));
       const { top, bottom } = element.getBoundingClientRect();
       const start = list.getBoundingClientRect().top;
       const first = Math.max(0, Math.floor((Math.max(0, top) - start) / height) - BEYOND);

@@ -47,12 +47,12 @@ export function splitAtBlock(path: string, text: string, { begin, end }: BlockSp
     const isEnded = text === '' || text === UTF8_BOM || text.endsWith('\n');
     return { before: isEnded ? text : text + lineEndOf(text), inside: undefined, after: '' };
   }
-  const fault = faultOf(begins, ends);
-  if (fault !== undefined || first === undefined || last === undefined) {
+  const problem = markerError(begins, ends);
+  if (problem !== undefined || first === undefined || last === undefined) {
     const where = [...begins, ...ends].map(({ at }) => lineNumber(text, at)).sort((a, b) => a - b);
     throw new CodedError(
       'ERR_RENDER_BLOCK',
-      `${path}: ${fault} (line ${where.join(', ')}); '${begin}' and '${end}' must each stand there once, in this order: mend the file by hand`,
+      `${path}: ${problem} (line ${where.join(', ')}); '${begin}' and '${end}' must each stand there once, in this order: mend the file by hand`,
     );
   }
   return {
@@ -105,7 +105,7 @@ function endOfLine(text: string): number {
   return end < 0 ? text.length : end;
 }
 
-function faultOf(begins: readonly Line[], ends: readonly Line[]): string | undefined {
+function markerError(begins: readonly Line[], ends: readonly Line[]): string | undefined {
   if (begins.length === 0) return 'the end of the block stands there without its beginning';
   if (ends.length === 0) return 'the block is not ended';
   if (begins.length > 1 || ends.length > 1) return 'a marker stands there more than once';

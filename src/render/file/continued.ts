@@ -28,7 +28,7 @@ export function asContinued(
   // Lines that were put at the end disturb nothing, and somebody may also have edited ours. Who was further than our end
   // has left a hole, which reads as zeros.
   const isOther =
-    first >= ours.length ? now[ours.length] !== 0 : first > endOfLine(ours, from) && isWhole(now, block);
+    first >= ours.length ? now[ours.length] !== 0 : first > endOfLine(ours, from) && isComplete(now, block);
   if (isOther) return undefined;
   let end = now.length;
   while (now[end - 1] === ours[end - 1]) end -= 1;
@@ -42,7 +42,7 @@ function endOfLine(text: Buffer, at: number): number {
   return end < 0 ? text.length : end + 1;
 }
 
-function isWhole(now: Buffer, block: BlockSpec): boolean {
+function isComplete(now: Buffer, block: BlockSpec): boolean {
   try {
     return splitAtBlock('', now.toString('latin1'), block).inside !== undefined;
   } catch {

@@ -76,7 +76,7 @@ export function recover(target: Target): Recovery {
   if (found === undefined) return 'none';
   const journal = decode(join(target.helpers.directory, name), found);
   const now = readTarget(target);
-  let outcome = judge(journal, now?.bytes);
+  let outcome = chooseRecovery(journal, now?.bytes);
   if (outcome === 'completed') {
     try {
       overwriteFile(target.place, journal.after, now?.stats);
@@ -96,7 +96,7 @@ export function isInterrupted({ journal }: Target): boolean {
   return isOurs(journal);
 }
 
-function judge({ before, after }: Journal, now: Buffer | undefined): Recovery {
+function chooseRecovery({ before, after }: Journal, now: Buffer | undefined): Recovery {
   if (now === undefined) return 'foreign';
   if (now.equals(after)) return 'whole';
   if (now.equals(before)) return 'undone';

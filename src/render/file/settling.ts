@@ -13,10 +13,10 @@ const CUT_QUIET_MS: Millis = 30_000;
  * Nobody wants a file without a line of his own, and who has it open has more to write. But the file is written after this
  * time in any case, also if it changes again and again.
  */
-const MOST_MS: Millis = 5 * 60_000;
+const MAX_WAIT_MS: Millis = 5 * 60_000;
 
 /** A file at one moment. */
-export interface Look {
+export interface FileSample {
   /** Differs after each change. */
   readonly identity: string;
   /** How long ago it was changed. */
@@ -30,7 +30,7 @@ export interface Look {
 }
 
 /** Decides when a file that somebody else has changed may be written again. */
-export class Settling {
+export class QuietPeriod {
   /** Lines outside the block that were there after the last render. */
   readonly #known: number;
   #beganAt: Millis | undefined;
@@ -42,7 +42,7 @@ export class Settling {
   }
 
   /** Undefined when the file may be written, or else why it may not yet. */
-  look(now: Millis, { identity, ageMs, lines, isOpen, isNew }: Look): string | undefined {
+  observe(now: Millis, { identity, ageMs, lines, isOpen, isNew }: FileSample): string | undefined {
     if (identity !== this.#identity) this.#changedAt = now - ageMs;
     this.#identity = identity;
     this.#beganAt ??= this.#changedAt;
@@ -51,7 +51,7 @@ export class Settling {
     // Who puts a whole file in the place of another has written it before.
     const isCut = gone > 0 && !(isNew && isOpen === false);
     const quietMs = isCut ? CUT_QUIET_MS : QUIET_MS;
-    if (now - this.#beganAt >= MOST_MS) return undefined;
+    if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
     if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {
       this.#beganAt = undefined;
       return undefined;

@@ -28,7 +28,7 @@ export type SwapKind = 'created' | 'replaced' | 'in-place';
  * Keeps the last good version beside the target, and a mark that the new one is not verified yet. While the mark is there
  * the good version stays, however many unverified ones follow.
  */
-export function keepOld(target: Target, known: FileState | undefined): void {
+export function keepBackup(target: Target, known: FileState | undefined): void {
   if (isOurs(target.pending)) return;
   removeIfThere(target.old);
   if (known !== undefined && !isLinked(target.file, target.old))
@@ -46,8 +46,8 @@ function isLinked(from: string, to: string): boolean {
   }
 }
 
-/** Removes what `keepOld` made: the new version is verified, or was taken back. */
-export function forgetOld(target: Target): void {
+/** Removes what `keepBackup` made: the new version is verified, or was taken back. */
+export function removeBackup(target: Target): void {
   // In this order: an old version without a mark is a leftover. A mark without an old version means that there was no file.
   removeIfThere(target.pending);
   removeIfThere(target.old);
@@ -76,13 +76,13 @@ export function swapIn(
     }
   }
   removeIfThere(target.staged);
-  unshareOld(target, known);
+  unshareBackup(target, known);
   overwriteWith(target, known?.bytes ?? Buffer.alloc(0), bytes);
   return 'in-place';
 }
 
-/** Puts back the version that `keepOld` kept. */
-export function putBack(target: Target, inPlace = false): void {
+/** Puts back the version that `keepBackup` kept. */
+export function rollBack(target: Target, inPlace = false): void {
   if (!isThere(target.old)) {
     removeIfThere(target.file);
     syncDirectory(target.place);
@@ -105,7 +105,7 @@ export function putBack(target: Target, inPlace = false): void {
  * Puts back the old block alone, if others have changed the file since it was `written`: their new lines stay. False where
  * they have not.
  */
-export function putBackBlock(target: Target, written: Buffer, block: BlockSpec): boolean {
+export function rollBackBlock(target: Target, written: Buffer, block: BlockSpec): boolean {
   const now = readTarget(target)?.bytes;
   if (now === undefined || now.equals(written)) return false;
   const old = readState(target.helpers, basename(target.old))?.bytes.toString('latin1') ?? '';
@@ -140,14 +140,14 @@ export function whyNotWritten(error: unknown): string {
 }
 
 /** Turns the kept version into a copy if it is a link to the target, which is about to be overwritten. */
-function unshareOld(target: Target, known: FileState | undefined): void {
+function unshareBackup(target: Target, known: FileState | undefined): void {
   if (known === undefined || !isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats))
     return;
   removeIfThere(target.old);
   writeNewFile(target.old, known.bytes, PRIVATE);
 }
 
-/** How many links of ours the file has: its own name, and the one from `keepOld`. */
+/** How many links of ours the file has: its own name, and the one from `keepBackup`. */
 function linksOf(target: Target, known: FileState): number {
   return isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats) ? 2 : 1;
 }

@@ -2,10 +2,10 @@ import { accessSync, constants, lstatSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
-import { isTrustedUser, locate, type Place } from '../../system/place.ts';
+import { isTrustedUser, locate, type PinnedPath } from '../../system/place.ts';
 
 /** No file that a template writes to is larger than this. */
-const LARGEST_FILE_BYTES = 64 << 20;
+const MAX_FILE_BYTES = 64 << 20;
 
 /**
  * A renderer's file, and the hidden helper files beside it. Their directories are kept open, so that nobody can redirect us
@@ -16,9 +16,9 @@ export interface Target {
   readonly path: string;
   /** The new version until it is swapped in, for commands. */
   readonly stagedPath: string;
-  readonly place: Place;
+  readonly place: PinnedPath;
   /** Where the helpers are: beside the file, or elsewhere where nothing can be put beside it. */
-  readonly helpers: Place;
+  readonly helpers: PinnedPath;
   /** The file itself. This path and those below work in this process only. */
   readonly file: string;
   readonly staged: string;
@@ -119,7 +119,7 @@ export function requireHelpers({ path, file, place, helpers }: Target): void {
  * @throws CodedError `ERR_RENDER_TARGET`
  */
 export function readTarget({ path, place }: Target): FileState | undefined {
-  return reported(path, () => readState(place, place.name, LARGEST_FILE_BYTES));
+  return reported(path, () => readState(place, place.name, MAX_FILE_BYTES));
 }
 
 /** True when the file is not the one that was read: another content, another file, or none. */
@@ -162,7 +162,7 @@ function reported<T>(path: string, work: () => T): T {
   }
 }
 
-function isWritable(place: Place): boolean {
+function isWritable(place: PinnedPath): boolean {
   try {
     accessSync(place.at('.'), constants.W_OK);
     return true;
@@ -171,7 +171,7 @@ function isWritable(place: Place): boolean {
   }
 }
 
-function madeDirectory(directory: string): Place {
+function madeDirectory(directory: string): PinnedPath {
   makePrivateDirectory(directory);
   return locate(join(directory, 'helper'));
 }

@@ -1,10 +1,10 @@
 import { type Stats, unwatchFile, watchFile } from 'node:fs';
 import type { Millis } from '../../base/machine.ts';
 import type { FileState } from '../../system/files.ts';
-import { pause, within } from '../../system/timers.ts';
+import { sleep, within } from '../../system/timers.ts';
 import type { RendererSpec } from '../spec.ts';
 import { foreignLines } from './compose.ts';
-import { Settling } from './settling.ts';
+import { QuietPeriod } from './settling.ts';
 import { OwnWrites } from './siblings.ts';
 import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
 import type { isBeingWritten } from './writers.ts';
@@ -12,13 +12,13 @@ import type { isBeingWritten } from './writers.ts';
 /** Notices when others write the same file: a package's script, a DHCP client, a person with an editor. */
 
 /** How often the file is looked at. Unlike notifications, this works on every file system. */
-const LOOK_MS: Millis = 1_000;
+const POLL_INTERVAL_MS: Millis = 1_000;
 
 /** A render waits so long for others, and is tried again later: whoever asked for it wants an answer. */
-const PATIENCE_MS: Millis = 5_000;
+const WRITER_TIMEOUT_MS: Millis = 5_000;
 
 /** Where nothing tells who has a file open, somebody who changed it may go on for that long. */
-const DOUBT_MS: Millis = 10 * 60_000;
+const RECENT_WRITER_MS: Millis = 10 * 60_000;
 
 type Watched = Pick<RendererSpec, 'target' | 'block'>;
 
@@ -37,13 +37,13 @@ export class TargetWatch {
   #left = '';
   #leftFile = '';
   #lines = 0;
-  #settling = new Settling(0);
+  #quietPeriod = new QuietPeriod(0);
   /** When somebody else last changed it. */
   #changedAt: Millis = Number.NEGATIVE_INFINITY;
   /** Resolves when nobody seems to be writing the file. */
   #quiet: Promise<void> | undefined;
   #why = 'another program may be writing it';
-  #ending = new AbortController();
+  #abortController = new AbortController();
 
   /** @param isOpen whether somebody has a file open for writing */
   constructor(onChange: () => void, isOpen: typeof isBeingWritten, ownWrites = new OwnWrites()) {
@@ -57,10 +57,10 @@ export class TargetWatch {
     const isSame = watched.target === this.#watched?.target;
     if (!isSame) {
       this.stop();
-      this.#ending = new AbortController();
+      this.#abortController = new AbortController();
       [this.#left, this.#leftFile, this.#lines] = ['', '', lines];
-      this.#settling = new Settling(lines);
-      watchFile(watched.target, { interval: LOOK_MS, persistent: false }, this.#listener);
+      this.#quietPeriod = new QuietPeriod(lines);
+      watchFile(watched.target, { interval: POLL_INTERVAL_MS, persistent: false }, this.#listener);
     }
     this.#watched = watched;
   }
@@ -68,7 +68,7 @@ export class TargetWatch {
   stop(): void {
     if (this.#watched !== undefined) unwatchFile(this.#watched.target, this.#listener);
     this.#watched = undefined;
-    this.#ending.abort();
+    this.#abortController.abort();
     this.#quiet = undefined;
   }
 
@@ -77,7 +77,7 @@ export class TargetWatch {
     this.#left = stats === undefined ? '' : identityOf(stats);
     this.#leftFile = stats === undefined ? '' : fileOf(stats);
     this.#lines = lines;
-    this.#settling = new Settling(lines);
+    this.#quietPeriod = new QuietPeriod(lines);
   }
 
   /** This renderer has just written the file. */
@@ -90,12 +90,12 @@ export class TargetWatch {
    * when that is over, the watch tells of a change.
    */
   async quiet(): Promise<string | undefined> {
-    this.#quiet ??= this.#untilQuiet(this.#ending.signal).finally(() => {
+    this.#quiet ??= this.#untilQuiet(this.#abortController.signal).finally(() => {
       this.#quiet = undefined;
     });
-    const { signal } = this.#ending;
+    const { signal } = this.#abortController;
     const isQuiet = await within(
-      PATIENCE_MS,
+      WRITER_TIMEOUT_MS,
       this.#quiet.then(() => true),
     );
     if (signal.aborted) return 'the agent ends, or has another file to write';
@@ -109,7 +109,7 @@ export class TargetWatch {
   /** Whether somebody else may have the file open, and go on writing where he was. */
   async mayBeContinued(): Promise<boolean> {
     const isOpen = this.#watched && (await this.#isBeingWritten(this.#watched.target));
-    return isOpen ?? performance.now() - this.#changedAt < DOUBT_MS;
+    return isOpen ?? performance.now() - this.#changedAt < RECENT_WRITER_MS;
   }
 
   async #untilQuiet(signal: AbortSignal): Promise<void> {
@@ -122,7 +122,7 @@ export class TargetWatch {
       const ageMs = ageOf(found);
       const now = performance.now();
       this.#changedAt = now - ageMs;
-      const why = this.#settling.look(now, {
+      const why = this.#quietPeriod.observe(now, {
         identity,
         ageMs,
         lines: foreignLines(this.#watched, found?.bytes),
@@ -131,7 +131,7 @@ export class TargetWatch {
       });
       if (why === undefined) return;
       this.#why = why;
-      await pause(LOOK_MS, { signal });
+      await sleep(POLL_INTERVAL_MS, { signal });
     }
   }
 }

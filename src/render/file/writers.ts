@@ -1,12 +1,12 @@
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { CAREFULLY_READ } from '../../system/files.ts';
+import { SAFE_READ_FLAGS } from '../../system/files.ts';
 import { type OpenFile, openFiles, processIds, seen } from '../../system/open-files.ts';
 import { locate } from '../../system/place.ts';
 import { runProgram } from '../../system/programs.ts';
 
 /** So many processes are looked at before others have their turn. */
-const AT_ONCE = 16;
+const SCAN_BATCH = 16;
 /** The bits of a descriptor's flags that say how it may be used; 0 is reading. */
 const ACCESS_MODE = 0o3;
 
@@ -25,7 +25,7 @@ export async function isBeingWritten(path: string): Promise<boolean | undefined>
 }
 
 async function isLeaseRefused(path: string): Promise<boolean | undefined> {
-  const file = seen(() => openCarefully(path), undefined);
+  const file = seen(() => openNoFollow(path), undefined);
   if (file === undefined) return undefined;
   try {
     const { exit } = await runProgram({
@@ -44,10 +44,10 @@ async function isLeaseRefused(path: string): Promise<boolean | undefined> {
   }
 }
 
-function openCarefully(path: string): number {
+function openNoFollow(path: string): number {
   const place = locate(path);
   try {
-    return openSync(place.at(), CAREFULLY_READ);
+    return openSync(place.at(), SAFE_READ_FLAGS);
   } finally {
     place.close();
   }
@@ -64,7 +64,7 @@ async function isSeenWriting(path: string): Promise<boolean> {
     return found?.ino === wanted.ino && found.dev === wanted.dev && (flagsOf(at) & ACCESS_MODE) !== 0;
   };
   for (const [index, pid] of processIds().entries()) {
-    if (index % AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
+    if (index % SCAN_BATCH === 0) await new Promise((resolve) => setImmediate(resolve));
     if (pid !== process.pid && openFiles(pid).some(isWriter)) return true;
   }
   return false;

@@ -9,7 +9,7 @@ import type { MemberInfo } from '../../events/event.ts';
  */
 
 /** Longer values fit no grammar; tags as a whole have 512 bytes. */
-const LONGEST_VALUE = 512;
+const MAX_VALUE_LENGTH = 512;
 
 /** A tab lays a line out and cannot end it. */
 const CONTROL = /(?!\t)\p{Cc}/u;
@@ -126,12 +126,12 @@ export function grammarOf(field: string, text: string): Grammar {
 }
 
 /** Why a member is left out, or undefined when all its fields fit. */
-export function misfit(rules: readonly FieldRule[], member: MemberInfo): string | undefined {
+export function exclusionReason(rules: readonly FieldRule[], member: MemberInfo): string | undefined {
   for (const { field, optional, means, test } of rules) {
     const value = fieldOf(member, field);
     if (value === undefined && optional) continue;
     if (value === undefined) return `it has no ${field}`;
-    if (value.length > LONGEST_VALUE || !test(value)) {
+    if (value.length > MAX_VALUE_LENGTH || !test(value)) {
       return `${field} is ${JSON.stringify(value.slice(0, 60))}, which is not ${means}`;
     }
   }

@@ -6,7 +6,7 @@ import { readText } from '../../system/read-text.ts';
 /** Members in a file, as `members -format=json` prints them. */
 
 /** A list takes a few hundred bytes for each member. */
-const LARGEST_MEMBERS_BYTES = 64 << 20;
+const MAX_MEMBERS_BYTES = 64 << 20;
 
 /**
  * The members of a file: an object with `members`, or the list itself.
@@ -18,7 +18,7 @@ export function readMembers(path: string): readonly MemberInfo[] {
     new CodedError('ERR_MEMBERS_FILE', `${path}: ${why}`, { cause });
   let value: unknown;
   try {
-    value = JSON.parse(readText(path, LARGEST_MEMBERS_BYTES));
+    value = JSON.parse(readText(path, MAX_MEMBERS_BYTES));
   } catch (error) {
     throw wrong(messageOf(error), error);
   }
@@ -52,7 +52,7 @@ function memberOf(entry: unknown, wrong: (why: string) => CodedError): MemberInf
   const texts = Object.entries(fieldsOf(tags));
   if (texts.some(([, text]) => typeof text !== 'string')) throw wrong("'tags' must be an object of texts");
   return {
-    ...nobody(name),
+    ...placeholderMember(name),
     addr: bytes,
     port: typeof port === 'number' ? port : Number(suffix ?? 0),
     tags: new Map(texts as [string, string][]),
@@ -65,7 +65,7 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
 }
 
 /** A node of which only the name is known. */
-export function nobody(name: string): MemberInfo {
+export function placeholderMember(name: string): MemberInfo {
   return {
     name,
     addr: new Uint8Array(0),

@@ -9,10 +9,10 @@ import { parse } from './parse.ts';
 import type { TemplateValues } from './values.ts';
 
 /** Longest template, in characters; a page of configuration is a thousandth of it. */
-export const LONGEST_TEMPLATE = 1 << 20;
+export const MAX_TEMPLATE_LENGTH = 1 << 20;
 
 /** Longest text a template may make, in characters. */
-const LONGEST_OUTPUT = 16 << 20;
+const MAX_OUTPUT_LENGTH = 16 << 20;
 
 /** The CPU time that a render may use, and the extra time for a template of the maximum length. */
 const MAX_RENDER_MS = 2_000;
@@ -22,7 +22,7 @@ const MAX_EXTRA_RENDER_MS = 4_000;
 const MAX_MESSAGE_LENGTH = 400;
 
 /** The memory that one render may use, as the library counts it (about bytes). */
-const MEMORY_LIMIT = 16 << 20;
+const MAX_RENDER_MEMORY = 16 << 20;
 
 /**
  * The tags that templates may use. Tags that read other files (`include`, `render`, `layout`, `block`) or count across
@@ -76,20 +76,22 @@ export function compileTemplate(name: string, text: string): Template {
 
 /** The same as `compileTemplate`, in steps. */
 export function* compileInSteps(name: string, text: string): Steps<Template> {
-  if (text.length > LONGEST_TEMPLATE) {
-    throw new CodedError('ERR_TEMPLATE', `${name}: longer than ${LONGEST_TEMPLATE} characters`);
+  if (text.length > MAX_TEMPLATE_LENGTH) {
+    throw new CodedError('ERR_TEMPLATE', `${name}: longer than ${MAX_TEMPLATE_LENGTH} characters`);
   }
   refuseFilteredLoops(name, text);
   const engine = newEngine();
   const parsed = yield* explained(name, parse(engine, yield* withoutTagLines(text)));
   yield* refuseUnknownNames(name, parsed);
-  const maxMs = MAX_RENDER_MS + (MAX_EXTRA_RENDER_MS * text.length) / LONGEST_TEMPLATE;
+  const maxMs = MAX_RENDER_MS + (MAX_EXTRA_RENDER_MS * text.length) / MAX_TEMPLATE_LENGTH;
   function* renderInSteps(values: TemplateValues): Steps<string> {
     const output = String(
       yield* explained(name, evaluate(engine._render(parsed, values, { sync: true }), maxMs)),
     );
-    if (output.length <= LONGEST_OUTPUT) return output;
-    throw valueError(new CodedError('ERR_TEMPLATE', `${name}: makes more than ${LONGEST_OUTPUT} characters`));
+    if (output.length <= MAX_OUTPUT_LENGTH) return output;
+    throw valueError(
+      new CodedError('ERR_TEMPLATE', `${name}: makes more than ${MAX_OUTPUT_LENGTH} characters`),
+    );
   }
   return { renderInSteps, render: (values) => runAtOnce(renderInSteps(values)) };
 }
@@ -104,7 +106,7 @@ function newEngine(): Liquid {
     greedy: false,
     // With this empty table of templates it never looks for a file.
     templates: {},
-    memoryLimit: MEMORY_LIMIT,
+    memoryLimit: MAX_RENDER_MEMORY,
   });
   for (const tag of Object.keys(engine.tags)) if (!TAGS.includes(tag)) delete engine.tags[tag];
   for (const filter of Object.keys(engine.filters)) {

@@ -84,7 +84,7 @@ export class RpcClient {
   readonly #longTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
   /** Rejects where the agent must not learn a key. */
-  readonly #mayTellKeys: () => Promise<void> | undefined;
+  readonly #verifyPeerForKeys: () => Promise<void> | undefined;
   readonly #abort = (): void => void this.close();
 
   /**
@@ -103,7 +103,7 @@ export class RpcClient {
     try {
       await client.#call('handshake', { Version: RPC_VERSION });
       if (options.authKey) {
-        await client.#mayTellKeys();
+        await client.#verifyPeerForKeys();
         await client.#call('auth', { AuthKey: wireText(options.authKey) });
       }
     } catch (error) {
@@ -116,9 +116,9 @@ export class RpcClient {
   private constructor(
     connection: Connection,
     options: ConnectOptions,
-    mayTellKeys: () => Promise<void> | undefined,
+    verifyPeerForKeys: () => Promise<void> | undefined,
   ) {
-    this.#mayTellKeys = mayTellKeys;
+    this.#verifyPeerForKeys = verifyPeerForKeys;
     this.#connection = connection;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#longTimeoutMs = options.longTimeoutMs ?? DEFAULT_LONG_TIMEOUT_MS;
@@ -225,7 +225,7 @@ export class RpcClient {
 
   /** A key change that failed on some nodes is a report with `error`, not a rejection. */
   async keys(request: KeyRequest): Promise<KeyReport> {
-    if (request.action !== 'list') await this.#mayTellKeys();
+    if (request.action !== 'list') await this.#verifyPeerForKeys();
     const answer =
       request.action === 'list'
         ? await this.#request('list-keys')

@@ -88,14 +88,14 @@ function setUmask(mask: number): number | undefined {
 function listening(server: Server, address: RpcAddress, bind: () => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const failed = (error: NodeJS.ErrnoException): void => {
-      server.off('listening', heard);
+      server.off('listening', onResponse);
       reject(listenError(address, error));
     };
-    const heard = (): void => {
+    const onResponse = (): void => {
       server.off('error', failed);
       resolve();
     };
-    server.once('listening', heard);
+    server.once('listening', onResponse);
     server.once('error', failed);
     bind();
   });
@@ -110,13 +110,13 @@ function listenError(address: RpcAddress, error: NodeJS.ErrnoException): CodedEr
 
 /** Throws ERR_RPC_LISTEN for a path where no socket can be: the system would say so misleadingly, or not at all. */
 export function checkSocketPath(path: string): void {
-  let fault: string | undefined;
+  let problem: string | undefined;
   if (Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
-    fault = `path is longer than ${MAX_SOCKET_PATH_BYTES} bytes; choose a shorter one`;
+    problem = `path is longer than ${MAX_SOCKET_PATH_BYTES} bytes; choose a shorter one`;
   } else if (!existsSync(dirname(path))) {
-    fault = `no such directory; create ${dirname(path)} first`;
+    problem = `no such directory; create ${dirname(path)} first`;
   }
-  if (fault !== undefined) throw new CodedError('ERR_RPC_LISTEN', `listen unix ${path}: ${fault}`);
+  if (problem !== undefined) throw new CodedError('ERR_RPC_LISTEN', `listen unix ${path}: ${problem}`);
 }
 
 /** Removes the socket file of an agent that is gone. Anything else at `path` stays and is an error. */

@@ -7,8 +7,8 @@ import { COMMANDS, type CommandName, OTHERS_MAY, type OthersMay } from '../proto
 
 /** True when `others` lets everybody run `command`. */
 export function isOpenToAll(command: CommandName, others: OthersMay): boolean {
-  const least = COMMANDS[command].others;
-  return least !== 'never' && OTHERS_MAY.indexOf(others) >= OTHERS_MAY.indexOf(least);
+  const min = COMMANDS[command].others;
+  return min !== 'never' && OTHERS_MAY.indexOf(others) >= OTHERS_MAY.indexOf(min);
 }
 
 /** The refusal of a command; `socket` is the path of the unix socket, if there is one. */

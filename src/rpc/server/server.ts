@@ -4,13 +4,13 @@ import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { Counters } from '../../base/counters.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import { ClientRoom, type DropReason, isOurs, type RoomClient } from '../../system/clients/room.ts';
+import { ConnectionLimiter, type DropReason, isOurs, type LimitedClient } from '../../system/clients/room.ts';
 import { peerUser } from '../../system/clients/socket-owner.ts';
 import type { RpcBackend } from '../backend.ts';
 import { addressText, type OthersMay, type RpcAddress } from '../protocol.ts';
 import { openListener } from './listener.ts';
 import { Session } from './session.ts';
-import { Turns } from './turns.ts';
+import { UnprivilegedThrottle } from './turns.ts';
 
 /**
  * Connections at a time, over TCP and through unix sockets each: far more than tools need, far fewer than the descriptors
@@ -43,7 +43,7 @@ export interface RpcServerOptions {
 }
 
 /** One connection. */
-interface Client extends RoomClient {
+interface Client extends LimitedClient {
   readonly session: Session;
   /** How logs name it. */
   readonly name: string;
@@ -58,12 +58,12 @@ export class RpcServer {
   readonly #opening = new Set<Promise<void>>();
   readonly #addresses: RpcAddress[] = [];
   /** TCP and unix sockets have limits of their own, so that nobody can keep the agent's user out. */
-  readonly #remote: ClientRoom<Client>;
-  readonly #local: ClientRoom<Client>;
+  readonly #remote: ConnectionLimiter<Client>;
+  readonly #local: ConnectionLimiter<Client>;
   readonly #now: () => Millis;
   #accepted = 0;
   readonly #counters = new Counters();
-  readonly #turns = new Turns();
+  readonly #throttle = new UnprivilegedThrottle();
   #closing = false;
 
   /**
@@ -84,10 +84,10 @@ export class RpcServer {
   private constructor(options: RpcServerOptions) {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
-    const room = (): ClientRoom<Client> =>
-      new ClientRoom(this.#limit, (client, why) => this.#drop(client, why), options.maxUnreadBytes);
-    this.#remote = room();
-    this.#local = room();
+    const limiter = (): ConnectionLimiter<Client> =>
+      new ConnectionLimiter(this.#limit, (client, why) => this.#drop(client, why), options.maxUnreadBytes);
+    this.#remote = limiter();
+    this.#local = limiter();
   }
 
   /** Where it listens, in the order asked for, with the ports the system chose. */
@@ -157,8 +157,8 @@ export class RpcServer {
       return;
     }
     const local = 'path' in address;
-    const room = local ? this.#local : this.#remote;
-    if (room.isOverrun) {
+    const limiter = local ? this.#local : this.#remote;
+    if (limiter.isOverloaded) {
       this.#refused(name);
       socket.destroy();
       return;
@@ -177,13 +177,13 @@ export class RpcServer {
       others: this.#options.others ?? 'use',
       // Whoever has shown the key is trusted, and so is everybody who may open the unix socket.
       isTrusted: async () => local || Boolean(this.#options.authKey) || isOurs(await user()),
-      turns: this.#turns,
+      turns: this.#throttle,
       socketPath: this.#socketPath,
       log: this.#options.log,
       now: this.#now,
       handshakeTimeoutMs: this.#options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
       onCommand: () => {
-        room.relieve();
+        limiter.dropSlowClients();
         this.#options.onMeasured?.('agent.ipc.command');
       },
       onDropped: (what) => this.#counters.add(`drop:rpc-${what}`),
@@ -195,7 +195,7 @@ export class RpcServer {
       user,
       served: new Promise((resolve) => {
         socket.once('close', () => {
-          room.delete(client);
+          limiter.delete(client);
           resolve();
         });
       }),
@@ -204,7 +204,7 @@ export class RpcServer {
       },
     };
     void session.run();
-    room.add(client);
+    limiter.add(client);
   }
 
   get #limit(): number {

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { messageOf, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import { sameText } from '../../system/clients/same-text.ts';
+import { constantTimeEqual } from '../../system/clients/same-text.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import type { RpcBackend } from '../backend.ts';
 import {
@@ -15,14 +15,14 @@ import {
 } from '../protocol.ts';
 import { encodeFrame, encodeFramePieces, wireInteger } from '../wire/codec.ts';
 import { type Fields, fieldsOf, NO_FIELDS, textField, uint64Field } from '../wire/fields.ts';
-import { CLIENT_LIMITS, FrameReader, STRANGER_LIMITS } from '../wire/framing.ts';
+import { CLIENT_LIMITS, FrameReader, UNAUTHENTICATED_LIMITS } from '../wire/framing.ts';
 import type { Command, CommandContext, Reply } from './commands/command.ts';
 import { COMMAND_TABLE } from './commands/index.ts';
 import { ClientOutput } from './output.ts';
 import { isOpenToAll, notAllowed } from './rights.ts';
 import type { StreamHost } from './streams/event.ts';
 import { StreamTable } from './streams/table.ts';
-import type { Turns } from './turns.ts';
+import type { UnprivilegedThrottle } from './turns.ts';
 
 /** How long a client may take to read what is left when the server hangs up. */
 const LINGER_MS = 2000;
@@ -31,7 +31,7 @@ const LINGER_MS = 2000;
 const MAX_LAST_REQUESTS = 16;
 
 /** Requests that came together and are served in one turn of the event loop: others want to be heard in between. */
-const REQUESTS_PER_TURN = 4;
+const REQUESTS_PER_TICK = 4;
 
 /** How long `leave` waits for its answer to reach the system. */
 const FLUSH_MS = 1000;
@@ -49,7 +49,7 @@ export interface SessionOptions {
   /** True for a client that needs no key to do everything; asked when it matters. */
   readonly isTrusted: () => Promise<boolean>;
   /** Shared by all clients of a server. */
-  readonly turns: Turns;
+  readonly turns: UnprivilegedThrottle;
   /** The agent's unix socket, to name in refusals. */
   readonly socketPath?: string | undefined;
   readonly log: (level: TraceLevel, text: string) => void;
@@ -76,7 +76,7 @@ export class Session {
   readonly #options: SessionOptions;
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Uint8Array>;
-  readonly #reader = new FrameReader(STRANGER_LIMITS);
+  readonly #reader = new FrameReader(UNAUTHENTICATED_LIMITS);
   readonly #output: ClientOutput;
   readonly #streams: StreamTable;
   readonly #handshakeTimer: Timer;
@@ -84,7 +84,7 @@ export class Session {
   #lastRequests = 0;
   #handshaken = false;
   #authenticated: boolean;
-  #toldLogsDropped = false;
+  #hasReportedLogDrops = false;
   #header: { readonly seq: bigint; readonly bytes: Uint8Array } | undefined;
   #trusted: Promise<boolean> | undefined;
   /** Undefined while a request is carried out. A client that sends half a request, or reads no answer, is idle. */
@@ -118,7 +118,7 @@ export class Session {
       for (let served = 1; more; served += 1) {
         const request = await this.#request();
         more = request !== undefined && (await this.#handle(request));
-        if (served % REQUESTS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
+        if (served % REQUESTS_PER_TICK === 0) await new Promise((resolve) => setImmediate(resolve));
       }
     } catch (error) {
       if (error instanceof WireError) {
@@ -252,7 +252,7 @@ export class Session {
   /** Where no key is needed every key is accepted: a client may have one for another agent. */
   #authenticate(key: string): boolean {
     const wanted = this.#options.authKey;
-    const isGood = wanted === undefined || sameText(key, wanted);
+    const isGood = wanted === undefined || constantTimeEqual(key, wanted);
     if (isGood) this.#authenticated = true;
     this.#admit();
     return isGood;
@@ -278,7 +278,7 @@ export class Session {
   }
 
   #readsAgain(): void {
-    this.#toldLogsDropped = false;
+    this.#hasReportedLogDrops = false;
   }
 
   /** All records of a stream begin alike, and most follow one of the same stream. */
@@ -296,8 +296,8 @@ export class Session {
       return;
     }
     // The line itself is a log record: once per stall, and outside the log path.
-    if (this.#toldLogsDropped) return;
-    this.#toldLogsDropped = true;
+    if (this.#hasReportedLogDrops) return;
+    this.#hasReportedLogDrops = true;
     setImmediate(() => {
       this.#options.log('WARN', `agent.ipc: Dropping logs to ipc.client: ${this.#options.name}`);
     });

@@ -92,7 +92,7 @@ const page = Buffer.allocUnsafeSlow(32_768);
 /** What has been written of a list tells how much the whole takes. */
 const MARGIN = 1.1;
 /** One long entry at the beginning says little of the rest. */
-const MOST_GROWTH = 16;
+const MAX_GROWTH = 16;
 
 /**
  * A struct with a list that may be long. Each entry is written before the next one is made: thousands of them at once would
@@ -111,7 +111,7 @@ export function wireListStruct<T>(
   const append = (more: Uint8Array): void => {
     if (length + more.length > whole.length) {
       const share = items.length / Math.max(1, written);
-      const growth = share > 1 ? Math.min(MARGIN * share, MOST_GROWTH) : 1;
+      const growth = share > 1 ? Math.min(MARGIN * share, MAX_GROWTH) : 1;
       const size = Math.ceil((length + more.length) * growth);
       const grown = size > page.length ? ownPages(size) : Buffer.allocUnsafe(size);
       grown.set(whole.subarray(0, length));

@@ -17,7 +17,7 @@ export interface FrameLimits {
 const MAX_DEPTH = 32;
 
 /** Before a client has shown the key it needs a handshake and a key, no more. */
-export const STRANGER_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 64 * 1024, items: 1024 };
+export const UNAUTHENTICATED_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 64 * 1024, items: 1024 };
 
 /** Room for a query naming every node of a very large cluster. */
 export const CLIENT_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 8 * 1024 * 1024, items: 128 * 1024 };
@@ -68,7 +68,7 @@ export class FrameReader {
     const before = this.#used;
     const bytes = before === 0 ? rest : this.#kept(rest);
     const length = before + rest.length;
-    if (!this.#isWhole(bytes, length)) {
+    if (!this.#isComplete(bytes, length)) {
       if (before === 0) this.#kept(rest);
       this.#used = length;
       this.#rest = NOTHING;
@@ -82,16 +82,19 @@ export class FrameReader {
     return decodeValue(bytes.subarray(0, at), texts);
   }
 
-  #isWhole(bytes: Uint8Array, length: number): boolean {
-    const { bytes: most } = this.#limits;
+  #isComplete(bytes: Uint8Array, length: number): boolean {
+    const { bytes: maxBytes } = this.#limits;
     try {
       const isWhole = this.#scan.advance(bytes, length);
-      if (this.#scan.at <= most) return isWhole;
+      if (this.#scan.at <= maxBytes) return isWhole;
     } catch (error) {
       throw new WireError('ERR_RPC_FRAME', `malformed frame: ${messageOf(error)}`);
     }
     const size = this.#scan.at;
-    throw new WireError('ERR_RPC_FRAME', `malformed frame: value of ${size} bytes; at most ${most} are read`);
+    throw new WireError(
+      'ERR_RPC_FRAME',
+      `malformed frame: value of ${size} bytes; at most ${maxBytes} are read`,
+    );
   }
 
   /** The value so far with more behind it; room for it doubles. */

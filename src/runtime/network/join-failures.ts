@@ -2,7 +2,7 @@ import { hostPort } from '../../base/address.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 
 /** Addresses whose failure is remembered. */
-const MOST_FAILURES = 64;
+const MAX_FAILURES = 64;
 
 /** What came of looking for members that should be there. */
 export interface ReachReport {
@@ -20,7 +20,7 @@ export class JoinFailures {
   tried(targets: readonly JoinTarget[], failures: readonly JoinFailure[]): void {
     for (const { address } of targets) this.#byAddress.delete(hostPort(address));
     for (const failure of failures) this.#byAddress.set(hostPort(failure.target.address), failure);
-    for (const oldest of [...this.#byAddress.keys()].slice(0, -MOST_FAILURES)) this.#byAddress.delete(oldest);
+    for (const oldest of [...this.#byAddress.keys()].slice(0, -MAX_FAILURES)) this.#byAddress.delete(oldest);
   }
 
   /** The latest ones, oldest first. */

@@ -2,12 +2,12 @@ import { lookup as systemLookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { harmlessLine } from '../../base/harmless.ts';
-import { HIGHEST_PORT, splitHostPort } from '../../base/host-port.ts';
+import { escapeLineForTerminal } from '../../base/harmless.ts';
+import { MAX_PORT, splitHostPort } from '../../base/host-port.ts';
 import type { NameRival } from '../../serf/effects.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 import { codeOf } from '../../system/errors.ts';
-import { pause } from '../../system/timers.ts';
+import { sleep } from '../../system/timers.ts';
 
 /** Entries of one join; an operator names a few seeds, not the cluster. */
 export const MAX_JOIN_ENTRIES = 1_024;
@@ -86,7 +86,7 @@ function parsePort(text: string): number {
   const quoted = JSON.stringify(text);
   if (!/^\d+$/.test(text)) throw invalid(`strconv.ParseUint: parsing ${quoted}: invalid syntax`);
   const port = Number(text);
-  if (port > HIGHEST_PORT) throw invalid(`strconv.ParseUint: parsing ${quoted}: value out of range`);
+  if (port > MAX_PORT) throw invalid(`strconv.ParseUint: parsing ${quoted}: value out of range`);
   return port;
 }
 
@@ -120,7 +120,7 @@ export async function resolveJoinEntries(
     }),
   ).finally(() => ended.abort());
   for (let isLast = false; !isLast; ) {
-    await pause(TOGETHER_MS, { signal: AbortSignal.any([options.signal, ended.signal]) });
+    await sleep(TOGETHER_MS, { signal: AbortSignal.any([options.signal, ended.signal]) });
     options.signal.throwIfAborted();
     isLast = ended.signal.aborted;
     const known = fresh.splice(0).sort((a, b) => a.at - b.at);
@@ -138,7 +138,7 @@ async function resolveEntry(text: string, options: ResolveOptions): Promise<Reso
     const distinct = [...new Set(ips.map(canonical))].slice(0, MAX_ADDRESSES_PER_NAME);
     return distinct.map((ip) => ({ address: { ip, port }, label: hostPort({ ip, port }) }));
   } catch (error) {
-    return harmlessLine(`Failed to resolve ${text}: ${messageOf(error)}`);
+    return escapeLineForTerminal(`Failed to resolve ${text}: ${messageOf(error)}`);
   }
 }
 
@@ -160,7 +160,7 @@ async function lookUp(
   const { lookup = lookUpInSystem, timeoutMs = LOOKUP_TIMEOUT_MS, signal } = options;
   if (host === '' || OLD_SPELLING.test(host)) throw invalid(`lookup ${host}: no such host`);
   const answered = new AbortController();
-  const cutOff = pause(timeoutMs, { signal: AbortSignal.any([signal, answered.signal]) });
+  const cutOff = sleep(timeoutMs, { signal: AbortSignal.any([signal, answered.signal]) });
   try {
     const ips = await Promise.race([lookup(host), cutOff]);
     if (ips === undefined) throw invalid(`lookup ${host}: i/o timeout`);
@@ -209,7 +209,7 @@ export function joinError(entries: readonly ResolvedEntry[], failures: readonly 
     if (typeof entry === 'string') lines.push(entry);
     else
       for (const target of entry)
-        lines.push(harmlessLine(`Failed to join ${target.label}: ${reasons.get(target)}`));
+        lines.push(escapeLineForTerminal(`Failed to join ${target.label}: ${reasons.get(target)}`));
   }
   const heading = lines.length === 1 ? '1 error occurred:' : `${lines.length} errors occurred:`;
   const list = lines.map((line) => `\t* ${line}\n`).join('');

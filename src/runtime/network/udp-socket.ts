@@ -14,8 +14,8 @@ const MIN_SOCKET_BUFFER_BYTES = 64 * 1024;
 /** Datagrams the kernel would not take yet; more are dropped, since old gossip is worth less than memory. */
 const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
 /** So many datagrams within so many milliseconds may have been a full buffer: the kernel is asked as much later. */
-const RUSH_DATAGRAMS = 32;
-const RUSH_MS = 2_000;
+const BURST_DATAGRAMS = 32;
+const BURST_MS = 2_000;
 
 /** How a socket is bound: `dual` is IPv6 that also carries IPv4 as mapped addresses. */
 export type SocketFamily = 'v4' | 'v6' | 'dual';
@@ -40,8 +40,8 @@ export class UdpSocket {
   readonly #counters: Counters;
   #sink: DatagramSink | undefined;
   #received = 0;
-  #rushFrom = performance.now();
-  #overflowLook: Timer | undefined;
+  #burstStart = performance.now();
+  #overflowTimer: Timer | undefined;
   #overflow = 0;
 
   private constructor(socket: Socket, family: SocketFamily, counters: Counters) {
@@ -50,7 +50,7 @@ export class UdpSocket {
     this.#counters = counters;
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
       this.#received += 1;
-      if (this.#received % RUSH_DATAGRAMS === 0) this.#lookAfterRush();
+      if (this.#received % BURST_DATAGRAMS === 0) this.#checkAfterBurst();
       this.#sink?.datagram({ ip: unmapped(from.address), port: from.port }, bytes);
     });
     // A receive error concerns one datagram (an ICMP answer, a lack of memory); the socket stays usable.
@@ -115,20 +115,20 @@ export class UdpSocket {
   /** Stops delivering at once; resolves when the socket is closed. */
   close(): Promise<void> {
     this.#sink = undefined;
-    clearTimeout(this.#overflowLook);
+    clearTimeout(this.#overflowTimer);
     return new Promise((resolve) => this.#socket.close(() => resolve()));
   }
 
-  #lookAfterRush(): void {
+  #checkAfterBurst(): void {
     const now = performance.now();
-    if (now - this.#rushFrom < RUSH_MS)
-      this.#overflowLook ??= startTimer(() => void this.#countOverflow(), RUSH_MS).unref();
-    this.#rushFrom = now;
+    if (now - this.#burstStart < BURST_MS)
+      this.#overflowTimer ??= startTimer(() => void this.#countOverflow(), BURST_MS).unref();
+    this.#burstStart = now;
   }
 
   /** Nothing else tells of what came faster than it was read. */
   async #countOverflow(): Promise<void> {
-    this.#overflowLook = undefined;
+    this.#overflowTimer = undefined;
     const { address: ip, port } = this.#socket.address();
     const more = (await droppedDatagrams({ ip, port })) - this.#overflow;
     if (more <= 0) return;

@@ -4,13 +4,13 @@ import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
 import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
-import { isPlanted, locate, type Place } from '../../system/place.ts';
+import { isPlanted, locate, type PinnedPath } from '../../system/place.ts';
 
 /** Not secret: names and addresses of members. An existing file keeps its mode. */
 const NEW_FILE_MODE = 0o644;
 
 /** A snapshot of a full table is a few megabytes; of a larger file only the end is read. */
-const READ_LIMIT_BYTES = 64 * 1024 * 1024;
+const MAX_READ_BYTES = 64 * 1024 * 1024;
 const READ_CHUNK_BYTES = 64 * 1024;
 
 /** Appends, makes the file where there is none, follows no link, and is not held up by a pipe. */
@@ -59,11 +59,11 @@ export function refuseNoSnapshot(path: string): void {
     if (found?.isDirectory() === true) throw Object.assign(new Error(), { code: 'EISDIR' });
     if (found === undefined) accessSync(dirname(path));
   } catch (error) {
-    if (isMistake(path, error)) throw noSnapshot(path, error);
+    if (isConfigError(path, error)) throw noSnapshot(path, error);
   }
 }
 
-function isMistake(path: string, error: unknown): boolean {
+function isConfigError(path: string, error: unknown): boolean {
   // Whoever takes the name first must not keep the agent from starting.
   if (isPlanted(path)) return false;
   return NO_FILE.has(codeOf(error)) || (codeOf(error) === 'ENOENT' && couldHoldFolders(dirname(path)));
@@ -80,7 +80,7 @@ export class SnapshotDisk implements LineStore {
   #mode = NEW_FILE_MODE;
   #handle: FileHandle | undefined;
   #size = 0;
-  #trouble: string | undefined;
+  #openError: string | undefined;
 
   /**
    * Opens or creates the file. Where that cannot be now, as on a disk that is read-only or not there yet, it is read if it
@@ -93,8 +93,8 @@ export class SnapshotDisk implements LineStore {
     try {
       await disk.#open(FLAGS);
     } catch (error) {
-      if (isMistake(path, error)) throw noSnapshot(path, error);
-      disk.#trouble = `failed to open snapshot: ${text('open', path, error)}`;
+      if (isConfigError(path, error)) throw noSnapshot(path, error);
+      disk.#openError = `failed to open snapshot: ${text('open', path, error)}`;
       await disk.#open(READ_FLAGS).catch(() => {});
     }
     return disk;
@@ -105,8 +105,8 @@ export class SnapshotDisk implements LineStore {
   }
 
   /** Why the file is not open for writing yet; undefined when it is. */
-  get trouble(): string | undefined {
-    return this.#trouble;
+  get openError(): string | undefined {
+    return this.#openError;
   }
 
   async #open(flags: number): Promise<void> {
@@ -135,13 +135,15 @@ export class SnapshotDisk implements LineStore {
 
   /** Gives every byte of the file to `take`, or those at its end when it is too large; returns how many were skipped. */
   async read(take: (chunk: Uint8Array) => void): Promise<number> {
-    const start = Math.max(0, this.#size - READ_LIMIT_BYTES);
+    const start = Math.max(0, this.#size - MAX_READ_BYTES);
     const handle = this.#handle;
     if (handle === undefined) return start;
     const buffer = Buffer.allocUnsafe(READ_CHUNK_BYTES);
     let at = start;
     while (at < this.#size) {
-      const { bytesRead } = await this.#doing('read', () => handle.read(buffer, 0, buffer.length, at));
+      const { bytesRead } = await this.#withErrorContext('read', () =>
+        handle.read(buffer, 0, buffer.length, at),
+      );
       if (bytesRead === 0) break;
       take(buffer.subarray(0, bytesRead));
       at += bytesRead;
@@ -150,35 +152,35 @@ export class SnapshotDisk implements LineStore {
   }
 
   async append(bytes: Uint8Array): Promise<void> {
-    await this.#doing('write', () => this.#opened().appendFile(bytes));
+    await this.#withErrorContext('write', () => this.#opened().appendFile(bytes));
     this.#size += bytes.length;
   }
 
   /** Cuts off everything after the first `size` bytes. */
   async truncate(size: number): Promise<void> {
-    await this.#doing('truncate', () => this.#opened().truncate(size));
+    await this.#withErrorContext('truncate', () => this.#opened().truncate(size));
     this.#size = size;
   }
 
   async sync(): Promise<void> {
-    await this.#doing('sync', () => this.#opened().sync());
+    await this.#withErrorContext('sync', () => this.#opened().sync());
   }
 
   async replace(bytes: Uint8Array): Promise<void> {
     // Found again each time: somebody may have made the directory anew.
-    await this.#doing('write', async () => {
+    await this.#withErrorContext('write', async () => {
       const place = locate(this.#path);
       const known = lstatSync(place.at(), { throwIfNoEntry: false });
       try {
         // What stands there may be new: a device of root's is not renamed over.
         if (known !== undefined) requireOwnContent(place, known);
-        await this.#replaceBeside(place, bytes);
+        await this.#replaceViaTemp(place, bytes);
       } catch (error) {
         const mayOverwrite = needsWritingInPlace(error) || codeOf(error) === 'EISDIR';
         if (known === undefined || !mayOverwrite) throw error;
         overwriteFile(place, bytes, known);
-        if (this.#trouble !== undefined) await this.#open(FLAGS);
-        this.#trouble = undefined;
+        if (this.#openError !== undefined) await this.#open(FLAGS);
+        this.#openError = undefined;
         this.#size = bytes.length;
       } finally {
         place.close();
@@ -187,17 +189,17 @@ export class SnapshotDisk implements LineStore {
   }
 
   async close(): Promise<void> {
-    await this.#doing('close', async () => this.#handle?.close());
+    await this.#withErrorContext('close', async () => this.#handle?.close());
   }
 
   #opened(): FileHandle {
-    if (this.#handle === undefined || this.#trouble !== undefined)
+    if (this.#handle === undefined || this.#openError !== undefined)
       throw new Error('it is not open for writing');
     return this.#handle;
   }
 
   /** As Serf does, in PATH.compact; the file is never missing in between. */
-  async #replaceBeside(place: Place, bytes: Uint8Array): Promise<void> {
+  async #replaceViaTemp(place: PinnedPath, bytes: Uint8Array): Promise<void> {
     const beside = compactPath(place);
     removeIfThere(beside);
     const fresh = await open(beside, FLAGS | constants.O_EXCL, this.#mode);
@@ -212,12 +214,12 @@ export class SnapshotDisk implements LineStore {
     }
     const old = this.#handle;
     this.#handle = fresh;
-    this.#trouble = undefined;
+    this.#openError = undefined;
     this.#size = bytes.length;
     await old?.close();
   }
 
-  async #doing<T>(what: string, work: () => Promise<T>): Promise<T> {
+  async #withErrorContext<T>(what: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
@@ -226,12 +228,12 @@ export class SnapshotDisk implements LineStore {
   }
 }
 
-function compactPath(place: Place): string {
+function compactPath(place: PinnedPath): string {
   return place.at(`${place.name}.compact`);
 }
 
 /** A Serf that died between removing the old file and renaming the new one left the whole snapshot under the new name. */
-async function recover(place: Place): Promise<void> {
+async function recover(place: PinnedPath): Promise<void> {
   const isMissing = (at: string): boolean => lstatSync(at, { throwIfNoEntry: false }) === undefined;
   const compact = compactPath(place);
   if (isMissing(place.at()) && !isMissing(compact)) await rename(compact, place.at());

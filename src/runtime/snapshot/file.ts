@@ -16,9 +16,9 @@ import { SnapshotDisk } from './disk.ts';
 import { SnapshotWriter } from './writer.ts';
 
 /** Remarks about lines that are told one by one; a file of garbage has one for each. */
-const REMARK_LIMIT = 8;
+const MAX_LINE_WARNINGS = 8;
 /** Enough of a line to recognise it. */
-const REMARK_CHARS = 200;
+const WARNING_EXCERPT_CHARS = 200;
 
 const MILLIS_PER_SECOND = 1_000;
 
@@ -35,7 +35,7 @@ interface OpenedFile {
   readonly snapshot: Snapshot;
   readonly trace: Trace | undefined;
   readonly metrics: Metrics | undefined;
-  readonly isMended: boolean;
+  readonly isRepaired: boolean;
 }
 
 /** A snapshot file that has been read and is being written. */
@@ -54,16 +54,16 @@ export class SnapshotFile {
     const snapshot = new Snapshot(options.rejoinAfterLeave === true);
     try {
       const isWhole = await replay(disk, snapshot, trace);
-      if (disk.trouble !== undefined) warn(trace, 'The snapshot is kept in memory for now', disk.trouble);
-      const isMended = isWhole && disk.trouble === undefined;
-      return new SnapshotFile({ disk, snapshot, trace, metrics, isMended });
+      if (disk.openError !== undefined) warn(trace, 'The snapshot is kept in memory for now', disk.openError);
+      const isRepaired = isWhole && disk.openError === undefined;
+      return new SnapshotFile({ disk, snapshot, trace, metrics, isRepaired });
     } catch (error) {
       await disk.close();
       throw new CodedError('ERR_SNAPSHOT', `Failed to setup snapshot: ${messageOf(error)}`, { cause: error });
     }
   }
 
-  private constructor({ disk, snapshot, trace, metrics, isMended }: OpenedFile) {
+  private constructor({ disk, snapshot, trace, metrics, isRepaired }: OpenedFile) {
     this.#snapshot = snapshot;
     this.#counters = new Counters(metrics);
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);
@@ -76,7 +76,7 @@ export class SnapshotFile {
       clock: systemClock,
       calendarSeconds,
     });
-    if (!isMended) this.#writer.rewrite();
+    if (!isRepaired) this.#writer.rewrite();
   }
 
   /** Members that are alive and then those that have failed, as far as they are remembered. */
@@ -110,15 +110,15 @@ async function replay(disk: SnapshotDisk, snapshot: Snapshot, trace: Trace | und
     const remark = snapshot.apply(line);
     if (remark === undefined) return;
     remarks += 1;
-    if (remarks > REMARK_LIMIT) return;
+    if (remarks > MAX_LINE_WARNINGS) return;
     const { level, message, text } = remark;
-    trace?.note({ level, source: 'serf', message, text: text.slice(0, REMARK_CHARS) });
+    trace?.note({ level, source: 'serf', message, text: text.slice(0, WARNING_EXCERPT_CHARS) });
   });
   const skipped = await disk.read((chunk) => reader.push(chunk));
-  const ignored = Math.max(0, remarks - REMARK_LIMIT) + reader.tooLong;
+  const ignored = Math.max(0, remarks - MAX_LINE_WARNINGS) + reader.tooLong;
   if (ignored > 0) warn(trace, 'More snapshot lines ignored', `${ignored}`);
   if (skipped > 0) warn(trace, 'Snapshot is too large, its beginning is ignored', `${skipped} bytes`);
-  const whole = skipped + reader.wholeBytes;
+  const whole = skipped + reader.completeBytes;
   if (whole === disk.size) return true;
   try {
     await disk.truncate(whole);

@@ -6,7 +6,7 @@ import type { Trace, TraceLevel } from '../../base/trace.ts';
 import {
   isDeliveryLine,
   isLeaveLine,
-  isOutgrown,
+  needsCompaction,
   SNAPSHOT_FAILED_SECONDS,
   type Snapshot,
   stamped,
@@ -16,14 +16,14 @@ import type { Clock } from '../system.ts';
 import type { LineStore } from './disk.ts';
 
 /** Lines that wait for the disk; when more come, the file is written anew instead (Serf's buffer, serf.md 15.1). */
-export const SNAPSHOT_QUEUE_LIMIT = 2_048;
+export const MAX_SNAPSHOT_QUEUE = 2_048;
 
 /** Lines about members are collected for at most this long and then written together (serf.md 16.2). */
 const FLUSH_MS = 500;
 /** Pause between attempts to write the whole file anew (serf.md 16.3). */
 const RETRY_MS = 30_000;
 /** The end of the node does not wait longer for a disk that hangs. */
-const CLOSE_LIMIT_MS = 1_000;
+const MAX_CLOSE_MS = 1_000;
 
 export interface SnapshotWriterParts {
   readonly store: LineStore;
@@ -75,7 +75,7 @@ export class SnapshotWriter {
     if (isLeaveLine(line)) this.#needsSync = true;
     if (isDeliveryLine(line)) this.#isUrgent = true;
     if (!this.#isBehind) this.#queue.push(whole);
-    if (this.#queue.length > SNAPSHOT_QUEUE_LIMIT) {
+    if (this.#queue.length > MAX_SNAPSHOT_QUEUE) {
       counters.add('snapshot-overflows');
       this.#fallBehind();
     }
@@ -93,7 +93,7 @@ export class SnapshotWriter {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    await within(CLOSE_LIMIT_MS, this.#finish());
+    await within(MAX_CLOSE_MS, this.#finish());
   }
 
   async #finish(): Promise<void> {
@@ -102,7 +102,7 @@ export class SnapshotWriter {
     await this.#step();
     await this.#parts.store
       .close()
-      .catch((error: unknown) => this.#complain('Failed to close snapshot', error));
+      .catch((error: unknown) => this.#logError('Failed to close snapshot', error));
   }
 
   /** Sets the timer for the next write; an urgent one replaces a later one. */
@@ -138,13 +138,13 @@ export class SnapshotWriter {
   /** One visit to the disk. Never rejects. */
   async #step(): Promise<void> {
     try {
-      if (this.#isBehind) await this.#mend();
+      if (this.#isBehind) await this.#repair();
       else await this.#append();
       if (!this.#needsSync || this.#isBehind) return;
       this.#needsSync = false;
       await this.#parts.store.sync();
     } catch (error) {
-      this.#complain('Failed to update snapshot', error);
+      this.#logError('Failed to update snapshot', error);
       this.#fallBehind();
     }
   }
@@ -155,18 +155,18 @@ export class SnapshotWriter {
     if (this.#queue.length === 0) return;
     await store.append(bytesOf(this.#queue.splice(0)));
     this.#parts.counters.metrics?.sample('serf.snapshot.appendLine', this.#parts.clock() - this.#flushedAt);
-    const isOver = isOutgrown(store.size, snapshot.aliveCount) && store.size > 2 * this.#compactBytes;
+    const isOver = needsCompaction(store.size, snapshot.aliveCount) && store.size > 2 * this.#compactBytes;
     if (!isOver || this.#flushedAt < this.#rewriteFrom) return;
     try {
       await this.#compact();
     } catch (error) {
       this.#rewriteFrom = this.#flushedAt + RETRY_MS;
-      this.#complain('Failed to compact snapshot', error);
+      this.#logError('Failed to compact snapshot', error);
     }
   }
 
   /** Writes the file anew after an error. */
-  async #mend(): Promise<void> {
+  async #repair(): Promise<void> {
     this.#log('INFO', 'Attempting compaction to recover from error...');
     // From here on lines are queued again: they come after the ones about to be written.
     this.#isBehind = false;
@@ -175,7 +175,7 @@ export class SnapshotWriter {
       await this.#compact();
       this.#log('INFO', 'Finished compaction, successfully recovered from error state');
     } catch (error) {
-      this.#complain('Compaction failed, will reattempt after 30s', error);
+      this.#logError('Compaction failed, will reattempt after 30s', error);
       this.#fallBehind();
     }
   }
@@ -199,7 +199,7 @@ export class SnapshotWriter {
     this.#queue = [];
   }
 
-  #complain(message: string, error: unknown): void {
+  #logError(message: string, error: unknown): void {
     this.#parts.counters.add('snapshot-errors');
     this.#log('ERR', message, messageOf(error));
   }

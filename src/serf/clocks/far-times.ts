@@ -15,25 +15,25 @@ const LIST_MS = 200;
  * joins one which was led up to here.
  */
 const LAST_FOLLOWED: LamportTime = 1n << 63n;
-const ROOM_FOR_NEW: bigint = 1n << 62n;
+const CLOCK_HEADROOM: bigint = 1n << 62n;
 
 /**
  * Times far ahead of our clocks. One such message would have all clocks leap, and with them silence whoever did not hear of
  * it; at the end of all numbers, everybody. So it is dropped, and told. But agents of Serf's believe it, and from then on
  * hear nobody who counts from lower: so a member that passes it on is asked where its clock is, and the answer is followed.
  */
-export class FarTimes {
+export class ClockJumpGuard {
   readonly #context: SerfContext;
-  readonly #leaping: (clock: ClockName) => void;
+  readonly #onJump: (clock: ClockName) => void;
   #askFrom: Millis = Number.NEGATIVE_INFINITY;
   /** Live members by address, as they were at `#listedAt`. */
   #names: ReadonlyMap<string, string> = new Map();
   #listedAt: Millis = Number.NEGATIVE_INFINITY;
 
   /** @param leaping called before a clock of ours leaps */
-  constructor(context: SerfContext, leaping: (clock: ClockName) => void) {
+  constructor(context: SerfContext, onJump: (clock: ClockName) => void) {
     this.#context = context;
-    this.#leaping = leaping;
+    this.#onJump = onJump;
   }
 
   /** Tells of a message from far ahead, which is dropped, and asks who passed it on for its clock. */
@@ -43,7 +43,7 @@ export class FarTimes {
     ltime: LamportTime,
     { what, from }: { readonly what: string; readonly from: Address },
   ): void {
-    this.#tell(clock, ltime, `${what} from ${hostPort(from)}`);
+    this.#report(clock, ltime, `${what} from ${hostPort(from)}`);
     if (now >= this.#askFrom) this.#ask(now, this.#gossiper(now, from));
   }
 
@@ -51,14 +51,14 @@ export class FarTimes {
   follow(now: Millis, name: ClockName, last: LamportTime, from: StateSource, isNew: boolean): boolean {
     const clock = this.#context.clocks[name];
     const isFar = !clock.reaches(last);
-    const limit = isNew ? BigInt(LAST_FOLLOWED) + ROOM_FOR_NEW : LAST_FOLLOWED;
+    const limit = isNew ? BigInt(LAST_FOLLOWED) + CLOCK_HEADROOM : LAST_FOLLOWED;
     if (isFar && (!from.isAsked || last > limit)) {
-      this.#tell(name, last, `state of ${hostPort(from.address)}`);
+      this.#report(name, last, `state of ${hostPort(from.address)}`);
       if (!from.isAsked) this.#ask(now, this.#caller(now, from.address));
       return false;
     }
     if (isFar) {
-      this.#leaping(name);
+      this.#onJump(name);
       const text = `${name} clock leaps from ${clock.time} to ${last}, where ${hostPort(from.address)} is`;
       this.#context.log('INFO', 'a clock leaps', text, { clock: name, from: from.address.ip });
     }
@@ -76,7 +76,7 @@ export class FarTimes {
     this.#context.log('WARN', message, text, { from: from.address.ip });
   }
 
-  #tell(clock: ClockName, ltime: LamportTime, what: string): void {
+  #report(clock: ClockName, ltime: LamportTime, what: string): void {
     const { counters, clocks } = this.#context;
     counters.add('drop:time-far-ahead');
     const ours = clocks[clock].time;

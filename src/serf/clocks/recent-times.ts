@@ -18,7 +18,7 @@ interface Stretch<T> {
  * difference: after a clock has leapt far ahead, others go on counting from where it was. Their times are not old: the
  * stretch that was left has slots of its own.
  */
-export class RecentTimes<T extends Timed> {
+export class DedupWindow<T extends Timed> {
   readonly #size: number;
   readonly #dropped: (slot: T) => void;
   /** The one used last comes first. */
@@ -34,7 +34,7 @@ export class RecentTimes<T extends Timed> {
   }
 
   /** To be called before the clock leaps: others may go on from here. */
-  leap(clock: LamportTime): void {
+  beforeJump(clock: LamportTime): void {
     const latest = movedBy(clock, -1);
     const stretch = this.#stretchOf(latest) ?? this.#begin(latest);
     stretch.latest = laterOf(stretch.latest, latest);

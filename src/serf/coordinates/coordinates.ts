@@ -34,15 +34,15 @@ export class Coordinates {
   }
 
   /** A member answered a direct ping after `rttMs`; its ack carried `payload`, empty for none. */
-  measured(name: string, rttMs: Millis, payload: Uint8Array): void {
+  observeRtt(name: string, rttMs: Millis, payload: Uint8Array): void {
     if (this.#client === undefined || payload.length === 0 || this.#members.get(name) === undefined) return;
     const other = this.#read(name, payload);
     if (other === undefined) return;
     const { metrics } = this.#context.counters;
     const before = metrics === undefined ? undefined : this.#client.coordinate;
-    const fault = this.#client.update(name, other, rttMs);
-    if (fault !== undefined) {
-      this.#context.log('TRACE', 'Rejected coordinate', `Rejected coordinate from ${name}: ${fault}`, {
+    const problem = this.#client.update(name, other, rttMs);
+    if (problem !== undefined) {
+      this.#context.log('TRACE', 'Rejected coordinate', `Rejected coordinate from ${name}: ${problem}`, {
         member: name,
       });
     } else if (before !== undefined) {

@@ -85,7 +85,7 @@ export class FlappingMembers {
     const silentMs = now - (swim.members.heardAt ?? Number.NEGATIVE_INFINITY);
     if (address === undefined || silentMs > SILENT_PROBES * config.swim.probeIntervalMs) return;
     this.#held.add(name);
-    swim.knock(now, address, (at) => this.release(at, name));
+    swim.probeTcp(now, address, (at) => this.release(at, name));
   }
 
   #heldBack(now: Millis, name: string): void {

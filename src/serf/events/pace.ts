@@ -21,7 +21,7 @@ interface Receipt {
  * Keeps our own user events from outrunning the cluster (serf.md 9.3). After each batch one member is pinged. It reads its
  * datagrams in order, so its ack is a receipt: it is no further behind than that. One slow member among many holds nobody up.
  */
-export class EventPace {
+export class EventBackpressure {
   readonly #context: SerfContext;
   /** The oldest first. */
   #open: Receipt[] = [];
@@ -33,7 +33,7 @@ export class EventPace {
   }
 
   /** False while so many receipts are missing that another event would be lost on its way. */
-  hasRoom(now: Millis): boolean {
+  hasCapacity(now: Millis): boolean {
     if (this.#open.length < OPEN_BATCHES) return true;
     const { members } = this.#context.swim;
     this.#open = this.#open.filter(
@@ -48,7 +48,7 @@ export class EventPace {
    * @throws CodedError `ERR_EVENT_BACKLOG` where there is no room for it
    */
   admit(now: Millis, sizeBytes: number): void {
-    if (!this.hasRoom(now)) {
+    if (!this.hasCapacity(now)) {
       this.#context.counters.add('drop:event-backlog');
       throw new CodedError(
         'ERR_EVENT_BACKLOG',

@@ -1,14 +1,14 @@
 import { copyBytes } from '../../base/bytes.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Packer } from '../../swim/broadcasts/packer.ts';
 import { type Broadcast, BroadcastQueue } from '../../swim/broadcasts/queue.ts';
-import { sendsNewsAtOnce } from '../../swim/config.ts';
+import { usesEagerPush } from '../../swim/config.ts';
 import { transmitLimit } from '../../swim/scaling.ts';
 import type { SerfConfig } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
-import { SpreadEvents } from './spread-events.ts';
+import { RecentBroadcasts } from './spread-events.ts';
 
 /** Serf's names of its queues in log lines and statistics. */
 export type QueueName = 'Intent' | 'Event' | 'Query';
@@ -22,7 +22,7 @@ type DepthConfig = Pick<SerfConfig, 'maxQueueDepth' | 'minQueueDepth'>;
 const FLOOD_FACTOR = 2;
 
 /** Depth above which a queue is pruned (serf.md 19.1). */
-export function queueDepthLimit(config: DepthConfig, members: number): number {
+export function maxQueueDepth(config: DepthConfig, members: number): number {
   return config.minQueueDepth > 0 ? Math.max(config.minQueueDepth, 2 * members) : config.maxQueueDepth;
 }
 
@@ -31,15 +31,15 @@ export class SerfQueues {
   readonly intents: BroadcastQueue;
   readonly queries: BroadcastQueue;
   readonly events: BroadcastQueue;
-  readonly #spread = new SpreadEvents();
+  readonly #recentBroadcasts = new RecentBroadcasts();
   readonly #context: SerfContext;
   readonly #members: Pick<SerfMemberView, 'size'>;
 
   constructor(context: SerfContext, members: Pick<SerfMemberView, 'size'>) {
-    const holdsNews = sendsNewsAtOnce(context.config.swim);
-    this.intents = new BroadcastQueue(holdsNews);
-    this.queries = new BroadcastQueue(holdsNews);
-    this.events = new BroadcastQueue(holdsNews);
+    const holdsEager = usesEagerPush(context.config.swim);
+    this.intents = new BroadcastQueue(holdsEager);
+    this.queries = new BroadcastQueue(holdsEager);
+    this.events = new BroadcastQueue(holdsEager);
     this.#context = context;
     this.#members = members;
   }
@@ -60,7 +60,7 @@ export class SerfQueues {
   }
 
   /** How full the queues are. */
-  get loads(): Load[] {
+  get loads(): QueueUsage[] {
     const limit = FLOOD_FACTOR * this.#limit;
     return [
       { what: 'intent queue', size: this.intents.size, limit },
@@ -83,18 +83,18 @@ export class SerfQueues {
   }
 
   /** Fills a datagram of news for `copies` members, in the same order. */
-  contributeNews(packer: Packer, copies: number): void {
+  contributeEager(packer: Packer, copies: number): void {
     const limit = transmitLimit(this.#context.config.swim, this.#members.size);
-    this.intents.fillNews(packer, copies, limit, 'user');
-    this.queries.fillNews(packer, copies, limit, 'user');
-    this.events.fillNews(packer, copies, limit, 'user');
+    this.intents.fillEager(packer, copies, limit, 'user');
+    this.queries.fillEager(packer, copies, limit, 'user');
+    this.events.fillEager(packer, copies, limit, 'user');
   }
 
   /** New messages wait for the rounds: nobody is there to get them at once. */
-  settleNews(): void {
-    this.intents.settleNews();
-    this.queries.settleNews();
-    this.events.settleNews();
+  settleEager(): void {
+    this.intents.settleEager();
+    this.queries.settleEager();
+    this.events.settleEager();
   }
 
   /**
@@ -120,7 +120,7 @@ export class SerfQueues {
 
   /** The broadcast of a user event that we queued lately. Hearing it again is counted: it need not be repeated so often. */
   echo(payload: Uint8Array): Broadcast | undefined {
-    const broadcast = this.#spread.find(payload);
+    const broadcast = this.#recentBroadcasts.find(payload);
     if (broadcast !== undefined) broadcast.echoes += 1;
     return broadcast;
   }
@@ -150,7 +150,7 @@ export class SerfQueues {
 
   #enqueue(queue: QueueKey, bytes: Uint8Array, finished?: () => void): Broadcast {
     const broadcast = this[queue].enqueue(bytes, finished === undefined ? {} : { finished });
-    const old = queue === 'events' ? this.#spread.keep(broadcast) : undefined;
+    const old = queue === 'events' ? this.#recentBroadcasts.keep(broadcast) : undefined;
     // Repeated after a burst, it would only make members complain of an old event.
     if (old !== undefined) this.events.withdraw(old);
     if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
@@ -158,7 +158,7 @@ export class SerfQueues {
   }
 
   get #limit(): number {
-    return queueDepthLimit(this.#context.config, this.#members.size);
+    return maxQueueDepth(this.#context.config, this.#members.size);
   }
 
   #prune(queue: BroadcastQueue): void {

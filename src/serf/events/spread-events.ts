@@ -8,7 +8,7 @@ const EVENTS = 512;
  * The user events that we broadcast last, ours and those of others. Each comes several times, from different members, and
  * always byte for byte: one that is found here need not be read.
  */
-export class SpreadEvents {
+export class RecentBroadcasts {
   /** By their bytes, the oldest first. */
   readonly #events = new Map<string, Broadcast>();
 

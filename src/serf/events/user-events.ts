@@ -3,11 +3,11 @@ import { CodedError } from '../../base/errors.ts';
 import { type LamportTime, laterOf, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { eventTime } from '../../events/event.ts';
-import { RecentTimes } from '../clocks/recent-times.ts';
-import { USER_EVENT_SIZE_MAX } from '../config.ts';
+import { DedupWindow } from '../clocks/recent-times.ts';
+import { MAX_USER_EVENT_BYTES } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import { type EventBody, type EventSlot, type UserEventMessage, userEventCodec } from '../messages.ts';
-import { EventPace } from './pace.ts';
+import { EventBackpressure } from './pace.ts';
 import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 
@@ -43,11 +43,11 @@ interface Slot {
 
 /** User events: the recent ones for dedup and replay, and the limits on our own (serf.md 3, 9). */
 export class UserEvents {
-  readonly pace: EventPace;
+  readonly backpressure: EventBackpressure;
   readonly #context: SerfContext;
   readonly #queues: Pick<SerfQueues, 'add'>;
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
-  readonly #recent: RecentTimes<Slot>;
+  readonly #recent: DedupWindow<Slot>;
   #bytes = 0;
   /** Lamport times at which something came and is remembered. */
   #times = 0;
@@ -58,11 +58,11 @@ export class UserEvents {
     queues: Pick<SerfQueues, 'add'>,
     pipeline: Pick<EventPipeline, 'accept'>,
   ) {
-    this.pace = new EventPace(context);
+    this.backpressure = new EventBackpressure(context);
     this.#context = context;
     this.#queues = queues;
     this.#pipeline = pipeline;
-    this.#recent = new RecentTimes(LATE_FACTOR * context.config.eventBuffer, (slot) => {
+    this.#recent = new DedupWindow(LATE_FACTOR * context.config.eventBuffer, (slot) => {
       this.#bytes -= slot.bytes;
       this.#times -= 1;
     });
@@ -75,8 +75,8 @@ export class UserEvents {
   }
 
   /** The event clock is about to leap: others may count on from where it is. */
-  leap(): void {
-    this.#recent.leap(this.#context.clocks.event.time);
+  beforeJump(): void {
+    this.#recent.beforeJump(this.#context.clocks.event.time);
   }
 
   /** Takes an event in; true when it is new and should be passed on (serf.md 9.1). */
@@ -96,7 +96,7 @@ export class UserEvents {
       return false;
     }
     if (!this.#remember(ltime, name, payload)) return false;
-    counters.tell('serf.events');
+    counters.addAndEmit('serf.events');
     counters.metrics?.count(`serf.events.${name}`, 1);
     this.#pipeline.accept(now, {
       type: 'user',
@@ -114,18 +114,18 @@ export class UserEvents {
     const limit = this.#context.config.userEventSizeLimit;
     const rawSize = bytesOfText(name).length + (payload?.length ?? 0);
     if (rawSize > limit) tooBig(`user event exceeds configured limit of ${limit} bytes before encoding`);
-    if (rawSize > USER_EVENT_SIZE_MAX) {
-      tooBig(`user event exceeds sane limit of ${USER_EVENT_SIZE_MAX} bytes before encoding`);
+    if (rawSize > MAX_USER_EVENT_BYTES) {
+      tooBig(`user event exceeds sane limit of ${MAX_USER_EVENT_BYTES} bytes before encoding`);
     }
     const message: UserEventMessage = { ltime: clock.time, name, payload, coalesce };
     const encoded = userEventCodec.encode(message);
     if (encoded.length > limit) {
       tooBig(`encoded user event exceeds configured limit of ${limit} bytes after encoding`);
     }
-    if (encoded.length > USER_EVENT_SIZE_MAX) {
-      tooBig(`encoded user event exceeds reasonable limit of ${USER_EVENT_SIZE_MAX} bytes after encoding`);
+    if (encoded.length > MAX_USER_EVENT_BYTES) {
+      tooBig(`encoded user event exceeds reasonable limit of ${MAX_USER_EVENT_BYTES} bytes after encoding`);
     }
-    this.pace.admit(now, encoded.length);
+    this.backpressure.admit(now, encoded.length);
     clock.increment();
     this.receive(now, message);
     this.#queues.add('events', encoded);
@@ -157,7 +157,7 @@ export class UserEvents {
     const cost = name.length + (payload?.length ?? 0) + EVENT_OVERHEAD_BYTES;
     slot.bytes += cost;
     this.#bytes += cost;
-    if (this.#bytes > EVENT_MEMORY_BYTES) this.#makeRoom();
+    if (this.#bytes > EVENT_MEMORY_BYTES) this.#evictOldest();
     return true;
   }
 
@@ -165,7 +165,7 @@ export class UserEvents {
    * Forgets the oldest events. Whoever missed them does not get them from us any more, unless they were too old for that
    * before.
    */
-  #makeRoom(): void {
+  #evictOldest(): void {
     const { clocks, config } = this.#context;
     const recent = movedBy(clocks.event.time, -config.eventBuffer);
     let gone = 0;

@@ -23,22 +23,22 @@ export interface RemovalFacts {
  */
 export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   const { members, listings } = facts;
-  const faults = new Map<string, string>();
+  const reasons = new Map<string, string>();
   for (const { name, status } of members) {
     if (listings.has(name)) continue;
-    if (status === 'alive') faults.set(name, 'did not answer, so its keys are unknown');
-    if (status === 'failed') faults.set(name, 'is failed, so its keys are unknown');
+    if (status === 'alive') reasons.set(name, 'did not answer, so its keys are unknown');
+    if (status === 'failed') reasons.set(name, 'is failed, so its keys are unknown');
   }
   for (const [name, listing] of listings) {
-    const fault = faultOf(listing, facts);
-    if (fault !== undefined) faults.set(name, fault);
+    const reason = lockOutReason(listing, facts);
+    if (reason !== undefined) reasons.set(name, reason);
   }
-  return faults;
+  return reasons;
 }
 
 /** The refusal in one line. */
-export function lockOutText(faults: ReadonlyMap<string, string>): string {
-  const names = [...faults.keys()].sort();
+export function lockOutText(reasons: ReadonlyMap<string, string>): string {
+  const names = [...reasons.keys()].sort();
   const more = names.length > SHOWN_NAMES ? ` and ${names.length - SHOWN_NAMES} more` : '';
   const who = `${names.slice(0, SHOWN_NAMES).join(', ')}${more}`;
   return (
@@ -47,7 +47,7 @@ export function lockOutText(faults: ReadonlyMap<string, string>): string {
   );
 }
 
-function faultOf(listing: KeyResponseMessage, { removed, primary }: RemovalFacts): string | undefined {
+function lockOutReason(listing: KeyResponseMessage, { removed, primary }: RemovalFacts): string | undefined {
   if (!listing.result) return listing.message === '' ? 'cannot list its keys' : listing.message;
   const own = listing.primaryKey === '' ? listing.keys[0] : listing.primaryKey;
   if (own !== primary && !listing.keys.includes(primary)) {

@@ -1,7 +1,7 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
 import { type KeyReport, type KeyRequest, plainQuery } from '../../events/requests.ts';
 import { isLive } from '../../swim/members/table.ts';
@@ -78,7 +78,7 @@ export class KeyManager {
     this.#startDue(now);
   }
 
-  get load(): Load {
+  get load(): QueueUsage {
     return { what: 'waiting key operations', size: this.#waiting.length, limit: WAITING_KEY_OPERATIONS };
   }
 
@@ -124,14 +124,14 @@ export class KeyManager {
     this.#ask(now, job, 'list', (at, listing, answers) => {
       const removed = encodeBase64(job.key);
       const members = this.#members.values();
-      const faults = lockedOutBy({ removed, primary, members, listings: answers });
-      if (faults.size === 0) {
+      const problems = lockedOutBy({ removed, primary, members, listings: answers });
+      if (problems.size === 0) {
         this.#ask(at, job, 'remove', (end, report) => this.#finish(end, job, report));
         return;
       }
       const { numNodes, numResp } = listing;
-      const refusal = { ...unasked(lockOutText(faults)), numNodes, numResp };
-      this.#finish(at, job, { ...refusal, numErr: faults.size, messages: faults });
+      const refusal = { ...unasked(lockOutText(problems)), numNodes, numResp };
+      this.#finish(at, job, { ...refusal, numErr: problems.size, messages: problems });
     });
   }
 

@@ -1,5 +1,5 @@
 import type { MemberFacts } from '../../swim/delegate.ts';
-import { nodeNameFault, type SerfConfig, TAGS_SIZE_LIMIT } from '../config.ts';
+import { MAX_TAGS_BYTES, nodeNameError, type SerfConfig } from '../config.ts';
 import { memberInfo } from './table.ts';
 import { decodeTags } from './tags.ts';
 
@@ -7,28 +7,28 @@ import { decodeTags } from './tags.ts';
  * Why the host's merge hook, or the checks that run before it, refuse these members; undefined lets them in. Without
  * a hook nothing is checked (serf.md 14).
  */
-export function admissionFault(
+export function admissionError(
   config: Pick<SerfConfig, 'admit' | 'validateNodeNames'>,
   members: readonly MemberFacts[],
   merging: boolean,
 ): string | undefined {
   if (config.admit === undefined) return undefined;
   for (const facts of members) {
-    const fault = factsFault(facts, config.validateNodeNames);
-    if (fault !== undefined) return fault;
+    const problem = factsError(facts, config.validateNodeNames);
+    if (problem !== undefined) return problem;
   }
   const infos = members.map((facts) => memberInfo(facts, decodeTags(facts.meta), 'none'));
   return config.admit(infos, merging);
 }
 
-function factsFault(facts: MemberFacts, validateName: boolean): string | undefined {
-  const nameFault = validateName ? nodeNameFault(facts.name) : undefined;
-  if (nameFault !== undefined) return nameFault;
+function factsError(facts: MemberFacts, validateName: boolean): string | undefined {
+  const nameError = validateName ? nodeNameError(facts.name) : undefined;
+  if (nameError !== undefined) return nameError;
   const { length } = facts.addr;
   if (length !== 4 && length !== 16)
     return `IP byte length is invalid: ${length} bytes is not either 4 or 16`;
-  if (facts.meta.length > TAGS_SIZE_LIMIT) {
-    return `Encoded length of tags exceeds limit of ${TAGS_SIZE_LIMIT} bytes`;
+  if (facts.meta.length > MAX_TAGS_BYTES) {
+    return `Encoded length of tags exceeds limit of ${MAX_TAGS_BYTES} bytes`;
   }
   return undefined;
 }

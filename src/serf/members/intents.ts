@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import type { MemberStatus } from '../../events/event.ts';
 
 /** Names remembered at once: nodes that spoke of themselves before SWIM showed them; overflow forgets the oldest. */
-export const RECENT_INTENTS_LIMIT = 8192;
+export const MAX_RECENT_INTENTS = 8192;
 /** Characters of those names together; a datagram can bring a name of sixty thousand. */
 export const RECENT_INTENTS_CHARS = 1024 * 1024;
 /** So much is left of them after an overflow: to find the oldest takes a while, and a peer's state can name a million. */
@@ -34,7 +34,7 @@ export class RecentIntents {
     this.#delete(name);
     this.#byName.set(name, { type, ltime, at: now });
     this.#chars += name.length;
-    if (!this.#isWithin(1)) this.#makeRoom();
+    if (!this.#isWithin(1)) this.#evict();
     return true;
   }
 
@@ -53,10 +53,10 @@ export class RecentIntents {
   }
 
   #isWithin(share: number): boolean {
-    return this.#byName.size <= share * RECENT_INTENTS_LIMIT && this.#chars <= share * RECENT_INTENTS_CHARS;
+    return this.#byName.size <= share * MAX_RECENT_INTENTS && this.#chars <= share * RECENT_INTENTS_CHARS;
   }
 
-  #makeRoom(): void {
+  #evict(): void {
     for (const oldest of this.#byName.keys()) {
       if (this.#isWithin(KEPT_SHARE)) break;
       this.#delete(oldest);
@@ -73,7 +73,7 @@ export interface IntentSubject {
   readonly status: MemberStatus;
   readonly statusLTime: LamportTime;
   /** What happened at that time is not known: a leave of that time may be it. */
-  readonly hearsay: boolean;
+  readonly isSecondHand: boolean;
 }
 
 /**
@@ -84,9 +84,9 @@ export interface IntentSubject {
 export type LeaveVerdict = 'buffer' | 'stale' | 'refute' | 'leaving' | 'repeated' | 'forced' | 'ignore';
 
 /** Whether a leave intent is about ourselves while we stay, and whether it came with an exchange of states. */
-export interface LeaveCircumstances {
+export interface LeaveContext {
   readonly refutable: boolean;
-  readonly hearsay: boolean;
+  readonly isSecondHand: boolean;
 }
 
 /**
@@ -94,13 +94,13 @@ export interface LeaveCircumstances {
  * a leave of the same time is not stale. A leaving member may exchange states with us before its intent arrives; it would
  * otherwise end as failed.
  */
-export function judgeLeave(
+export function evaluateLeave(
   member: IntentSubject | undefined,
   ltime: LamportTime,
-  { refutable, hearsay }: LeaveCircumstances,
+  { refutable, isSecondHand }: LeaveContext,
 ): LeaveVerdict {
   if (member === undefined) return 'buffer';
-  const mayBeIt = member.hearsay && !hearsay;
+  const mayBeIt = member.isSecondHand && !isSecondHand;
   if (ltime < member.statusLTime || (ltime === member.statusLTime && !mayBeIt)) return 'stale';
   if (refutable) return 'refute';
   switch (member.status) {
@@ -120,7 +120,7 @@ export function judgeLeave(
 export type JoinVerdict = 'buffer' | 'stale' | 'accept';
 
 /** Decides on a join intent. */
-export function judgeJoin(member: IntentSubject | undefined, ltime: LamportTime): JoinVerdict {
+export function evaluateJoin(member: IntentSubject | undefined, ltime: LamportTime): JoinVerdict {
   if (member === undefined) return 'buffer';
   return ltime <= member.statusLTime ? 'stale' : 'accept';
 }

@@ -1,6 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
-import { isOurs } from '../../swim/members/versions.ts';
+import { isReeve } from '../../swim/members/versions.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import { type LeaveIntent, leaveCodec } from '../messages.ts';
@@ -8,7 +8,7 @@ import type { MemberStatuses } from './statuses.ts';
 import { hasAlivePeer } from './table.ts';
 
 /** Forced leaves that may wait for their broadcast at once. */
-const PENDING_REMOVALS_LIMIT = 1024;
+const MAX_PENDING_REMOVALS = 1024;
 
 /** Due at once, but not before SWIM has handled the present input. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
@@ -53,7 +53,7 @@ export class Leaving {
       leave.sent = true;
       this.#wake(AT_ONCE);
     });
-    this.#context.swim.hurry(now);
+    this.#context.swim.expedite(now);
   }
 
   /** The deadline of the present step has come, or what it waited for has happened. */
@@ -68,7 +68,7 @@ export class Leaving {
     }
     if (leave.step === 'swim') return;
     if (!leave.sent) this.#context.log('WARN', 'timeout while waiting for graceful leave');
-    else if (leave.step === 'intent' && this.#isHeardInRounds()) {
+    else if (leave.step === 'intent' && this.#hasGossipOnlyPeer()) {
       leave.step = 'head-start';
       this.#wake(now + HEAD_START_ROUNDS * this.#context.config.swim.gossipIntervalMs);
       return;
@@ -79,17 +79,17 @@ export class Leaving {
   /** Declares that `name` has left. It need not be known. Throws when too many such leaves are under way. */
   remove(now: Millis, operation: OperationId, name: string, prune: boolean): void {
     const { self, deadlines, config, effects } = this.#context;
-    if (this.#removals.size >= PENDING_REMOVALS_LIMIT) {
-      throw new CodedError('ERR_REMOVAL_BUSY', `${PENDING_REMOVALS_LIMIT} forced leaves are waiting already`);
+    if (this.#removals.size >= MAX_PENDING_REMOVALS) {
+      throw new CodedError('ERR_REMOVAL_BUSY', `${MAX_PENDING_REMOVALS} forced leaves are waiting already`);
     }
     // Asked before the intent counts here: in a cluster of two, the other member may be alive and has to hear of it.
-    const isHeard = hasAlivePeer(this.#statuses.members, self);
+    const hasPeers = hasAlivePeer(this.#statuses.members, self);
     if (this.#statuses.members.get(name)?.status === 'alive') {
       const text = `force-leave of ${name} has no lasting effect while it is alive; stop or isolate its agent first`;
       this.#context.log('WARN', 'force-leave of a live member', text, { member: name });
     }
     const message = this.#declare(now, name, prune);
-    if (!isHeard) {
+    if (!hasPeers) {
       effects.settle(operation, { type: 'done' });
       return;
     }
@@ -130,9 +130,9 @@ export class Leaving {
   }
 
   /** Somebody alive passes news on in rounds only. */
-  #isHeardInRounds(): boolean {
+  #hasGossipOnlyPeer(): boolean {
     for (const { status, facts } of this.#statuses.members.values())
-      if (status === 'alive' && !isOurs(facts.vsn)) return true;
+      if (status === 'alive' && !isReeve(facts.vsn)) return true;
     return false;
   }
 

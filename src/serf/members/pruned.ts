@@ -6,7 +6,7 @@ import type { SerfContext } from '../context.ts';
 import type { MemberRecord } from './table.ts';
 
 /** Pruned names remembered, and reaped members whose incarnation is; the first gives way. */
-const PRUNED_LIMIT = 128;
+const MAX_PRUNED_MEMBERS = 128;
 
 interface Prune {
   readonly until: Millis;
@@ -29,7 +29,7 @@ export class PrunedMembers {
 
   /** A member is about to be forgotten. */
   reaped({ name, facts, incarnation }: MemberRecord): void {
-    keepNewest(this.#reaped, name, { facts, incarnation }, PRUNED_LIMIT);
+    keepNewest(this.#reaped, name, { facts, incarnation }, MAX_PRUNED_MEMBERS);
   }
 
   /** A member was pruned by a leave intent of this Lamport time, whether it was known or not. */
@@ -43,9 +43,9 @@ export class PrunedMembers {
       this.#pruned,
       name,
       { until: now + keepMs, ltime: laterOf(ltime, before?.ltime ?? 0) },
-      PRUNED_LIMIT,
+      MAX_PRUNED_MEMBERS,
     );
-    swim.bury(now, name, lastKnown, keepMs);
+    swim.addTombstone(now, name, lastKnown, keepMs);
   }
 
   /** True for a join intent of somebody pruned that is not newer than the prune. */

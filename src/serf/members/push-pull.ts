@@ -2,7 +2,7 @@ import { messageOf, WireError } from '../../base/errors.ts';
 import { compareTimes, type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { StateSource } from '../../swim/delegate.ts';
-import type { FarTimes } from '../clocks/far-times.ts';
+import type { ClockJumpGuard } from '../clocks/far-times.ts';
 import type { ClockName, SerfClocks } from '../clocks/lamport.ts';
 import type { UserEvents } from '../events/user-events.ts';
 import { type EventSlot, encodeState, type PushPullState, pushPullCodec, SerfType } from '../messages.ts';
@@ -50,7 +50,7 @@ export function decodePushPull(
 /** What a peer's state is merged into. */
 export interface MergeTargets {
   readonly clocks: SerfClocks;
-  readonly farTimes: FarTimes;
+  readonly farTimes: ClockJumpGuard;
   readonly statuses: MemberStatuses;
   readonly userEvents: UserEvents;
   /** Drop the events that happened before this exchange. */

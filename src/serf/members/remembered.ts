@@ -7,7 +7,7 @@ import type { MemberFacts } from '../../swim/delegate.ts';
 import type { RememberedFailure } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import type { PushPullState } from '../messages.ts';
-import type { WantedMembers } from '../search/wanted.ts';
+import type { ReconnectTargets } from '../search/wanted.ts';
 import type { Recorder } from '../snapshot/recorder.ts';
 import type { MemberStatuses } from './statuses.ts';
 import { memberInfo, type SerfMembers } from './table.ts';
@@ -15,7 +15,7 @@ import { decodeTags } from './tags.ts';
 
 export interface RememberedParts {
   readonly table: SerfMembers;
-  readonly wanted: Pick<WantedMembers, 'add'>;
+  readonly wanted: Pick<ReconnectTargets, 'add'>;
   readonly recorder: Pick<Recorder, 'failedState'>;
   readonly leaveIntent: MemberStatuses['leaveIntent'];
 }

@@ -10,7 +10,7 @@ import type { EventPipeline } from '../events/pipeline.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import { type JoinIntent, joinCodec, type LeaveIntent, STATUS_NUMBERS } from '../messages.ts';
 import { addressOf } from './infos.ts';
-import { judgeJoin, judgeLeave, RecentIntents } from './intents.ts';
+import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
 import { PrunedMembers } from './pruned.ts';
 import {
   EVENT_COUNTERS,
@@ -20,13 +20,13 @@ import {
   type SerfMembers,
   type SerfMemberView,
 } from './table.ts';
-import { noteUnreadableTags } from './tags.ts';
+import { reportUnreadableTags } from './tags.ts';
 
 /** We object to a false leave once more after this time, when nobody repeats it any longer. */
-export const REASSURE_MS = 15_000;
+export const REFUTE_AGAIN_MS = 15_000;
 
 /** So long before its member is back a leave intent may arrive. */
-const OVERTAKEN_MS = 2_000;
+const REORDER_WINDOW_MS = 2_000;
 /** A member still here after so many times the longest leave is not leaving (serf.md 8.2). */
 const OVERDUE = 3;
 
@@ -35,7 +35,7 @@ export interface StatusParts {
   readonly queues: Pick<SerfQueues, 'add'>;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
   /** Somebody who is no member, and may once have been one, is said to have left. */
-  readonly strangerLeft: (name: string) => void;
+  readonly unknownMemberLeft: (name: string) => void;
 }
 
 /** Carries out what SWIM notices and intents mean for the member table (serf.md 6). */
@@ -46,14 +46,14 @@ export class MemberStatuses {
   readonly #intents = new RecentIntents();
   readonly #pruned: PrunedMembers;
   /** Our clock at the start. Intents about us with an earlier time concern an earlier run. */
-  readonly #bornAt: LamportTime;
+  readonly #startLTime: LamportTime;
 
   constructor(context: SerfContext, parts: StatusParts) {
     this.#context = context;
     this.#parts = parts;
     this.#table = parts.table;
     this.#pruned = new PrunedMembers(context);
-    this.#bornAt = context.clocks.member.time;
+    this.#startLTime = context.clocks.member.time;
   }
 
   start(now: Millis): void {
@@ -113,48 +113,49 @@ export class MemberStatuses {
   }
 
   /**
-   * A leave intent; true when it should be passed on (serf.md 6.3). With `hearsay` it comes from an exchange of states,
+   * A leave intent; true when it should be passed on (serf.md 6.3). With `isSecondHand` it comes from an exchange of states,
    * and is not kept for a member that we do not know yet.
    */
-  leaveIntent(now: Millis, intent: LeaveIntent, hearsay = false): boolean {
+  leaveIntent(now: Millis, intent: LeaveIntent, isSecondHand = false): boolean {
     const { clocks, self, counters, isStaying } = this.#context;
     clocks.member.witness(intent.ltime);
     const record = this.#table.get(intent.node);
     const refutable = intent.node === self && isStaying;
-    const verdict = judgeLeave(record, intent.ltime, { refutable, hearsay });
+    const verdict = evaluateLeave(record, intent.ltime, { refutable, isSecondHand });
     if (verdict === 'stale') counters.add('drop:intent-stale');
     if (record === undefined || verdict === 'buffer') {
-      this.#parts.strangerLeft(intent.node);
+      this.#parts.unknownMemberLeft(intent.node);
       if (intent.prune) this.#pruned.add(now, intent.node, intent.ltime);
-      return !hearsay && this.#intents.upsert(now, intent.node, 'leave', intent.ltime);
+      return !isSecondHand && this.#intents.upsert(now, intent.node, 'leave', intent.ltime);
     }
     if (verdict === 'stale') return false;
     if (verdict === 'refute') {
       this.#log('DEBUG', 'Refuting an older leave intent', 'Refuting an older leave intent', record);
-      this.#object(now);
+      this.#refuteLeave(now);
       return false;
     }
     record.statusLTime = intent.ltime;
     if (verdict === 'ignore') return false;
     // It may have come back and leave again, and its messages overtake each other.
-    if (record.status === 'left' && !hearsay) this.#intents.upsert(now, record.name, 'leave', intent.ltime);
+    if (record.status === 'left' && !isSecondHand)
+      this.#intents.upsert(now, record.name, 'leave', intent.ltime);
     if (verdict === 'leaving') this.#setLeaving(now, record);
-    if (verdict === 'forced') this.#forceOut(now, record, hearsay);
+    if (verdict === 'forced') this.#forceOut(now, record, isSecondHand);
     if (intent.prune && record.status === 'leaving') this.#pruneLater(now, record.name);
     else if (intent.prune) this.#reapForced(now, record);
     return true;
   }
 
   /**
-   * A join intent; true when it should be passed on (serf.md 6.4). With `hearsay` it comes from an exchange of states.
+   * A join intent; true when it should be passed on (serf.md 6.4). With `isSecondHand` it comes from an exchange of states.
    * If it is about us and newer than anything we said, somebody else may have said that we left. We answer, or whoever
    * believes it would show us as leaving for ever.
    */
-  joinIntent(now: Millis, intent: JoinIntent, hearsay = false): boolean {
+  joinIntent(now: Millis, intent: JoinIntent, isSecondHand = false): boolean {
     const { clocks, counters, self, isStaying } = this.#context;
     clocks.member.witness(intent.ltime);
     const record = this.#table.get(intent.node);
-    const verdict = judgeJoin(record, intent.ltime);
+    const verdict = evaluateJoin(record, intent.ltime);
     if (record === undefined || verdict === 'buffer') {
       if (this.#pruned.refusesJoin(now, intent.node, intent.ltime)) {
         counters.add('drop:intent-buried');
@@ -163,15 +164,15 @@ export class MemberStatuses {
       return this.#intents.upsert(now, intent.node, 'join', intent.ltime);
     }
     if (verdict === 'stale') {
-      if (!hearsay && intent.ltime === record.statusLTime) record.hearsay = false;
+      if (!isSecondHand && intent.ltime === record.statusLTime) record.isSecondHand = false;
       counters.add('drop:intent-stale');
       return false;
     }
     record.statusLTime = intent.ltime;
-    record.hearsay = hearsay;
+    record.isSecondHand = isSecondHand;
     if (record.status === 'leaving') this.#table.setStatus(record, 'alive');
-    const isOfUs = intent.node === self && intent.ltime >= this.#bornAt;
-    if (hearsay && isOfUs && isStaying) this.#object(now);
+    const isOfUs = intent.node === self && intent.ltime >= this.#startLTime;
+    if (isSecondHand && isOfUs && isStaying) this.#refuteLeave(now);
     return true;
   }
 
@@ -198,9 +199,9 @@ export class MemberStatuses {
    * Objects when others say that we left, and once more later. Some peers know of the leave only from an exchange of states,
    * and hold it for as new as our first objection, which they then ignore.
    */
-  #object(now: Millis): void {
+  #refuteLeave(now: Millis): void {
     this.announceJoin(now);
-    this.#context.deadlines.set('reassure', now + REASSURE_MS, (due) => this.announceJoin(due));
+    this.#context.deadlines.set('reassure', now + REFUTE_AGAIN_MS, (due) => this.announceJoin(due));
   }
 
   #reapList(now: Millis, list: ReadonlySet<SerfMember>, limitMs: number): void {
@@ -225,15 +226,15 @@ export class MemberStatuses {
   }
 
   /** Whoever has been gone for longest makes room for a new member. */
-  #makeRoom(now: Millis): void {
+  #evict(now: Millis): void {
     const { gone, size } = this.#table;
     const isFull = size >= this.#context.config.swim.membersLimit;
     if (isFull && gone.oldest !== undefined) this.#erase(now, gone.oldest, 'there was no room for more');
   }
 
   #admit(now: Millis, facts: MemberFacts): MemberRecord {
-    this.#makeRoom(now);
-    noteUnreadableTags(facts, this.#context);
+    this.#evict(now);
+    reportUnreadableTags(facts, this.#context);
     const record = this.#table.add(facts, 'alive');
     const buffered = this.#intents.take(facts.name);
     if (buffered === undefined) return record;
@@ -245,20 +246,20 @@ export class MemberStatuses {
   #revive(now: Millis, record: MemberRecord, facts: MemberFacts): MemberRecord {
     const downMs = now - (record.leaveTime ?? now);
     if (record.status === 'failed' && downMs < this.#context.config.flapTimeoutMs) {
-      this.#context.counters.tell('serf.member.flap');
+      this.#context.counters.addAndEmit('serf.member.flap');
     }
     this.#table.setStatus(record, 'alive');
     record.leaveTime = undefined;
     this.#describe(record, facts);
     const early = this.#intents.take(record.name);
     const isLast = early?.type === 'leave' && early.ltime === record.statusLTime;
-    if (isLast && now - early.at < OVERTAKEN_MS) this.#setLeaving(now, record);
+    if (isLast && now - early.at < REORDER_WINDOW_MS) this.#setLeaving(now, record);
     return record;
   }
 
   #describe(record: MemberRecord, facts: MemberFacts): void {
     record.facts = facts;
-    noteUnreadableTags(facts, this.#context);
+    reportUnreadableTags(facts, this.#context);
   }
 
   /** A failed member is said to have left. Its tombstone still counts from the failure. */
@@ -272,19 +273,19 @@ export class MemberStatuses {
 
   #setLeaving(now: Millis, record: MemberRecord): void {
     this.#table.setStatus(record, 'leaving');
-    if (record.name !== this.#context.self) this.#doubtLater(now + this.#longestLeaveMs, record.name);
+    if (record.name !== this.#context.self) this.#recheckLeaveLater(now + this.#maxLeaveMs, record.name);
   }
 
   /** The longest that a leave takes. */
-  get #longestLeaveMs(): Millis {
+  get #maxLeaveMs(): Millis {
     const { broadcastTimeoutMs, leavePropagateDelayMs } = this.#context.config;
     return 2 * broadcastTimeoutMs + leavePropagateDelayMs;
   }
 
   /** Who is still here long after a leave was declared gone by mistake, and its objection had the same time and did not count. */
-  #doubtLater(at: Millis, name: string): void {
+  #recheckLeaveLater(at: Millis, name: string): void {
     this.#context.deadlines.set(`leaving:${name}`, at, (now) => {
-      if (this.#table.overdue(name)) this.#doubtLater(now + (OVERDUE - 1) * this.#longestLeaveMs, name);
+      if (this.#table.overdue(name)) this.#recheckLeaveLater(now + (OVERDUE - 1) * this.#maxLeaveMs, name);
     });
   }
 

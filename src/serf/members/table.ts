@@ -4,7 +4,7 @@ import { NamedRows, widened } from '../../base/named-rows.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemberEventType, MemberInfo, MemberStatus } from '../../events/event.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
-import { protocolSpoken } from '../../swim/members/versions.ts';
+import { protocolInUse } from '../../swim/members/versions.ts';
 import { GoneMembers } from './gone.ts';
 import { decodeTags } from './tags.ts';
 
@@ -28,7 +28,7 @@ export interface MemberRecord extends SerfMember {
   /** Setting it makes it no hearsay. */
   statusLTime: LamportTime;
   /** True when the time is known from an exchange of states alone, which does not say whether the member joined or left. */
-  hearsay: boolean;
+  isSecondHand: boolean;
   leaveTime: Millis | undefined;
   /** Of SWIM, when the member failed or left; 0 before that. */
   incarnation: number;
@@ -125,11 +125,11 @@ class Row implements MemberRecord {
     if (isLarge) largeTimes.set(this.row, ltime);
   }
 
-  get hearsay(): boolean {
+  get isSecondHand(): boolean {
     return (this.#columns.statusLTime[this.row] as number) < 0;
   }
 
-  set hearsay(hearsay: boolean) {
+  set isSecondHand(hearsay: boolean) {
     const time = Math.abs(this.#columns.statusLTime[this.row] as number);
     this.#columns.statusLTime[this.row] = hearsay ? -time : time;
   }
@@ -268,7 +268,7 @@ export function memberInfo(
     status,
     protocolMin: vsn[0] ?? 0,
     protocolMax: vsn[1] ?? 0,
-    protocolCur: protocolSpoken(vsn),
+    protocolCur: protocolInUse(vsn),
     delegateMin: vsn[3] ?? 0,
     delegateMax: vsn[4] ?? 0,
     delegateCur: vsn[5] ?? 0,

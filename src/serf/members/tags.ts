@@ -5,7 +5,7 @@ import type { Trace } from '../../base/trace.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
 import { encode, mapOf, text } from '../../wire/msgpack.ts';
 import { Reader } from '../../wire/msgpack-reader.ts';
-import { TAGS_SIZE_LIMIT } from '../config.ts';
+import { MAX_TAGS_BYTES } from '../config.ts';
 
 /** First byte of metadata that holds a map of tags. */
 const TAGS_MAGIC = 0xff;
@@ -17,13 +17,13 @@ const tagMap = mapOf(text);
 /** Tags as SWIM metadata (serf.md 4.2). Throws a CodedError with Serf's text above 512 bytes. */
 export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: number): Uint8Array {
   // Every tag takes at least two bytes, so a larger set is rejected without encoding all of it.
-  const bounded = tags.size > TAGS_SIZE_LIMIT ? new Map([...tags].slice(0, TAGS_SIZE_LIMIT)) : tags;
+  const bounded = tags.size > MAX_TAGS_BYTES ? new Map([...tags].slice(0, MAX_TAGS_BYTES)) : tags;
   const meta =
     protocolVersion < FIRST_PROTOCOL_WITH_TAGS
       ? bytesOfText(tags.get('role') ?? '')
       : encode(tagMap, bounded, TAGS_MAGIC);
-  if (meta.length > TAGS_SIZE_LIMIT) {
-    throw new CodedError('ERR_TAGS_SIZE', `Encoded length of tags exceeds limit of ${TAGS_SIZE_LIMIT} bytes`);
+  if (meta.length > MAX_TAGS_BYTES) {
+    throw new CodedError('ERR_TAGS_SIZE', `Encoded length of tags exceeds limit of ${MAX_TAGS_BYTES} bytes`);
   }
   return meta;
 }
@@ -31,7 +31,7 @@ export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: n
 /** What metadata says, and why not all of it could be read. */
 interface Reading {
   readonly tags: ReadonlyMap<string, string>;
-  readonly fault: string | undefined;
+  readonly error: string | undefined;
 }
 
 /** Metadata is never changed in place, so what was read of it once holds; members of a process share both. */
@@ -47,12 +47,12 @@ export function decodeTags(meta: Uint8Array, failed?: (why: string) => void): Re
     reading = readTags(meta);
     readings.set(meta, reading);
   }
-  if (reading.fault !== undefined) failed?.(reading.fault);
+  if (reading.error !== undefined) failed?.(reading.error);
   return reading.tags;
 }
 
 function readTags(meta: Uint8Array): Reading {
-  if (meta[0] !== TAGS_MAGIC) return { tags: new Map([['role', textOfBytes(meta)]]), fault: undefined };
+  if (meta[0] !== TAGS_MAGIC) return { tags: new Map([['role', textOfBytes(meta)]]), error: undefined };
   const tags = new Map<string, string>();
   try {
     const reader = new Reader(meta, 1);
@@ -61,19 +61,19 @@ function readTags(meta: Uint8Array): Reading {
       tags.set(key, reader.text());
     }
   } catch (error) {
-    return { tags, fault: messageOf(error) };
+    return { tags, error: messageOf(error) };
   }
-  return { tags, fault: undefined };
+  return { tags, error: undefined };
 }
 
 /** Tags that cannot be read are the member's fault, and its operator's to hear of: they are counted and logged. */
-export function noteUnreadableTags(
+export function reportUnreadableTags(
   facts: MemberFacts,
-  told: { readonly counters: Counters; readonly trace: Trace | undefined },
+  observers: { readonly counters: Counters; readonly trace: Trace | undefined },
 ): void {
   decodeTags(facts.meta, (why) => {
-    told.counters.add('drop:tags');
-    told.trace?.note({
+    observers.counters.add('drop:tags');
+    observers.trace?.note({
       level: 'ERR',
       source: 'serf',
       message: 'Failed to decode tags',

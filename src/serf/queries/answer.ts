@@ -1,19 +1,19 @@
 import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { eventTime } from '../../events/event.ts';
-import { RecentTimes } from '../clocks/recent-times.ts';
+import { DedupWindow } from '../clocks/recent-times.ts';
 import type { SerfContext } from '../context.ts';
 import type { EventPipeline } from '../events/pipeline.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import { QueryFlag, type QueryMessage } from '../messages.ts';
-import { isLethalFilter, QueryFilter } from './filter.ts';
+import { filterCrashesSerf, QueryFilter } from './filter.ts';
 import { InternalQuery } from './params.ts';
 import { QueryReplies } from './replies.ts';
 
 /** Queries that may wait for an answer at once; overflow gives up on the oldest. */
-export const OPEN_QUERIES_LIMIT = 1024;
+export const MAX_OPEN_QUERIES = 1024;
 /** Query ids remembered of one Lamport time; more of the same time are refused. */
 export const IDS_PER_SLOT = 1024;
 
@@ -36,7 +36,7 @@ export class IncomingQueries {
   readonly #filter: QueryFilter;
   readonly #replies: QueryReplies;
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
-  readonly #recent: RecentTimes<Slot>;
+  readonly #recent: DedupWindow<Slot>;
   readonly #open = new Map<number, OpenQuery>();
   #nextId = 1;
 
@@ -45,16 +45,16 @@ export class IncomingQueries {
     this.#filter = new QueryFilter(context);
     this.#replies = new QueryReplies(context, members);
     this.#pipeline = pipeline;
-    this.#recent = new RecentTimes(context.config.queryBuffer);
+    this.#recent = new DedupWindow(context.config.queryBuffer);
   }
 
-  get load(): Load {
-    return { what: 'open queries', size: this.#open.size, limit: OPEN_QUERIES_LIMIT };
+  get load(): QueueUsage {
+    return { what: 'open queries', size: this.#open.size, limit: MAX_OPEN_QUERIES };
   }
 
   /** The query clock is about to leap: others may count on from where it is. */
-  leap(): void {
-    this.#recent.leap(this.#context.clocks.query.time);
+  beforeJump(): void {
+    this.#recent.beforeJump(this.#context.clocks.query.time);
   }
 
   /** Takes a query in; true when it should be passed on, which does not depend on its filters. */
@@ -71,10 +71,10 @@ export class IncomingQueries {
       return false;
     }
     if (!this.#remember(message)) return false;
-    counters.tell('serf.queries');
+    counters.addAndEmit('serf.queries');
     counters.metrics?.count(`serf.queries.${message.name}`, 1);
     if (this.#filter.matches(message.filters, tags)) this.#deliver(now, message);
-    if (isLethal(message)) {
+    if (crashesSerf(message)) {
       counters.add('drop:query-lethal');
       return false;
     }
@@ -134,7 +134,7 @@ export class IncomingQueries {
     const kept = { ...message, payload: null, filters: [] };
     this.#open.set(id, { message: kept, deadline, answered: false });
     this.#context.deadlines.set(`query-expired:${id}`, deadline, () => this.#open.delete(id));
-    if (this.#open.size > OPEN_QUERIES_LIMIT) this.#abandonOldest();
+    if (this.#open.size > MAX_OPEN_QUERIES) this.#abandonOldest();
     const { ltime, name, payload, sourceNode } = message;
     this.#pipeline.accept(now, {
       type: 'query',
@@ -188,8 +188,8 @@ const KEY_QUERIES: readonly string[] = [
 ];
 
 /** True for a query that ends the process of Serf's agents, up to 0.10.1: nobody may get it from us (serf.md 22). */
-export function isLethal({ filters, name, payload }: QueryMessage): boolean {
-  if (filters.some(isLethalFilter)) return true;
+export function crashesSerf({ filters, name, payload }: QueryMessage): boolean {
+  if (filters.some(filterCrashesSerf)) return true;
   return KEY_QUERIES.includes(name) && (payload === null || payload.length === 0);
 }
 

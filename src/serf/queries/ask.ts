@@ -1,6 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { log10 } from '../../base/math.ts';
 import type { QueryParams } from '../../events/requests.ts';
@@ -10,11 +10,11 @@ import type { SerfMemberView } from '../members/table.ts';
 import { QueryFlag, type QueryMessage, type QueryResponseMessage, queryCodec } from '../messages.ts';
 import type { IncomingQueries } from './answer.ts';
 import { encodeFilters } from './filter.ts';
-import { audienceOf } from './params.ts';
+import { queryTargetsOf } from './params.ts';
 import { type AnswerSink, ResponseCollector } from './responses.ts';
 
 /** Queries of ours that may run at once; the one with the latest deadline makes room for a new one. */
-export const RUNNING_QUERIES_LIMIT = 1024;
+export const MAX_RUNNING_QUERIES = 1024;
 /** Protocols below this one know no queries. */
 const FIRST_PROTOCOL_WITH_QUERIES = 4;
 /** Ids are 31 random bits, as real Serf's. */
@@ -52,8 +52,8 @@ export class OutgoingQueries {
     this.#parts = parts;
   }
 
-  get load(): Load {
-    return { what: 'running queries', size: this.#running.size, limit: RUNNING_QUERIES_LIMIT };
+  get load(): QueueUsage {
+    return { what: 'running queries', size: this.#running.size, limit: MAX_RUNNING_QUERIES };
   }
 
   defaultTimeoutMs(): number {
@@ -80,10 +80,10 @@ export class OutgoingQueries {
     }
     const { ltime, id } = message;
     this.over(now, ltime);
-    if (this.#running.size >= RUNNING_QUERIES_LIMIT) this.#makeRoom(now);
+    if (this.#running.size >= MAX_RUNNING_QUERIES) this.#evict(now);
     const members = swim.members.liveCount;
     const { requestAck: wantsAcks, until } = params;
-    const audience = audienceOf(params, this.#parts.members);
+    const audience = queryTargetsOf(params, this.#parts.members);
     const endsAt = now + timeoutMs;
     const collector = new ResponseCollector({ id, endsAt, wantsAcks, members, sink, until, audience });
     this.#running.set(ltime, collector);
@@ -114,14 +114,14 @@ export class OutgoingQueries {
     const isAck = (message.flags & QueryFlag.ack) !== 0;
     switch (collector.accept(now, message)) {
       case 'delivered':
-        this.#context.counters.tell(isAck ? 'serf.query_acks' : 'serf.query_responses');
+        this.#context.counters.addAndEmit(isAck ? 'serf.query_acks' : 'serf.query_responses');
         if (collector.isComplete) this.over(now, ltime);
         return;
       case 'duplicate-ack':
-        this.#context.counters.tell('serf.query_duplicate_acks');
+        this.#context.counters.addAndEmit('serf.query_duplicate_acks');
         return;
       case 'duplicate-response':
-        this.#context.counters.tell('serf.query_duplicate_responses');
+        this.#context.counters.addAndEmit('serf.query_duplicate_responses');
         return;
       case 'unwanted-ack':
         this.#drop('ack-unwanted', 'Failed to deliver query ack, dropping');
@@ -142,9 +142,9 @@ export class OutgoingQueries {
   }
 
   /** A member is alive no longer: no early end waits for it. */
-  ceased(now: Millis, name: string): void {
+  memberDown(now: Millis, name: string): void {
     for (const [ltime, collector] of [...this.#running]) {
-      collector.ceased(name);
+      collector.memberDown(name);
       if (collector.isComplete) this.over(now, ltime);
     }
   }
@@ -155,7 +155,7 @@ export class OutgoingQueries {
   }
 
   /** Ends the query that would run longest: whoever asks with far deadlines keeps nobody else from asking. */
-  #makeRoom(now: Millis): void {
+  #evict(now: Millis): void {
     let longest: LamportTime = 0;
     let endsAt = Number.NEGATIVE_INFINITY;
     for (const [ltime, collector] of this.#running) {

@@ -7,14 +7,14 @@ import type { MemberFacts } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 import type { NameRival } from '../effects.ts';
 import { type ConflictMember, conflictCodec, SerfType } from '../messages.ts';
-import type { WantedMembers } from '../search/wanted.ts';
+import type { ReconnectTargets } from '../search/wanted.ts';
 import type { OutgoingQueries } from './ask.ts';
 import { InternalQuery } from './params.ts';
 
 export interface ConflictParts {
   readonly queries: Pick<OutgoingQueries, 'ask'>;
   /** Takes who else uses the names of other members. */
-  readonly wanted: Pick<WantedMembers, 'add'>;
+  readonly wanted: Pick<ReconnectTargets, 'add'>;
   /** The vote was lost: we must go. */
   readonly evict: (now: Millis, reason: string) => void;
 }
@@ -74,7 +74,7 @@ export class NameConflict {
           else this.#dismiss(claimant);
           return;
         }
-        const member = this.#ballot(answer.payload);
+        const member = this.#decodeVote(answer.payload);
         if (member === undefined) return;
         responses += 1;
         if (member !== null && this.#isUs(member)) matching += 1;
@@ -91,7 +91,7 @@ export class NameConflict {
   }
 
   /** Whom a voter knows under our name: null for nobody, undefined for an answer that does not count. */
-  #ballot(payload: Uint8Array | null): ConflictMember | null | undefined {
+  #decodeVote(payload: Uint8Array | null): ConflictMember | null | undefined {
     if (payload === null || payload[0] !== SerfType.conflictResponse) {
       const message = 'Invalid conflict query response type';
       this.#context.log('ERR', message, `${message}: [${payload?.join(' ') ?? ''}]`);

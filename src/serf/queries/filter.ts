@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
 import { messageOf } from '../../base/errors.ts';
-import { COSTLY_CLASSES_LIMIT, costlyClasses } from '../../base/expression-cost.ts';
+import { costlyClasses, MAX_COSTLY_CLASSES } from '../../base/expression-cost.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { arrayOf, decode, encode, structOf, text } from '../../wire/msgpack.ts';
 import type { SerfContext } from '../context.ts';
@@ -10,15 +10,15 @@ const FILTER_NODE = 0;
 const FILTER_TAG = 1;
 
 /** A longer expression never matches: time and memory are in proportion to it. By default no query can hold a longer one. */
-export const PATTERN_LENGTH_LIMIT = 1024;
+export const MAX_PATTERN_LENGTH = 1024;
 /** Characters of all expressions of one query. */
-const QUERY_PATTERNS_LIMIT = 2 * PATTERN_LENGTH_LIMIT;
+const MAX_QUERY_PATTERNS_LENGTH = 2 * MAX_PATTERN_LENGTH;
 /** Counted repetitions (`{2,30}` counts 30) in one expression; each is a copy of what it repeats. */
-const PATTERN_REPEATS_LIMIT = 128;
+const MAX_PATTERN_REPEATS = 128;
 /** Characters a warning shows of an expression that is too long. */
 const SHOWN_PATTERN = 64;
 /** Compiled expressions kept; the one unused for longest goes first. */
-export const PATTERN_CACHE_LIMIT = 64;
+export const MAX_CACHED_PATTERNS = 64;
 
 const nodeFilter = arrayOf(text, 'array');
 const tagFilter = structOf({ tag: ['Tag', text], expr: ['Expr', text] });
@@ -38,7 +38,7 @@ const LONG_MAP = 0xdf;
 const LONG_HEAD_BYTES = 6;
 
 /** True for a filter that ends the process of Serf's agents: an empty one, and one that announces more names than it has bytes. */
-export function isLethalFilter(filter: Uint8Array): boolean {
+export function filterCrashesSerf(filter: Uint8Array): boolean {
   if (filter.length === 0) return true;
   if (filter[0] !== FILTER_NODE || filter.length < LONG_HEAD_BYTES) return false;
   if (filter[1] !== LONG_LIST && filter[1] !== LONG_MAP) return false;
@@ -56,17 +56,17 @@ export type CompiledPattern = { readonly regex: Pattern } | { readonly shown: st
 
 /** Compiles the expression of a tag filter within our limits; never throws. */
 export function compilePattern(expr: string): CompiledPattern {
-  if (expr.length > PATTERN_LENGTH_LIMIT) {
+  if (expr.length > MAX_PATTERN_LENGTH) {
     return {
       shown: `${expr.slice(0, SHOWN_PATTERN)}…`,
-      why: `longer than ${PATTERN_LENGTH_LIMIT} characters`,
+      why: `longer than ${MAX_PATTERN_LENGTH} characters`,
     };
   }
-  if (countRepeats(expr) > PATTERN_REPEATS_LIMIT) {
-    return { shown: expr, why: `more than ${PATTERN_REPEATS_LIMIT} counted repetitions` };
+  if (countRepeats(expr) > MAX_PATTERN_REPEATS) {
+    return { shown: expr, why: `more than ${MAX_PATTERN_REPEATS} counted repetitions` };
   }
-  if (costlyClasses(expr) > COSTLY_CLASSES_LIMIT) {
-    return { shown: expr, why: `more than ${COSTLY_CLASSES_LIMIT} Unicode classes or ranges` };
+  if (costlyClasses(expr) > MAX_COSTLY_CLASSES) {
+    return { shown: expr, why: `more than ${MAX_COSTLY_CLASSES} Unicode classes or ranges` };
   }
   try {
     return { regex: RE2JS.compile(expr) };
@@ -134,7 +134,7 @@ export class QueryFilter {
     }
     this.#length += wanted.expr.length;
     this.#costly += costlyClasses(wanted.expr);
-    if (this.#length > QUERY_PATTERNS_LIMIT || this.#costly > COSTLY_CLASSES_LIMIT) {
+    if (this.#length > MAX_QUERY_PATTERNS_LENGTH || this.#costly > MAX_COSTLY_CLASSES) {
       return this.#reject(
         'query has too many tag filters',
         'query has too many tag filters, or too costly ones',
@@ -152,7 +152,7 @@ export class QueryFilter {
     const known = this.#compiled.get(expr);
     const found = known !== undefined || this.#compiled.has(expr);
     const compiled = found ? known : this.#tryCompile(expr);
-    keepNewest(this.#compiled, expr, compiled, PATTERN_CACHE_LIMIT);
+    keepNewest(this.#compiled, expr, compiled, MAX_CACHED_PATTERNS);
     if (compiled === undefined && found) this.#context.counters.add('drop:query-filter');
     return compiled;
   }

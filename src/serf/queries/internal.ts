@@ -130,13 +130,13 @@ export class InternalQueries {
       this.#context.log('ERR', change.failed, `${change.failed}: ${error.message}`);
       return { ...NO_KEYS, message: error.message };
     }
-    const fault = config.persistKeyring?.(keyring.list());
-    if (fault === undefined) {
+    const problem = config.persistKeyring?.(keyring.list());
+    if (problem === undefined) {
       const message = this.#sizeWarning(query, keyring) || this.#memoryWarning(query, key);
       return { ...NO_KEYS, result: true, message };
     }
-    this.#context.log('ERR', 'Failed to write keyring file', `Failed to write keyring file: ${fault}`);
-    return { ...NO_KEYS, message: fault };
+    this.#context.log('ERR', 'Failed to write keyring file', `Failed to write keyring file: ${problem}`);
+    return { ...NO_KEYS, message: problem };
   }
 
   /** Asker and log hear of a ring that cannot be listed whole; the key is installed all the same. */

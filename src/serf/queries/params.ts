@@ -19,7 +19,7 @@ export const InternalQuery = {
 export const LISTABLE_KEYS = 17;
 
 /** Whom a query is put to, as far as its asker can tell. */
-export interface Audience {
+export interface QueryTargets {
   /** Alive members that every filter lets through. */
   readonly alive: ReadonlySet<string>;
   /** Nodes asked by name that are not alive or not known. */
@@ -30,10 +30,10 @@ export interface Audience {
  * Alive members that the filters of a query let through, judged by the tags we know. Undefined when an expression is
  * not one we can evaluate: others may think differently, so nobody can be ruled out.
  */
-export function audienceOf(
+export function queryTargetsOf(
   params: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
   members: SerfMemberView,
-): Audience | undefined {
+): QueryTargets | undefined {
   const patterns = [...params.filterTags].map(([tag, expr]) => ({ tag, pattern: compilePattern(expr) }));
   const tests: ((member: SerfMember) => boolean)[] = [];
   for (const { tag, pattern } of patterns) {

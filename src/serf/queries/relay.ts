@@ -3,18 +3,18 @@ import { copyBytes } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import type { SerfContext } from '../context.ts';
 import { decodeRelay, queryCodec, SerfType } from '../messages.ts';
-import { isLethal } from './answer.ts';
+import { crashesSerf } from './answer.ts';
 import { addressOfBytes } from './replies.ts';
 
 /** Sends what a relay message carries to whom it names, without looking inside for more than poison. */
 export function forwardRelayed(context: SerfContext, payload: Uint8Array): void {
   const { header, inner } = decodeRelay(payload);
   const to = addressOfBytes(header.dest.ip, header.dest.port);
-  const fault = faultOfRelayed(inner);
-  if (to === undefined || fault !== undefined) {
+  const problem = relayError(inner);
+  if (to === undefined || problem !== undefined) {
     context.counters.add('drop:relay');
     const where = `${ipText(header.dest.ip) ?? '?'}:${header.dest.port}`;
-    const why = fault ?? 'address is not usable';
+    const why = problem ?? 'address is not usable';
     context.log('ERR', 'Error forwarding message', `Error forwarding message to ${where}: ${why}`);
     return;
   }
@@ -23,11 +23,11 @@ export function forwardRelayed(context: SerfContext, payload: Uint8Array): void 
 }
 
 /** Why a message is not forwarded: also a query that would end an agent of Serf's. One that nobody can read does no harm. */
-function faultOfRelayed(inner: Uint8Array): string | undefined {
+function relayError(inner: Uint8Array): string | undefined {
   if (inner.length === 0) return 'message is empty';
   if (inner[0] !== SerfType.query) return undefined;
   try {
-    return isLethal(queryCodec.decode(inner)) ? 'message is dangerous' : undefined;
+    return crashesSerf(queryCodec.decode(inner)) ? 'message is dangerous' : undefined;
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return undefined;

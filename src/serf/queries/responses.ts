@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import type { QueryUntil } from '../../events/requests.ts';
 import type { QueryAnswer, QueryTally } from '../effects.ts';
 import { QueryFlag, type QueryResponseMessage } from '../messages.ts';
-import type { Audience } from './params.ts';
+import type { QueryTargets } from './params.ts';
 
 /** Answers accepted beyond the members known when the query started, for those that join meanwhile. */
 const CAPACITY_SLACK = 256;
@@ -25,7 +25,7 @@ export class ResponseCollector {
   readonly #acks = new Set<string>();
   readonly #responses = new Set<string>();
   readonly #until: QueryUntil;
-  readonly #audience: Audience | undefined;
+  readonly #targets: QueryTargets | undefined;
   /** Those an early end still waits for; undefined when only the deadline ends the query. */
   readonly #missing: Set<string> | undefined;
 
@@ -38,7 +38,7 @@ export class ResponseCollector {
     readonly sink: AnswerSink;
     readonly until: QueryUntil;
     /** Whom the query is put to; undefined when that cannot be told, and then only the deadline ends it. */
-    readonly audience: Audience | undefined;
+    readonly audience: QueryTargets | undefined;
   }) {
     this.id = options.id;
     this.endsAt = options.endsAt;
@@ -46,7 +46,7 @@ export class ResponseCollector {
     this.#capacity = options.members + CAPACITY_SLACK;
     this.#sink = options.sink;
     this.#until = options.until;
-    this.#audience = options.audience;
+    this.#targets = options.audience;
     this.#missing =
       options.until === 'deadline' || options.audience === undefined
         ? undefined
@@ -59,7 +59,7 @@ export class ResponseCollector {
   }
 
   /** A member is alive no longer: an early end does not wait for it, though its answer still counts. */
-  ceased(name: string): void {
+  memberDown(name: string): void {
     this.#missing?.delete(name);
   }
 
@@ -88,7 +88,7 @@ export class ResponseCollector {
   }
 
   #tally(): QueryTally {
-    const { alive = [], absent = [] } = this.#audience ?? {};
+    const { alive = [], absent = [] } = this.#targets ?? {};
     const silent = [...alive, ...absent].filter(
       (name) => !this.#acks.has(name) && !this.#responses.has(name),
     );

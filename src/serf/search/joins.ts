@@ -1,15 +1,15 @@
 import { CodedError } from '../../base/errors.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 import { ADDRESS_REUSED } from '../../swim/exchange/dialer.ts';
 import type { SerfContext } from '../context.ts';
 import type { MemberStatuses } from '../members/statuses.ts';
 import type { NameConflict } from '../queries/conflict.ts';
-import type { WantedMembers } from './wanted.ts';
+import type { ReconnectTargets } from './wanted.ts';
 
 /** Joins that may wait for the one under way: one of every client the RPC port serves, for Serf lets any number wait. */
-export const WAITING_JOINS_LIMIT = 512;
+export const MAX_WAITING_JOINS = 512;
 
 interface Join {
   readonly operation: OperationId;
@@ -36,16 +36,16 @@ export class Joins {
   readonly #context: SerfContext;
   readonly #statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>;
   readonly #conflict: Pick<NameConflict, 'rival' | 'forgetRival'>;
-  readonly #wanted: Pick<WantedMembers, 'nameAt'>;
+  readonly #wanted: Pick<ReconnectTargets, 'nameAt'>;
   readonly #running = new Set<Join>();
   readonly #operators: Lane = { waiting: [], current: undefined };
-  readonly #guests: Lane = { waiting: [], current: undefined };
+  readonly #unprivileged: Lane = { waiting: [], current: undefined };
 
   constructor(
     context: SerfContext,
     statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>,
     conflict: Pick<NameConflict, 'rival' | 'forgetRival'>,
-    wanted: Pick<WantedMembers, 'nameAt'>,
+    wanted: Pick<ReconnectTargets, 'nameAt'>,
   ) {
     this.#context = context;
     this.#statuses = statuses;
@@ -62,16 +62,16 @@ export class Joins {
     return this.#operators.current?.ignoreOld ?? [...this.#running].some(({ ignoreOld }) => ignoreOld);
   }
 
-  get load(): Load {
-    const size = this.#operators.waiting.length + this.#guests.waiting.length;
-    return { what: 'waiting joins', size, limit: 2 * WAITING_JOINS_LIMIT };
+  get load(): QueueUsage {
+    const size = this.#operators.waiting.length + this.#unprivileged.waiting.length;
+    return { what: 'waiting joins', size, limit: 2 * MAX_WAITING_JOINS };
   }
 
   /** An operator's join. One runs at a time, because ignoring old events concerns the whole node (serf.md 8.1). */
   start(now: Millis, join: Join): void {
-    const lane = join.isGuest === true ? this.#guests : this.#operators;
-    if (lane.waiting.length >= WAITING_JOINS_LIMIT) {
-      const text = `${WAITING_JOINS_LIMIT} joins are waiting already; try again later`;
+    const lane = join.isGuest === true ? this.#unprivileged : this.#operators;
+    if (lane.waiting.length >= MAX_WAITING_JOINS) {
+      const text = `${MAX_WAITING_JOINS} joins are waiting already; try again later`;
       throw new CodedError('ERR_JOIN_BUSY', text);
     }
     lane.waiting.push(join);
@@ -107,7 +107,11 @@ export class Joins {
 
   /** Gives up on every join: the node stops. */
   abort(): void {
-    const joins = [...this.#running, ...this.#operators.waiting.splice(0), ...this.#guests.waiting.splice(0)];
+    const joins = [
+      ...this.#running,
+      ...this.#operators.waiting.splice(0),
+      ...this.#unprivileged.waiting.splice(0),
+    ];
     this.#running.clear();
     for (const { operation } of joins) this.#context.effects.settle(operation, { type: 'aborted' });
   }

@@ -5,12 +5,17 @@ import type { PreviousNode } from '../config.ts';
 import type { SerfContext, SwimSettled } from '../context.ts';
 import type { RememberedFailures } from '../members/remembered.ts';
 import type { SerfMemberView } from '../members/table.ts';
-import { PACE, SEEK_EVERY_MS, type WantedMember, type WantedMembers } from './wanted.ts';
+import {
+  RECONNECT_PING_INTERVAL_MS,
+  RETRY_SCHEDULES,
+  type ReconnectTarget,
+  type ReconnectTargets,
+} from './wanted.ts';
 
 /** How often those whose turn it is are picked. */
-export const SEEK_SLICE_MS = 1_000;
+export const PING_TICK_MS = 1_000;
 /** Joins with members that answered a ping under way at one time; whoever answers meanwhile is pinged again. */
-const JOINS_AT_ONCE = 4;
+const MAX_CONCURRENT_JOINS = 4;
 
 /** What the log says of a member that answered. */
 const ANSWERED = {
@@ -27,60 +32,60 @@ const ANSWERED = {
 export class Reconnector {
   readonly #context: SerfContext;
   readonly #members: SerfMemberView;
-  readonly #wanted: WantedMembers;
+  readonly #targets: ReconnectTargets;
   readonly #remembered: Pick<RememberedFailures, 'isDormant'>;
   #joins = 0;
 
   constructor(
     context: SerfContext,
     members: SerfMemberView,
-    wanted: WantedMembers,
+    targets: ReconnectTargets,
     remembered: Pick<RememberedFailures, 'isDormant'>,
   ) {
     this.#remembered = remembered;
     this.#context = context;
     this.#members = members;
-    this.#wanted = wanted;
+    this.#targets = targets;
   }
 
   start(now: Millis): void {
     const { config, random } = this.#context;
-    this.#seekLater(now);
+    this.#schedulePings(now);
     this.#context.every(now, 'reconnect', config.reconnectIntervalMs, (due) => this.#reconnect(due));
     const { alive, failed } = config.previousNodes;
     if (alive.length + failed.length === 0) return;
     const shuffled = [...alive];
     shuffle(shuffled, random);
-    const previous = this.#others([...shuffled, ...failed.slice(0, PACE.lost.limit)]);
+    const previous = this.#others([...shuffled, ...failed.slice(0, RETRY_SCHEDULES.lost.limit)]);
     for (const node of previous)
-      if (this.#members.get(node.name) === undefined) this.#wanted.add(now, 'lost', node);
+      if (this.#members.get(node.name) === undefined) this.#targets.add(now, 'lost', node);
     this.#rejoin(now, previous);
   }
 
-  #seekLater(now: Millis): void {
-    const pause = this.#wanted.isEmpty ? SEEK_EVERY_MS : SEEK_SLICE_MS;
-    this.#context.deadlines.set('seek', now + pause, (due) => this.#seek(due));
+  #schedulePings(now: Millis): void {
+    const pause = this.#targets.isEmpty ? RECONNECT_PING_INTERVAL_MS : PING_TICK_MS;
+    this.#context.deadlines.set('seek', now + pause, (due) => this.#pingDue(due));
   }
 
   /** Pings those whose turn it is. */
-  #seek(now: Millis): void {
+  #pingDue(now: Millis): void {
     const { swim, random, counters, isStaying } = this.#context;
     if (!isStaying) return;
     const present = this.#present;
-    for (const member of this.#wanted.due(now)) {
+    for (const member of this.#targets.due(now)) {
       if (member.why === 'claimed' && !this.#isFree(now, member.name)) continue;
-      if (random.float() * present >= PACE[member.why].seekers) continue;
+      if (random.float() * present >= RETRY_SCHEDULES[member.why].seekers) continue;
       counters.add('seek:pings');
       swim.contact(now, member.address, member.name, (at) => this.#answered(at, member));
     }
-    this.#seekLater(now);
+    this.#schedulePings(now);
   }
 
-  #answered(now: Millis, member: WantedMember): void {
+  #answered(now: Millis, member: ReconnectTarget): void {
     const { counters, isStaying } = this.#context;
     counters.add('seek:answers');
-    if (!isStaying || !this.#wanted.has(member) || this.#joins >= JOINS_AT_ONCE) return;
-    if (member.why === 'claimed') this.#wanted.drop('claimed', member.name);
+    if (!isStaying || !this.#targets.has(member) || this.#joins >= MAX_CONCURRENT_JOINS) return;
+    if (member.why === 'claimed') this.#targets.drop('claimed', member.name);
     const message = ANSWERED[member.why];
     this.#log(member, message, `${message}: ${member.name} ${hostPort(member.address)}`);
     this.#joins += 1;
@@ -106,7 +111,7 @@ export class Reconnector {
       .filter(({ name }) => !this.#remembered.isDormant(name))
       .map(({ name, facts }) => ({ name, address: facts.address }));
     this.#reconnectOne(now, failed, 'attempting reconnect');
-    this.#reconnectOne(now, this.#wanted.all(now, 'lost'), 'attempting reconnect after reap');
+    this.#reconnectOne(now, this.#targets.all(now, 'lost'), 'attempting reconnect after reap');
   }
 
   #reconnectOne(now: Millis, gone: readonly PreviousNode[], message: string): void {

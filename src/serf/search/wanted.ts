@@ -1,5 +1,5 @@
 import { hostPort, ipText } from '../../base/address.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { Random } from '../../base/random.ts';
 import type { ClusterEvent } from '../../events/event.ts';
@@ -12,21 +12,21 @@ import type { PreviousNode } from '../config.ts';
  *   members, so two halves of a cluster that were apart for longer than the reap time would stay apart.
  * - `claimed`: somebody at another address uses its name. It may have moved there.
  */
-export type WantedReason = 'failed' | 'lost' | 'claimed';
+export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 
-export interface WantedMember extends PreviousNode {
-  readonly why: WantedReason;
+export interface ReconnectTarget extends PreviousNode {
+  readonly why: ReconnectReason;
   readonly since: Millis;
   /** When it is tried next. */
   tryAt: Millis;
 }
 
 /** How often failed and lost members are tried: four times a minute, so that three tries may get lost on the way. */
-export const SEEK_EVERY_MS = 15_000;
+export const RECONNECT_PING_INTERVAL_MS = 15_000;
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
 
-interface Pace {
+interface RetrySchedule {
   /** How many are remembered; the one wanted for longest gives way. */
   readonly limit: number;
   /** For how long. */
@@ -36,19 +36,19 @@ interface Pace {
   readonly seekers: number;
 }
 
-export const PACE = {
-  failed: { limit: 128, keepMs: Number.POSITIVE_INFINITY, everyMs: SEEK_EVERY_MS, seekers: 256 },
+export const RETRY_SCHEDULES = {
+  failed: { limit: 128, keepMs: Number.POSITIVE_INFINITY, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
   // After a week somebody else may have the address.
-  lost: { limit: 128, keepMs: 7 * 24 * 60 * MINUTE_MS, everyMs: SEEK_EVERY_MS, seekers: 256 },
+  lost: { limit: 128, keepMs: 7 * 24 * 60 * MINUTE_MS, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
   // A claim that still holds is repeated with every push/pull. The first node that takes it tells the others.
   claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, seekers: 4 },
-} as const satisfies Record<WantedReason, Pace>;
+} as const satisfies Record<ReconnectReason, RetrySchedule>;
 
 /** The members that should be here and are not: why, where, since when, and when to try again. */
-export class WantedMembers {
+export class ReconnectTargets {
   readonly #random: Random;
   /** By name; the one wanted for longest first. */
-  readonly #lists: Readonly<Record<WantedReason, Map<string, WantedMember>>> = {
+  readonly #lists: Readonly<Record<ReconnectReason, Map<string, ReconnectTarget>>> = {
     failed: new Map(),
     lost: new Map(),
     claimed: new Map(),
@@ -58,11 +58,11 @@ export class WantedMembers {
     this.#random = random;
   }
 
-  get loads(): Load[] {
+  get loads(): QueueUsage[] {
     const { lost, claimed } = this.#lists;
     return [
-      { what: 'lost members', size: lost.size, limit: PACE.lost.limit },
-      { what: 'claimed names', size: claimed.size, limit: PACE.claimed.limit },
+      { what: 'lost members', size: lost.size, limit: RETRY_SCHEDULES.lost.limit },
+      { what: 'claimed names', size: claimed.size, limit: RETRY_SCHEDULES.claimed.limit },
     ];
   }
 
@@ -71,9 +71,9 @@ export class WantedMembers {
   }
 
   /** The first try comes at any moment of the interval, so that those lost together are not tried together. */
-  add(now: Millis, why: WantedReason, { name, address }: PreviousNode): void {
+  add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode): void {
     const list = this.#lists[why];
-    const { limit, everyMs } = PACE[why];
+    const { limit, everyMs } = RETRY_SCHEDULES[why];
     const tryAt = list.get(name)?.tryAt ?? now + everyMs * this.#random.float();
     list.delete(name);
     list.set(name, { name, address, why, since: now, tryAt });
@@ -82,17 +82,17 @@ export class WantedMembers {
   }
 
   /** Everybody wanted for one reason. */
-  all(now: Millis, why: WantedReason): WantedMember[] {
+  all(now: Millis, why: ReconnectReason): ReconnectTarget[] {
     const list = this.#lists[why];
-    for (const [name, { since }] of list) if (now - since > PACE[why].keepMs) list.delete(name);
+    for (const [name, { since }] of list) if (now - since > RETRY_SCHEDULES[why].keepMs) list.delete(name);
     return [...list.values()];
   }
 
   /** Those whose turn it is; each has its next turn one interval later. */
-  due(now: Millis): WantedMember[] {
+  due(now: Millis): ReconnectTarget[] {
     const members = [...this.all(now, 'claimed'), ...this.all(now, 'lost'), ...this.all(now, 'failed')];
     const due = members.filter(({ tryAt }) => tryAt <= now);
-    for (const member of due) member.tryAt = now + PACE[member.why].everyMs;
+    for (const member of due) member.tryAt = now + RETRY_SCHEDULES[member.why].everyMs;
     return due;
   }
 
@@ -102,12 +102,12 @@ export class WantedMembers {
     return members.findLast(({ address }) => hostPort(address) === hostPort(place))?.name;
   }
 
-  has({ why, name }: WantedMember): boolean {
+  has({ why, name }: ReconnectTarget): boolean {
     return this.#lists[why].has(name);
   }
 
   /** Takes a member off the list of one reason; true when it was there. */
-  drop(why: WantedReason, name: string): boolean {
+  drop(why: ReconnectReason, name: string): boolean {
     return this.#lists[why].delete(name);
   }
 
@@ -121,12 +121,12 @@ export class WantedMembers {
       if (event.type === 'member-failed') this.add(now, 'failed', member);
       else if (event.type === 'member-reap' && status === 'failed') this.add(now, 'lost', member);
       else this.drop('claimed', name);
-      if (event.type === 'member-join') this.#dropPlace(member.address);
+      if (event.type === 'member-join') this.#dropAddress(member.address);
     }
   }
 
   /** Whoever is at an address now answers for it; the member that was there is not to be found there. */
-  #dropPlace(place: Address): void {
+  #dropAddress(place: Address): void {
     const text = hostPort(place);
     for (const { name, address } of this.#lists.lost.values())
       if (hostPort(address) === text) this.drop('lost', name);

@@ -2,7 +2,7 @@ import { hostPort } from '../../base/address.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import type { Address } from '../../base/machine.ts';
-import { PROTOCOL_MAX, type PreviousNode, type RememberedFailure } from '../config.ts';
+import { MAX_PROTOCOL, type PreviousNode, type RememberedFailure } from '../config.ts';
 import { encodeTags } from '../members/tags.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
@@ -12,10 +12,10 @@ import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
  */
 
 /** Failed members remembered; the oldest failure is evicted first. */
-export const SNAPSHOT_FAILED_LIMIT = 4_096;
+export const MAX_SNAPSHOT_FAILED = 4_096;
 
 /** Empty metadata would be decoded as an empty `role` tag. */
-const NO_TAGS = encodeTags(new Map(), PROTOCOL_MAX);
+const NO_TAGS = encodeTags(new Map(), MAX_PROTOCOL);
 
 const FAILED = '# failed: ';
 const DETAILS = '# failed-details: ';
@@ -124,7 +124,7 @@ export class FailedMembers {
     this.#nodes.delete(node.name);
     this.#nodes.set(node.name, { address: node.address, since, state: 'listed', details: undefined });
     const [oldest] = this.#nodes.keys();
-    if (this.#nodes.size > SNAPSHOT_FAILED_LIMIT && oldest !== undefined) this.#nodes.delete(oldest);
+    if (this.#nodes.size > MAX_SNAPSHOT_FAILED && oldest !== undefined) this.#nodes.delete(oldest);
     return true;
   }
 

@@ -7,22 +7,22 @@ const NEWLINE = 0x0a;
  * them; lines that are too long are left out; what follows the last newline is a line that was never finished.
  */
 export class LineReader {
-  readonly #limitBytes: number;
+  readonly #maxBytes: number;
   readonly #take: (line: string) => void;
   readonly #pending: Uint8Array[] = [];
   #pendingBytes = 0;
-  #wholeBytes = 0;
+  #completeBytes = 0;
   #tooLong = 0;
 
-  /** Lines of `limitBytes` and more, newline included, are left out. */
-  constructor(limitBytes: number, take: (line: string) => void) {
-    this.#limitBytes = limitBytes;
+  /** Lines of `maxBytes` and more, newline included, are left out. */
+  constructor(maxBytes: number, take: (line: string) => void) {
+    this.#maxBytes = maxBytes;
     this.#take = take;
   }
 
   /** Bytes read up to the last newline. */
-  get wholeBytes(): number {
-    return this.#wholeBytes;
+  get completeBytes(): number {
+    return this.#completeBytes;
   }
 
   /** Lines left out because of their length. */
@@ -43,14 +43,14 @@ export class LineReader {
 
   #keep(chunk: Uint8Array, from: number, to: number): void {
     this.#pendingBytes += to - from;
-    if (this.#pendingBytes < this.#limitBytes) this.#pending.push(copyBytes(chunk, from, to));
+    if (this.#pendingBytes < this.#maxBytes) this.#pending.push(copyBytes(chunk, from, to));
     else this.#pending.length = 0;
   }
 
   #finish(): void {
     const bytes = Buffer.concat(this.#pending.splice(0));
-    const tooLong = this.#pendingBytes >= this.#limitBytes;
-    this.#wholeBytes += this.#pendingBytes + 1;
+    const tooLong = this.#pendingBytes >= this.#maxBytes;
+    this.#completeBytes += this.#pendingBytes + 1;
     this.#pendingBytes = 0;
     if (tooLong) this.#tooLong += 1;
     else this.#take(textOfBytes(bytes.includes(0) ? bytes.filter((byte) => byte !== 0) : bytes));

@@ -27,7 +27,7 @@ export class Recorder {
   }
 
   /** To be called after every input. A node whose clock stands is not woken for it. */
-  attend(now: Millis): void {
+  afterInput(now: Millis): void {
     const { clocks, deadlines } = this.#context;
     if (!this.#isRecording || this.#isCheckDue || movedBy(clocks.member.time, -1) <= this.#written.member)
       return;

@@ -7,7 +7,7 @@ import type { PreviousNode, RememberedFailure, SerfConfig } from '../config.ts';
 import { FailedMembers, failedLine } from './failed-members.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
-export { SNAPSHOT_FAILED_LIMIT, stamped } from './failed-members.ts';
+export { MAX_SNAPSHOT_FAILED, stamped } from './failed-members.ts';
 export { SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
 
 /**
@@ -16,7 +16,7 @@ export { SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
  */
 
 /** Live members remembered; lines about more are ignored. */
-export const SNAPSHOT_NODES_LIMIT = 65_536;
+export const MAX_SNAPSHOT_NODES = 65_536;
 /** How long reaped members are remembered, counted in seconds from their failure. */
 export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
 
@@ -44,7 +44,7 @@ const CLOCKS = {
 } as const satisfies Record<ClockName, { prefix: string; what: string }>;
 
 /** What to tell about a line: a mistake in it, or that it was passed over on purpose. */
-export interface LineRemark {
+export interface LineWarning {
   readonly level: TraceLevel;
   readonly message: string;
   readonly text: string;
@@ -70,7 +70,7 @@ export function isDeliveryLine(line: string): boolean {
 }
 
 /** True when a file has grown so much beyond its content that it should be written anew (serf.md 16.3). */
-export function isOutgrown(sizeBytes: number, aliveCount: number): boolean {
+export function needsCompaction(sizeBytes: number, aliveCount: number): boolean {
   return sizeBytes > Math.max(COMPACT_FLOOR_BYTES, aliveCount * COMPACT_BYTES_PER_NODE);
 }
 
@@ -123,7 +123,7 @@ export class Snapshot {
   }
 
   /** Takes in one line without its newline (serf.md 16.1). */
-  apply(line: string): LineRemark | undefined {
+  apply(line: string): LineWarning | undefined {
     if (line.startsWith(ALIVE)) return this.#applyAlive(line);
     if (line.startsWith(NOT_ALIVE)) {
       const name = line.slice(NOT_ALIVE.length);
@@ -136,7 +136,7 @@ export class Snapshot {
       if (line.startsWith(CLOCKS[clock].prefix)) return this.#applyClock(clock, line);
     if (this.#failed.apply(line, this.#alive)) this.#hasLeft = false;
     if (line.startsWith(COMMENT) || line.startsWith(COORDINATE)) return undefined;
-    return remark('WARN', 'Unrecognized snapshot line', line);
+    return warning('WARN', 'Unrecognized snapshot line', line);
   }
 
   /** Forgets reaped members that failed before a time in unix seconds. */
@@ -154,11 +154,11 @@ export class Snapshot {
     return lines;
   }
 
-  #applyAlive(line: string): LineRemark | undefined {
+  #applyAlive(line: string): LineWarning | undefined {
     const node = nodeOf(line.slice(ALIVE.length));
-    if (node === undefined) return remark('WARN', 'Failed to parse address', line);
-    if (this.#alive.size >= SNAPSHOT_NODES_LIMIT && !this.#alive.has(node.name)) {
-      return remark('WARN', 'Too many nodes in snapshot, ignoring', line);
+    if (node === undefined) return warning('WARN', 'Failed to parse address', line);
+    if (this.#alive.size >= MAX_SNAPSHOT_NODES && !this.#alive.has(node.name)) {
+      return warning('WARN', 'Too many nodes in snapshot, ignoring', line);
     }
     this.#hasLeft = false;
     this.#alive.set(node.name, node.address);
@@ -166,7 +166,7 @@ export class Snapshot {
     return undefined;
   }
 
-  #applyLeave(): LineRemark | undefined {
+  #applyLeave(): LineWarning | undefined {
     this.#hasLeft = true;
     if (this.#rejoinAfterLeave) {
       const message = 'Ignoring previous leave in snapshot';
@@ -179,13 +179,13 @@ export class Snapshot {
   }
 
   /** The last line counts, not the largest time. */
-  #applyClock(clock: ClockName, line: string): LineRemark | undefined {
+  #applyClock(clock: ClockName, line: string): LineWarning | undefined {
     const { prefix, what } = CLOCKS[clock];
     const text = line.slice(prefix.length);
     const time = wholeNumber(text);
     if (time === undefined) {
       const why = /^\d+$/.test(text) ? 'value out of range' : 'invalid syntax';
-      return remark(
+      return warning(
         'WARN',
         `Failed to convert ${what}`,
         `strconv.ParseUint: parsing ${JSON.stringify(text)}: ${why}`,
@@ -194,11 +194,11 @@ export class Snapshot {
     const isCredible = time <= LAST_CREDIBLE_TIME;
     this.#times[clock] = isCredible ? time : 0;
     if (clock === 'event') this.#knowsEvents = isCredible;
-    return isCredible ? undefined : remark('WARN', `Ignoring ${what}, which nobody counts up to`, text);
+    return isCredible ? undefined : warning('WARN', `Ignoring ${what}, which nobody counts up to`, text);
   }
 }
 
-function remark(level: TraceLevel, message: string, detail: string): LineRemark {
+function warning(level: TraceLevel, message: string, detail: string): LineWarning {
   return { level, message, text: `${message}: ${detail}` };
 }
 

@@ -59,7 +59,7 @@ export class SimCluster {
       world: this.world,
       seed,
       logs: log,
-      tell: (call) => {
+      notify: (call) => {
         for (const watcher of this.#watchers) call(watcher);
       },
       nextOperation: () => {

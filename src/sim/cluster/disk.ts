@@ -4,7 +4,7 @@ import type { Random } from '../../base/random.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
   isLeaveLine,
-  isOutgrown,
+  needsCompaction,
   SNAPSHOT_FAILED_SECONDS,
   SNAPSHOT_LINE_BYTES,
   Snapshot,
@@ -19,7 +19,7 @@ const FLUSH_MS = 500;
 const EPOCH_SECONDS = 1_700_000_000;
 
 /** What is left of a disk after a crash. */
-export type DiskFate = 'kept' | 'lost' | 'torn';
+export type CrashOutcome = 'kept' | 'lost' | 'torn';
 
 /** The snapshot file of one node: lines that were written, lines that still wait, and what they add up to. */
 export class VirtualDisk {
@@ -49,7 +49,7 @@ export class VirtualDisk {
   }
 
   /** The process dies. `random` says where a torn line ends. */
-  crash(now: Millis, fate: DiskFate, random: Random): void {
+  crash(now: Millis, fate: CrashOutcome, random: Random): void {
     this.#write(now - FLUSH_MS);
     this.#waiting = [];
     if (fate === 'lost') {
@@ -83,7 +83,7 @@ export class VirtualDisk {
     }
     if (written === 0) return;
     this.#waiting.splice(0, written);
-    if (!isOutgrown(this.#bytes, this.#snapshot.aliveCount)) return;
+    if (!needsCompaction(this.#bytes, this.#snapshot.aliveCount)) return;
     this.#lines = this.#snapshot.lines();
     this.#bytes = this.#lines.reduce((sum, line) => sum + line.length + 1, 0);
   }

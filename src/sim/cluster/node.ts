@@ -12,7 +12,7 @@ import { Swim } from '../../swim/swim.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { Traffic } from '../world/sites.ts';
 import type { World } from '../world/world.ts';
-import { type DiskFate, VirtualDisk } from './disk.ts';
+import { type CrashOutcome, VirtualDisk } from './disk.ts';
 import { type NodeSettings, nodeConfig } from './settings.ts';
 
 /**
@@ -111,12 +111,12 @@ export class SimNode {
     if (this.#lives > 1) world.count('restart', address);
     if (hostPort(address) !== hostPort(this.#address)) world.count('new-address', address);
     this.#address = address;
-    this.#cluster.tell((watcher) => watcher.started?.(this));
+    this.#cluster.notify((watcher) => watcher.started?.(this));
     world.add(address, (network, random) => this.#build(address, network, random));
   }
 
   /** The process dies, or its whole machine; `disk` is what the next start finds. */
-  crash(options: { readonly disk?: DiskFate; readonly powerLoss?: boolean } = {}): void {
+  crash(options: { readonly disk?: CrashOutcome; readonly powerLoss?: boolean } = {}): void {
     const { disk = 'kept', powerLoss = false } = options;
     const { world } = this.#cluster;
     world.kill(this.#address, { powerLoss });
@@ -152,12 +152,12 @@ export class SimNode {
 
   /** Broadcasts an event; false when the cluster has no room for it. */
   userEvent(name: string, payload: Uint8Array | null): boolean {
-    let hasRoom = false;
+    let hasCapacity = false;
     this.#cluster.world.command(this.#address, (now) => {
-      hasRoom = this.serf.hasRoomForEvent(now);
-      if (hasRoom) this.serf.userEvent(now, name, payload, false);
+      hasCapacity = this.serf.canSendEvent(now);
+      if (hasCapacity) this.serf.userEvent(now, name, payload, false);
     });
-    return hasRoom;
+    return hasCapacity;
   }
 
   setTags(tags: Readonly<Record<string, string>>): OperationId {
@@ -175,7 +175,7 @@ export class SimNode {
   }
 
   #build(address: Address, network: NetworkEffects, random: Random): Serf {
-    const { world, logs, tell } = this.#cluster;
+    const { world, logs, notify } = this.#cluster;
     const keyring = this.#keys.length === 0 ? undefined : new Keyring(this.#keys, this.#keys[0]);
     const config = nodeConfig(this.name, address, this.settings, {
       tags: this.#tags,
@@ -193,7 +193,7 @@ export class SimNode {
       random,
       effects: this.#effects(network, life),
       metrics: SOUND,
-      trace: logs ? { note: (record) => tell((watcher) => watcher.logged?.(this, record)) } : undefined,
+      trace: logs ? { note: (record) => notify((watcher) => watcher.logged?.(this, record)) } : undefined,
       createSwim: (options) => {
         const swim = new Swim(options);
         this.#swim = swim;
@@ -205,18 +205,18 @@ export class SimNode {
   }
 
   #effects(network: NetworkEffects, life: number): SerfEffects {
-    const { world, tell } = this.#cluster;
+    const { world, notify } = this.#cluster;
     return {
       ...network,
       publish: (event) => {
-        world.witness(event.type);
-        tell((watcher) => watcher.published?.(this, event));
+        world.addToDigest(event.type);
+        notify((watcher) => watcher.published?.(this, event));
       },
       settle: (operation, outcome) => {
-        tell((watcher) => watcher.settled?.(this, operation, outcome));
+        notify((watcher) => watcher.settled?.(this, operation, outcome));
         if (operation === this.#leaving) this.#endLater(life, 'left');
       },
-      answer: (query, answer, tally) => tell((watcher) => watcher.answered?.(this, query, answer, tally)),
+      answer: (query, answer, tally) => notify((watcher) => watcher.answered?.(this, query, answer, tally)),
       record: (line) => this.disk.record(world.now, line),
       evict: () => this.#endLater(life, 'evicted'),
     };
@@ -241,7 +241,7 @@ export class SimNode {
     this.#swim = undefined;
     this.#leaving = undefined;
     this.#isPaused = false;
-    this.#cluster.tell((watcher) => watcher.ended?.(this, how));
+    this.#cluster.notify((watcher) => watcher.ended?.(this, how));
   }
 }
 
@@ -281,6 +281,6 @@ export interface ClusterContext {
   readonly world: World;
   readonly seed: number;
   readonly logs: boolean;
-  readonly tell: (call: (watcher: Watcher) => void) => void;
+  readonly notify: (call: (watcher: Watcher) => void) => void;
   readonly nextOperation: () => OperationId;
 }

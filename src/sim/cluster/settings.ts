@@ -2,7 +2,7 @@ import { ipBytes } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import type { Address } from '../../base/machine.ts';
 import { RELEASE } from '../../base/release.ts';
-import { PROTOCOL_MAX, SERF_DEFAULTS, type SerfConfig } from '../../serf/config.ts';
+import { MAX_PROTOCOL, SERF_DEFAULTS, type SerfConfig } from '../../serf/config.ts';
 import type { StartSettings } from '../../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../../swim/config.ts';
 import type { Keyring } from '../../wire/keyring.ts';
@@ -43,7 +43,7 @@ export function nodeConfig(
   assert(addr !== undefined, `${address.ip} is an IP address`);
   return {
     ...SERF_DEFAULTS,
-    protocolVersion: settings.protocolVersion ?? PROTOCOL_MAX,
+    protocolVersion: settings.protocolVersion ?? MAX_PROTOCOL,
     ...settings.serf,
     ...boot.earlier,
     tags: boot.tags,

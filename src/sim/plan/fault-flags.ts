@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimProfile } from '../../swim/config.ts';
 import { suspicionBounds } from '../../swim/members/suspicion.ts';
-import { mistake, timeOf } from './fields.ts';
+import { throwInvalid, timeOf } from './fields.ts';
 import { type PlanAction, type PlanStep, stepEnd } from './plan.ts';
 import { actionOf } from './read-step.ts';
 
@@ -26,7 +26,7 @@ const ROUND_MS = 10_000;
  * @throws CodedError `ERR_SCENARIO`
  */
 export function stepsOfFlags(flags: readonly FaultFlag[], timings: SwimProfile, nodes: number): PlanStep[] {
-  const pauseMs = restOf(timings, nodes);
+  const pauseMs = settleTimeOf(timings, nodes);
   const steps: PlanStep[] = [];
   let next: Millis = FIRST_AT_MS;
   for (const [i, flag] of flags.entries()) {
@@ -39,7 +39,7 @@ export function stepsOfFlags(flags: readonly FaultFlag[], timings: SwimProfile, 
 }
 
 /** About how long a cluster takes to agree about a death: a few probes and the shortest suspicion, and half as much again. */
-function restOf(timings: SwimProfile, nodes: number): Millis {
+function settleTimeOf(timings: SwimProfile, nodes: number): Millis {
   const usual = 1.5 * (suspicionBounds(timings, nodes).minMs + 5 * timings.probeIntervalMs);
   return Math.ceil(usual / ROUND_MS) * ROUND_MS;
 }
@@ -51,13 +51,13 @@ function readFlag(
   index: number,
 ): { readonly at: Millis | undefined; readonly action: PlanAction } {
   const place = `-${kind} ${text}`;
-  const [, who = '', lasts, when] = FORM.exec(text) ?? mistake(place, `is not ${FORMS[kind]}`);
+  const [, who = '', lasts, when] = FORM.exec(text) ?? throwInvalid(place, `is not ${FORMS[kind]}`);
   const at = when === undefined ? undefined : timeOf(when, place);
   if (lasts !== undefined && kind !== 'pause' && kind !== 'partition') {
-    return mistake(place, `cannot last; write ${FORMS[kind]}`);
+    return throwInvalid(place, `cannot last; write ${FORMS[kind]}`);
   }
   if (lasts === undefined && (kind === 'pause' || kind === 'partition')) {
-    return mistake(place, `says not for how long; write ${FORMS[kind]}`);
+    return throwInvalid(place, `says not for how long; write ${FORMS[kind]}`);
   }
   const lasting = lasts === undefined ? {} : { forMs: timeOf(lasts, place) };
   const named = kind === 'partition' ? { name: `word ${index}` } : {};

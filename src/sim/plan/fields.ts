@@ -3,13 +3,13 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import { nearest } from '../../base/nearest.ts';
 import type { SwimProfile } from '../../swim/config.ts';
-import type { Weather } from '../world/network/weather.ts';
-import { TIME_MAX } from './plan.ts';
+import type { NetworkConditions } from '../world/network/weather.ts';
+import { MAX_TIME_MS } from './plan.ts';
 
 /** Reading plans that people write: every mistake is one line that names its place. */
 
 /** @throws never returns: CodedError `ERR_SCENARIO` */
-export function mistake(place: string, what: string): never {
+export function throwInvalid(place: string, what: string): never {
   throw new CodedError('ERR_SCENARIO', place === '' ? what : `${place}: ${what}`);
 }
 
@@ -20,13 +20,13 @@ export function objectOf(
   keys: readonly string[],
 ): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    return mistake(place, `must be an object in braces, not ${shown(value)}`);
+    return throwInvalid(place, `must be an object in braces, not ${shown(value)}`);
   }
   for (const key of Object.keys(value)) {
     if (keys.includes(key)) continue;
     const near = nearest(key, keys);
     const hint = near === undefined ? `the keys here are ${keys.join(', ')}` : `did you mean "${near}"?`;
-    return mistake(place, `unknown key ${JSON.stringify(key)}; ${hint}`);
+    return throwInvalid(place, `unknown key ${JSON.stringify(key)}; ${hint}`);
   }
   return value as Readonly<Record<string, unknown>>;
 }
@@ -54,24 +54,25 @@ export function readKnown<T>(
   ) as Partial<T>;
 }
 
-export function listOf(value: unknown, place: string, most: number): readonly unknown[] {
-  if (!Array.isArray(value)) return mistake(place, `must be a list in brackets, not ${shown(value)}`);
-  if (value.length > most) return mistake(place, `has ${value.length} entries; at most ${most} are allowed`);
+export function listOf(value: unknown, place: string, max: number): readonly unknown[] {
+  if (!Array.isArray(value)) return throwInvalid(place, `must be a list in brackets, not ${shown(value)}`);
+  if (value.length > max)
+    return throwInvalid(place, `has ${value.length} entries; at most ${max} are allowed`);
   return value as readonly unknown[];
 }
 
 /** A whole number within limits, also as text. */
-export function countOf(value: unknown, place: string, least: number, most: number): number {
+export function countOf(value: unknown, place: string, min: number, max: number): number {
   const number = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
-  if (typeof number === 'number' && Number.isInteger(number) && number >= least && number <= most) {
+  if (typeof number === 'number' && Number.isInteger(number) && number >= min && number <= max) {
     return number;
   }
-  return mistake(place, `must be a whole number from ${least} to ${most}, not ${shown(value)}`);
+  return throwInvalid(place, `must be a whole number from ${min} to ${max}, not ${shown(value)}`);
 }
 
 /** Reads a whole number within limits. */
-export function count(least: number, most: number): (value: unknown, place: string) => number {
-  return (value, place) => countOf(value, place, least, most);
+export function count(min: number, max: number): (value: unknown, place: string) => number {
+  return (value, place) => countOf(value, place, min, max);
 }
 
 /** A share of 1: `"5%"` or 0.05. */
@@ -80,16 +81,18 @@ export function shareOf(value: unknown, place: string): number {
   const plain = typeof value === 'string' && /^\d*\.?\d+$/.test(value) ? Number(value) : value;
   const share = percent === undefined ? plain : Number(percent) / 100;
   if (typeof share !== 'number' || !(share >= 0 && share <= 1)) {
-    return mistake(place, `must be a share such as "5%" or 0.05, not ${shown(value)}`);
+    return throwInvalid(place, `must be a share such as "5%" or 0.05, not ${shown(value)}`);
   }
   return share;
 }
 
 /** A time in Go's spelling, at most a day. */
 export function timeOf(value: unknown, place: string): Millis {
-  if (typeof value !== 'string') return mistake(place, `must be a time such as "10s", not ${shown(value)}`);
+  if (typeof value !== 'string')
+    return throwInvalid(place, `must be a time such as "10s", not ${shown(value)}`);
   const ms = durationOf(value, place);
-  if (ms < 0 || ms > TIME_MAX) return mistake(place, `must lie between 0s and 24h, not ${shown(value)}`);
+  if (ms < 0 || ms > MAX_TIME_MS)
+    return throwInvalid(place, `must lie between 0s and 24h, not ${shown(value)}`);
   return ms;
 }
 
@@ -97,23 +100,27 @@ function durationOf(text: string, place: string): Millis {
   try {
     return parseDuration(text);
   } catch (error) {
-    return mistake(place, messageOf(error).replace(/^time: /, ''));
+    return throwInvalid(place, messageOf(error).replace(/^time: /, ''));
   }
 }
 
 export function textOf(value: unknown, place: string): string {
-  return typeof value === 'string' ? value : mistake(place, `must be a text in quotes, not ${shown(value)}`);
+  return typeof value === 'string'
+    ? value
+    : throwInvalid(place, `must be a text in quotes, not ${shown(value)}`);
 }
 
 export function flagOf(value: unknown, place: string): boolean {
-  return typeof value === 'boolean' ? value : mistake(place, `must be true or false, not ${shown(value)}`);
+  return typeof value === 'boolean'
+    ? value
+    : throwInvalid(place, `must be true or false, not ${shown(value)}`);
 }
 
 /** Reads one of a few words. */
 export function oneOf<const T extends string>(words: readonly T[]): (value: unknown, place: string) => T {
   return (value, place) => {
     const found = words.find((word) => word === value);
-    return found ?? mistake(place, `must be one of ${words.join(', ')}, not ${shown(value)}`);
+    return found ?? throwInvalid(place, `must be one of ${words.join(', ')}, not ${shown(value)}`);
   };
 }
 
@@ -126,7 +133,7 @@ export function shown(value: unknown): string {
 }
 
 /** The weather by its names in scenario files. */
-export const WEATHER: Readers<Weather> = {
+export const CONDITION_READERS: Readers<NetworkConditions> = {
   latency: ['latencyMs', timeOf],
   jitter: ['jitterMs', timeOf],
   tail: ['tailMs', timeOf],
@@ -141,15 +148,15 @@ export const WEATHER: Readers<Weather> = {
 };
 
 /** Reads `{"loss": "5%", "latency": "20ms"}`. */
-export function readWeather(value: unknown, place: string): Partial<Weather> {
-  return readBy(value, place, WEATHER);
+export function readConditions(value: unknown, place: string): Partial<NetworkConditions> {
+  return readBy(value, place, CONDITION_READERS);
 }
 
-const INTERVAL_LEAST_MS = 1;
+const MIN_INTERVAL_MS = 1;
 
 function interval(value: unknown, place: string): number {
   const ms = timeOf(value, place);
-  return ms >= INTERVAL_LEAST_MS ? ms : mistake(place, 'must be at least 1ms');
+  return ms >= MIN_INTERVAL_MS ? ms : throwInvalid(place, 'must be at least 1ms');
 }
 
 /** memberlist's timings by their names in scenario files. */

@@ -3,10 +3,10 @@ import type { Millis } from '../../base/machine.ts';
 import { seededRandom } from '../../base/random.ts';
 import { PROFILES, type ProfileName } from '../../swim/config.ts';
 import type { NodeSettings } from '../cluster/settings.ts';
-import type { Weather } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/weather.ts';
 import { type FaultFlag, stepsOfFlags } from './fault-flags.ts';
-import { count, mistake, type Readers, readKnown, timeOf, WEATHER } from './fields.ts';
-import { EVENTS_MAX, type Plan, type PlanStep } from './plan.ts';
+import { CONDITION_READERS, count, type Readers, readKnown, throwInvalid, timeOf } from './fields.ts';
+import { MAX_EVENTS, type Plan, type PlanStep } from './plan.ts';
 import { checkSteps, nodesOf, profileOf, type ScenarioFile, seedOf } from './read-scenario.ts';
 
 const NODES = 100;
@@ -38,7 +38,7 @@ const TYPED: Readers<Typed> = {
   nodes: ['nodes', nodesOf],
   profile: ['profile', profileOf],
   seed: ['seed', seedOf],
-  events: ['events', count(0, EVENTS_MAX)],
+  events: ['events', count(0, MAX_EVENTS)],
   duration: ['durationMs', timeOf],
 };
 
@@ -79,7 +79,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings 
         ? { keys: [seededRandom(seed, 'key').bytes(KEY_BYTES)] }
         : {}),
     },
-    weather: { ...file.weather, ...readKnown<Weather>(flags.typed, '-', WEATHER) },
+    weather: { ...file.weather, ...readKnown<NetworkConditions>(flags.typed, '-', CONDITION_READERS) },
     steps,
     ...(durationMs === undefined ? {} : { durationMs }),
   };
@@ -99,5 +99,8 @@ function checkEnd(steps: readonly PlanStep[], durationMs: Millis | undefined): v
   const late = steps.find(({ at }) => durationMs !== undefined && at >= durationMs);
   if (late === undefined) return;
   const [at, end] = [late.at, durationMs ?? 0].map(formatDuration);
-  mistake('', `${late.action.type} at ${at}: the rehearsal ends after ${end}; give it a longer duration`);
+  throwInvalid(
+    '',
+    `${late.action.type} at ${at}: the rehearsal ends after ${end}; give it a longer duration`,
+  );
 }

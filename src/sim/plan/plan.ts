@@ -1,10 +1,10 @@
 import type { Millis } from '../../base/machine.ts';
-import type { DiskFate } from '../cluster/disk.ts';
+import type { CrashOutcome } from '../cluster/disk.ts';
 import type { NodeSettings } from '../cluster/settings.ts';
-import type { Weather } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/weather.ts';
 
 /** Which nodes a step is about: so many, such a share of those there are, or these. */
-export type Who =
+export type NodeSelector =
   | { readonly type: 'count'; readonly count: number }
   /** 0..1 of the running nodes, rounded, at least one. */
   | { readonly type: 'share'; readonly share: number }
@@ -15,21 +15,26 @@ export type PartitionKind = 'both' | 'in' | 'out';
 
 /** What a step does. A `forMs` says when it is undone; without one it lasts. */
 export type PlanAction =
-  | { readonly type: 'kill'; readonly who: Who; readonly powerLoss: boolean; readonly disk: DiskFate }
+  | {
+      readonly type: 'kill';
+      readonly who: NodeSelector;
+      readonly powerLoss: boolean;
+      readonly disk: CrashOutcome;
+    }
   /** Starts dead nodes again. */
-  | { readonly type: 'restart'; readonly who: Who }
-  | { readonly type: 'pause'; readonly who: Who; readonly forMs?: Millis }
-  | { readonly type: 'resume'; readonly who: Who }
+  | { readonly type: 'restart'; readonly who: NodeSelector }
+  | { readonly type: 'pause'; readonly who: NodeSelector; readonly forMs?: Millis }
+  | { readonly type: 'resume'; readonly who: NodeSelector }
   | {
       readonly type: 'partition';
-      readonly who: Who;
+      readonly who: NodeSelector;
       readonly name: string;
       readonly kind: PartitionKind;
       readonly forMs?: Millis;
     }
   /** Ends the partition of this name, or all. */
   | { readonly type: 'heal'; readonly name?: string }
-  | { readonly type: 'weather'; readonly weather: Partial<Weather>; readonly forMs?: Millis }
+  | { readonly type: 'weather'; readonly weather: Partial<NetworkConditions>; readonly forMs?: Millis }
   | {
       readonly type: 'event';
       readonly count: number;
@@ -38,7 +43,7 @@ export type PlanAction =
       /** Absent: each from a node picked by chance. */
       readonly from?: string;
     }
-  | { readonly type: 'leave'; readonly who: Who }
+  | { readonly type: 'leave'; readonly who: NodeSelector }
   /** Nodes that were not there before. */
   | { readonly type: 'join'; readonly count: number };
 
@@ -56,7 +61,7 @@ export interface Plan {
   readonly nodes: number;
   readonly settings: NodeSettings;
   /** The weather once the cluster has formed. */
-  readonly weather: Partial<Weather>;
+  readonly weather: Partial<NetworkConditions>;
   /** In order of time. */
   readonly steps: readonly PlanStep[];
   /** How long the rehearsal proper lasts; absent, until all agree after the last step, or the time for that is over. */
@@ -64,12 +69,12 @@ export interface Plan {
 }
 
 /** Most nodes of a plan, those that join later included: two bits and a few hundred bytes for each pair of them. */
-export const NODES_MAX = 20_000;
+export const MAX_NODES = 20_000;
 /** Most steps of a plan, and most user events of one step. */
-export const STEPS_MAX = 1_000;
-export const EVENTS_MAX = 10_000;
+export const MAX_STEPS = 1_000;
+export const MAX_EVENTS = 10_000;
 /** Longest virtual time of anything: a day. */
-export const TIME_MAX: Millis = 86_400_000;
+export const MAX_TIME_MS: Millis = 86_400_000;
 
 /** When a step's effect begins to end: when what it does is undone, or its last event is sent. */
 export function stepEnd({ at, action }: PlanStep): Millis {

@@ -1,20 +1,20 @@
 import type { Millis } from '../../base/machine.ts';
 import { PROFILES, type ProfileName, type SwimProfile } from '../../swim/config.ts';
-import type { Weather } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/weather.ts';
 import {
   count,
   flagOf,
   listOf,
-  mistake,
   oneOf,
   type Readers,
   readBy,
+  readConditions,
   readTimings,
-  readWeather,
   shown,
+  throwInvalid,
   timeOf,
 } from './fields.ts';
-import { NODES_MAX, type PlanStep, STEPS_MAX } from './plan.ts';
+import { MAX_NODES, MAX_STEPS, type PlanStep } from './plan.ts';
 import { readStep } from './read-step.ts';
 
 /** What a scenario file states; the rest comes from flags and defaults. */
@@ -23,7 +23,7 @@ export interface ScenarioFile {
   readonly profile?: ProfileName;
   readonly seed?: number;
   readonly durationMs?: Millis;
-  readonly weather?: Partial<Weather>;
+  readonly weather?: Partial<NetworkConditions>;
   readonly timings?: Partial<SwimProfile>;
   /** Gossip is encrypted, with a key of the seed. */
   readonly isEncrypted?: boolean;
@@ -41,18 +41,18 @@ export function readScenario(value: unknown, from = 'scenario'): ScenarioFile {
 }
 
 function readSteps(value: unknown, place: string): readonly PlanStep[] {
-  const steps = listOf(value, place, STEPS_MAX).map((step, i) => readStep(step, `${place}[${i}]`));
+  const steps = listOf(value, place, MAX_STEPS).map((step, i) => readStep(step, `${place}[${i}]`));
   const names = steps.flatMap(({ action }) => (action.type === 'partition' ? [action.name] : []));
   for (const [i, { action }] of steps.entries()) {
     if (action.type !== 'heal' || action.name === undefined || names.includes(action.name)) continue;
     const known = [...new Set(names.filter((name) => name !== ''))].join(', ');
     const hint = known === '' ? 'name one, or write true for all' : `there are ${known}`;
-    return mistake(`${place}[${i}].heal`, `there is no partition named ${shown(action.name)}; ${hint}`);
+    return throwInvalid(`${place}[${i}].heal`, `there is no partition named ${shown(action.name)}; ${hint}`);
   }
   return steps;
 }
 
-export const nodesOf = count(2, NODES_MAX);
+export const nodesOf = count(2, MAX_NODES);
 export const seedOf = count(0, 2 ** 32 - 1);
 export const profileOf = oneOf(Object.keys(PROFILES) as readonly ProfileName[]);
 
@@ -61,7 +61,7 @@ const KEYS: Readers<Required<ScenarioFile>> = {
   profile: ['profile', profileOf],
   seed: ['seed', seedOf],
   duration: ['durationMs', timeOf],
-  weather: ['weather', readWeather],
+  weather: ['weather', readConditions],
   timings: ['timings', readTimings],
   encrypt: ['isEncrypted', flagOf],
   steps: ['steps', readSteps],
@@ -77,18 +77,18 @@ export function checkSteps(nodes: number, steps: readonly PlanStep[]): void {
     (sum, { action }) => sum + (action.type === 'join' ? action.count : 0),
     nodes,
   );
-  if (capacity > NODES_MAX)
-    mistake('', `${capacity} nodes with those that join; at most ${NODES_MAX} are allowed`);
+  if (capacity > MAX_NODES)
+    throwInvalid('', `${capacity} nodes with those that join; at most ${MAX_NODES} are allowed`);
   for (const { action } of steps) {
     const named = 'who' in action && action.who.type === 'names' ? action.who.names : [];
     const from = 'from' in action && action.from !== undefined ? [action.from] : [];
     for (const name of [...named, ...from]) {
       if (Number(name.slice(1)) > capacity) {
-        mistake('', `there is no node ${name}: the last one is n${capacity}`);
+        throwInvalid('', `there is no node ${name}: the last one is n${capacity}`);
       }
     }
     if ('who' in action && action.who.type === 'count' && action.who.count > capacity) {
-      mistake('', `${action.type} ${action.who.count}: there are only ${capacity} nodes`);
+      throwInvalid('', `${action.type} ${action.who.count}: there are only ${capacity} nodes`);
     }
   }
 }

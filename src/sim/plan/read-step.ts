@@ -3,21 +3,21 @@ import {
   countOf,
   flagOf,
   listOf,
-  mistake,
   objectOf,
   oneOf,
   type Readers,
+  readConditions,
   readKnown,
-  readWeather,
   shareOf,
   shown,
   textOf,
+  throwInvalid,
   timeOf,
 } from './fields.ts';
-import { EVENTS_MAX, NODES_MAX, type PlanAction, type PlanStep, type Who } from './plan.ts';
+import { MAX_EVENTS, MAX_NODES, type NodeSelector, type PlanAction, type PlanStep } from './plan.ts';
 
 /** Largest payload of an event: Serf's limit of 512 bytes, less the name. */
-const EVENT_BYTES_MAX = 480;
+const MAX_EVENT_BYTES = 480;
 const EVENT_BYTES = 32;
 const EVENT_EVERY_MS = 1_000;
 
@@ -26,15 +26,15 @@ const LASTING = { for: ['forMs', timeOf] } as const;
 /** What a step may be, by the key that says so: the keys it may have beside `at`, that one first. */
 const KINDS: { readonly [K in PlanAction['type']]: Readers<Extract<PlanAction, { readonly type: K }>> } = {
   kill: {
-    kill: ['who', whoOf],
+    kill: ['who', nodeSelectorOf],
     power_loss: ['powerLoss', flagOf],
     disk: ['disk', oneOf(['kept', 'lost', 'torn'])],
   },
-  restart: { restart: ['who', whoOf] },
-  pause: { pause: ['who', whoOf], ...LASTING },
-  resume: { resume: ['who', whoOf] },
+  restart: { restart: ['who', nodeSelectorOf] },
+  pause: { pause: ['who', nodeSelectorOf], ...LASTING },
+  resume: { resume: ['who', nodeSelectorOf] },
   partition: {
-    partition: ['who', whoOf],
+    partition: ['who', nodeSelectorOf],
     ...LASTING,
     name: ['name', textOf],
     direction: ['kind', oneOf(['both', 'in', 'out'])],
@@ -42,15 +42,15 @@ const KINDS: { readonly [K in PlanAction['type']]: Readers<Extract<PlanAction, {
   heal: {
     heal: ['name', (value: unknown, place: string) => (value === true ? undefined : textOf(value, place))],
   },
-  weather: { weather: ['weather', readWeather], ...LASTING },
+  weather: { weather: ['weather', readConditions], ...LASTING },
   event: {
-    event: ['count', count(1, EVENTS_MAX)],
-    size: ['bytes', count(0, EVENT_BYTES_MAX)],
+    event: ['count', count(1, MAX_EVENTS)],
+    size: ['bytes', count(0, MAX_EVENT_BYTES)],
     every: ['everyMs', timeOf],
     from: ['from', nameOf],
   },
-  leave: { leave: ['who', whoOf] },
-  join: { join: ['count', count(1, NODES_MAX)] },
+  leave: { leave: ['who', nodeSelectorOf] },
+  join: { join: ['count', count(1, MAX_NODES)] },
 };
 
 /** What a step does that does not say it. */
@@ -61,22 +61,24 @@ const DEFAULTS: { readonly [K in PlanAction['type']]?: Partial<Extract<PlanActio
     event: { bytes: EVENT_BYTES, everyMs: EVENT_EVERY_MS },
   };
 
-const WORDS = Object.keys(KINDS) as readonly PlanAction['type'][];
+const ACTION_TYPES = Object.keys(KINDS) as readonly PlanAction['type'][];
 
 /** Reads `{"at": "10s", "kill": 3}`. */
 export function readStep(value: unknown, place: string): PlanStep {
-  const every = [...new Set(['at', ...WORDS, ...WORDS.flatMap((word) => Object.keys(KINDS[word]))])];
+  const every = [
+    ...new Set(['at', ...ACTION_TYPES, ...ACTION_TYPES.flatMap((word) => Object.keys(KINDS[word]))]),
+  ];
   const all = objectOf(value, place, every);
-  const named = WORDS.filter((word) => all[word] !== undefined);
+  const named = ACTION_TYPES.filter((word) => all[word] !== undefined);
   const [kind] = named;
   if (kind === undefined || named.length > 1) {
-    return mistake(
+    return throwInvalid(
       place,
-      `must have exactly one of ${WORDS.join(', ')}${kind === undefined ? '' : `, not ${named.join(' and ')}`}`,
+      `must have exactly one of ${ACTION_TYPES.join(', ')}${kind === undefined ? '' : `, not ${named.join(' and ')}`}`,
     );
   }
   const fields = objectOf(value, place, ['at', ...Object.keys(KINDS[kind])]);
-  if (fields['at'] === undefined) return mistake(place, 'says not when; add "at", such as "at": "10s"');
+  if (fields['at'] === undefined) return throwInvalid(place, 'says not when; add "at", such as "at": "10s"');
   return { at: timeOf(fields['at'], `${place}.at`), action: actionOf(kind, fields, `${place}.`) };
 }
 
@@ -92,21 +94,21 @@ export function actionOf(
 }
 
 /** 3, "3", "20%", "n4" or ["n4", "n5"]. */
-function whoOf(value: unknown, place: string): Who {
+function nodeSelectorOf(value: unknown, place: string): NodeSelector {
   if (Array.isArray(value)) {
-    const names = listOf(value, place, NODES_MAX).map((name, i) => nameOf(name, `${place}[${i}]`));
-    return names.length > 0 ? { type: 'names', names } : mistake(place, 'names nobody');
+    const names = listOf(value, place, MAX_NODES).map((name, i) => nameOf(name, `${place}[${i}]`));
+    return names.length > 0 ? { type: 'names', names } : throwInvalid(place, 'names nobody');
   }
   if (typeof value === 'string' && /^n\d+$/.test(value))
     return { type: 'names', names: [nameOf(value, place)] };
   if (typeof value === 'string' && value.endsWith('%')) {
     const share = shareOf(value, place);
-    return share > 0 ? { type: 'share', share } : mistake(place, 'is about nobody; leave it out');
+    return share > 0 ? { type: 'share', share } : throwInvalid(place, 'is about nobody; leave it out');
   }
   if (typeof value === 'number' || (typeof value === 'string' && /^\d+$/.test(value))) {
-    return { type: 'count', count: countOf(value, place, 1, NODES_MAX) };
+    return { type: 'count', count: countOf(value, place, 1, MAX_NODES) };
   }
-  return mistake(
+  return throwInvalid(
     place,
     `must be a number of nodes, a share such as "20%" or a list of names, not ${shown(value)}`,
   );
@@ -115,5 +117,5 @@ function whoOf(value: unknown, place: string): Who {
 function nameOf(value: unknown, place: string): string {
   const name = textOf(value, place);
   if (/^n[1-9]\d{0,5}$/.test(name)) return name;
-  return mistake(place, `${shown(name)} is no node; they are called n1, n2 and so on`);
+  return throwInvalid(place, `${shown(name)} is no node; they are called n1, n2 and so on`);
 }

@@ -11,7 +11,7 @@ import type { Cut } from '../world/network/weather.ts';
  *   a restart, less than a suspicion ago: those who are cut off suspect everybody, and that goes round.
  * - `quiet`: nothing explains it but the weather.
  */
-export type Judgement = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
+export type FailureClass = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
 
 /** Announcements of one kind. */
 export interface FailureCount {
@@ -37,7 +37,7 @@ export class FalsePositives {
   readonly #pausedUntil = new Map<string, Millis>();
   readonly #pausedNow = new Set<string>();
   /** When the last of these faults ended. */
-  #troubleUntil = Number.NEGATIVE_INFINITY;
+  #faultsEndedAt = Number.NEGATIVE_INFINITY;
 
   /** For `graceMs` after two nodes could not reach each other an announcement may come of that: the longest suspicion. */
   constructor(graceMs: Millis) {
@@ -60,7 +60,7 @@ export class FalsePositives {
     separation.until = now;
     this.#past.push(separation);
     this.#separations.delete(name);
-    this.#troubleUntil = now;
+    this.#faultsEndedAt = now;
   }
 
   paused(name: string): void {
@@ -71,12 +71,12 @@ export class FalsePositives {
   resumed(name: string, now: Millis): void {
     if (!this.#pausedNow.delete(name)) return;
     this.#pausedUntil.set(name, now);
-    this.#troubleUntil = now;
+    this.#faultsEndedAt = now;
   }
 
   restarted(name: string, now: Millis): void {
     this.#leavers.delete(name);
-    this.#troubleUntil = now;
+    this.#faultsEndedAt = now;
   }
 
   leaves(name: string): void {
@@ -84,17 +84,17 @@ export class FalsePositives {
   }
 
   /** A node has announced that a member failed. */
-  announced(by: SimNode, member: SimNode, now: Millis): Judgement {
+  announced(by: SimNode, member: SimNode, now: Millis): FailureClass {
     const isLeaver = this.#leavers.has(member.name);
     if (!member.isRunning && !isLeaver) return 'right';
-    const judgement = isLeaver ? 'leaver' : this.#judge(by, member, now);
+    const judgement = isLeaver ? 'leaver' : this.#classify(by, member, now);
     const count = this[judgement];
     count.announcements += 1;
     count.members.add(member.name);
     return judgement;
   }
 
-  #judge(by: SimNode, member: SimNode, now: Millis): 'unreachable' | 'aftermath' | 'quiet' {
+  #classify(by: SimNode, member: SimNode, now: Millis): 'unreachable' | 'aftermath' | 'quiet' {
     const since = now - this.#graceMs;
     const paused = [by, member].some(({ name }) => (this.#pausedUntil.get(name) ?? -1) >= since);
     const isBetween = ({ cut, until }: Separation): boolean =>
@@ -102,7 +102,8 @@ export class FalsePositives {
     if (paused || [...this.#separations.values()].some(isBetween) || this.#past.some(isBetween)) {
       return 'unreachable';
     }
-    const isTrouble = this.#separations.size > 0 || this.#pausedNow.size > 0 || this.#troubleUntil >= since;
-    return isTrouble ? 'aftermath' : 'quiet';
+    const isFaultActive =
+      this.#separations.size > 0 || this.#pausedNow.size > 0 || this.#faultsEndedAt >= since;
+    return isFaultActive ? 'aftermath' : 'quiet';
   }
 }

@@ -4,4 +4,4 @@ export { readScenario } from '../plan/read-scenario.ts';
 export { resultsPage, resultsPicture } from '../report/page.ts';
 export { resultsOf } from '../report/results.ts';
 export { resultsText } from '../report/text.ts';
-export { Rehearsal } from './rehearsal.ts';
+export { Simulation } from './rehearsal.ts';

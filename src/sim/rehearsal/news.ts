@@ -2,7 +2,7 @@ import type { Millis } from '../../base/machine.ts';
 import type { UserEvent } from '../../events/event.ts';
 
 /** Something that happened to a member, and how the others learned of it. */
-export interface News {
+export interface Propagation {
   readonly kind: 'death' | 'leave' | 'join';
   readonly name: string;
   readonly at: Millis;
@@ -15,15 +15,15 @@ export interface News {
 }
 
 /** Follows deaths, leaves and joins by member until something else happens to the member. */
-export class MemberNews {
-  readonly all: News[] = [];
-  readonly #open = new Map<number, News>();
+export class MemberPropagation {
+  readonly all: Propagation[] = [];
+  readonly #open = new Map<number, Propagation>();
 
   /** A member has died, left or joined. */
-  begin(kind: News['kind'], member: number, name: string, at: Millis): void {
-    const news: News = { kind, name, at, first: undefined, all: undefined, learned: [] };
-    this.all.push(news);
-    this.#open.set(member, news);
+  begin(kind: Propagation['kind'], member: number, name: string, at: Millis): void {
+    const propagation: Propagation = { kind, name, at, first: undefined, all: undefined, learned: [] };
+    this.all.push(propagation);
+    this.#open.set(member, propagation);
   }
 
   /** What happened to this member is no longer to be followed. */
@@ -33,17 +33,17 @@ export class MemberNews {
 
   /** A node has changed its mind about a member. `about` is what it believes now. */
   learned(member: number, alive: boolean, now: Millis): void {
-    const news = this.#open.get(member);
-    if (news === undefined || alive !== (news.kind === 'join')) return;
-    news.first ??= now;
-    news.learned.push(now - news.at);
+    const propagation = this.#open.get(member);
+    if (propagation === undefined || alive !== (propagation.kind === 'join')) return;
+    propagation.first ??= now;
+    propagation.learned.push(now - propagation.at);
   }
 
   /** The number of running believers in a member is now this, of so many running. */
-  spread(member: number, believers: number, running: number, now: Millis): void {
-    const news = this.#open.get(member);
-    if (news === undefined || news.all !== undefined || running === 0) return;
-    if (believers === (news.kind === 'join' ? running : 0)) news.all = now;
+  spread(member: number, aliveCount: number, running: number, now: Millis): void {
+    const propagation = this.#open.get(member);
+    if (propagation === undefined || propagation.all !== undefined || running === 0) return;
+    if (aliveCount === (propagation.kind === 'join' ? running : 0)) propagation.all = now;
   }
 }
 

@@ -2,9 +2,9 @@ import type { Millis } from '../../base/machine.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { NodeEnd, SimNode, Watcher } from '../cluster/node.ts';
-import { Beliefs } from './beliefs.ts';
+import { MembershipViews } from './beliefs.ts';
 import { FalsePositives } from './false-positives.ts';
-import { EventDeliveries, MemberNews } from './news.ts';
+import { EventDeliveries, MemberPropagation } from './news.ts';
 
 /** How many members the running nodes believed alive at one instant. */
 export interface KnownPoint {
@@ -18,10 +18,10 @@ export interface KnownPoint {
 
 /** Watches a cluster and keeps what a report needs, without asking any node. */
 export class Observer implements Watcher {
-  readonly news = new MemberNews();
+  readonly propagation = new MemberPropagation();
   readonly events = new EventDeliveries();
   readonly falsePositives: FalsePositives;
-  readonly beliefs: Beliefs;
+  readonly views: MembershipViews;
   readonly known: KnownPoint[] = [];
   /** When everybody last came to agree. */
   agreedAt: Millis | undefined;
@@ -35,18 +35,18 @@ export class Observer implements Watcher {
   constructor(cluster: SimCluster, capacity: number, graceMs: Millis) {
     this.#cluster = cluster;
     this.falsePositives = new FalsePositives(graceMs);
-    this.beliefs = new Beliefs(capacity, {
+    this.views = new MembershipViews(capacity, {
       agreed: () => {
         this.agreedAt = this.#now;
         this.onAgreed?.(this.#now);
       },
       spread: (member) =>
-        this.news.spread(member, this.beliefs.believers(member), this.beliefs.runningCount, this.#now),
+        this.propagation.spread(member, this.views.aliveCount(member), this.views.runningCount, this.#now),
     });
     cluster.watch(this);
   }
 
-  /** The place of a node in `beliefs`. */
+  /** The place of a node in `views`. */
   indexOf(node: SimNode): number {
     const known = this.#indexes.get(node.name);
     if (known !== undefined) return known;
@@ -58,8 +58,8 @@ export class Observer implements Watcher {
 
   started(node: SimNode): void {
     const index = this.indexOf(node);
-    this.news.end(index);
-    this.beliefs.start(index);
+    this.propagation.end(index);
+    this.views.start(index);
     if (node.lives > 1) this.falsePositives.restarted(node.name, this.#now);
   }
 
@@ -74,34 +74,34 @@ export class Observer implements Watcher {
       if (event.type === 'member-failed') {
         this.falsePositives.announced(node, this.#nodes[member] as SimNode, this.#now);
       }
-      if (member !== index && this.beliefs.believes(index, member) !== alive) {
-        this.news.learned(member, alive, this.#now);
+      if (member !== index && this.views.seesAlive(index, member) !== alive) {
+        this.propagation.learned(member, alive, this.#now);
       }
-      this.beliefs.set(index, member, alive);
+      this.views.set(index, member, alive);
     }
   }
 
   ended(node: SimNode, _how: NodeEnd): void {
     // One that ended while it was stopped is no longer in anybody's way.
     this.falsePositives.resumed(node.name, this.#now);
-    this.beliefs.stop(this.indexOf(node));
+    this.views.stop(this.indexOf(node));
   }
 
   /** Keeps how many members the nodes know now. */
   sample(): void {
     let sum = 0;
-    let least = Number.POSITIVE_INFINITY;
+    let min = Number.POSITIVE_INFINITY;
     let most = 0;
     for (let index = 0; index < this.#nodes.length; index += 1) {
-      if (!this.beliefs.isRunning(index)) continue;
-      const known = this.beliefs.known(index);
+      if (!this.views.isRunning(index)) continue;
+      const known = this.views.known(index);
       sum += known;
-      least = Math.min(least, known);
+      min = Math.min(min, known);
       most = Math.max(most, known);
     }
-    const running = this.beliefs.runningCount;
+    const running = this.views.runningCount;
     if (running === 0) return;
-    this.known.push({ at: this.#now, running, least, mean: sum / running, most });
+    this.known.push({ at: this.#now, running, least: min, mean: sum / running, most });
   }
 
   get #now(): Millis {

@@ -23,7 +23,7 @@ export type Phase = 'forming' | 'quiet' | 'rehearsal' | 'calm' | 'over';
  * A rehearsal under way: a cluster forms, the steps of the plan are done to it, and it comes to rest. The caller decides
  * how much happens at a time, which changes nothing of what happens.
  */
-export class Rehearsal {
+export class Simulation {
   readonly plan: Plan;
   readonly cluster: SimCluster;
   readonly observer: Observer;
@@ -54,7 +54,7 @@ export class Rehearsal {
         if (node.lives === 1) this.traffic?.add(node, this.now);
       },
     });
-    this.#until = plan.nodes * START_EVERY_MS + settleLimit(plan);
+    this.#until = plan.nodes * START_EVERY_MS + maxSettleMs(plan);
     for (let i = 0; i < plan.nodes; i += 1) {
       this.cluster.world.after(i * START_EVERY_MS, () => this.steps.arrive());
     }
@@ -87,10 +87,10 @@ export class Rehearsal {
 
   #next(): void {
     const { now, plan } = this;
-    const isAgreed = this.observer.beliefs.isAgreed;
+    const isAgreed = this.observer.views.isAgreed;
     switch (this.#phase) {
       case 'forming': {
-        const isComplete = this.observer.beliefs.runningCount === plan.nodes && isAgreed;
+        const isComplete = this.observer.views.runningCount === plan.nodes && isAgreed;
         if (!isComplete && now < this.#until) return;
         if (isComplete) this.formedMs = this.observer.agreedAt ?? now;
         this.#enter('quiet', now + QUIET_MS);
@@ -101,7 +101,7 @@ export class Rehearsal {
         return;
       case 'rehearsal':
         if (now < this.#until) return;
-        if (plan.durationMs === undefined) this.#enter('calm', now + settleLimit(plan));
+        if (plan.durationMs === undefined) this.#enter('calm', now + maxSettleMs(plan));
         else this.#phase = 'over';
         return;
       case 'calm':
@@ -143,7 +143,7 @@ function lastStepEnd(plan: Plan): Millis {
  * How long a cluster may take to come to rest before the rehearsal gives up: dead members are found by probing and condemned,
  * halves find each other again, and what gossip missed comes by a few state exchanges.
  */
-function settleLimit(plan: Plan): Millis {
+function maxSettleMs(plan: Plan): Millis {
   const timings = timingsOf(plan);
   const capacity = capacityOf(plan);
   return (

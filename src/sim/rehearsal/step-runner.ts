@@ -4,13 +4,20 @@ import { type Random, seededRandom, shuffle } from '../../base/random.ts';
 import type { Outcome } from '../../serf/effects.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { SimNode, Watcher } from '../cluster/node.ts';
-import { type Plan, type PlanAction, type PlanStep, stepEnd, type Who } from '../plan/plan.ts';
-import { CALM, type Cut, deafen, mute, separate, type Weather } from '../world/network/weather.ts';
+import { type NodeSelector, type Plan, type PlanAction, type PlanStep, stepEnd } from '../plan/plan.ts';
+import {
+  blockInbound,
+  blockOutbound,
+  type Cut,
+  IDEAL_CONDITIONS,
+  type NetworkConditions,
+  separate,
+} from '../world/network/weather.ts';
 import type { Observer } from './observer.ts';
 
 /** A join that reached nobody is tried again after this long, as an agent with `retry_join` or an operator would. */
 const RETRY_JOIN_MS = 5_000;
-const CUTS = { both: separate, in: deafen, out: mute } as const;
+const CUTS = { both: separate, in: blockInbound, out: blockOutbound } as const;
 
 /** A step as it was carried out. */
 export interface DoneStep {
@@ -75,7 +82,7 @@ export class StepRunner implements Watcher {
   /** Puts every step into the world's future, from now on. */
   schedule(): void {
     const { world } = this.#cluster;
-    Object.assign(world.weather, this.#plan.weather);
+    Object.assign(world.conditions, this.#plan.weather);
     const zero = world.now;
     for (const step of this.#plan.steps) {
       world.after(step.at, () => {
@@ -91,7 +98,7 @@ export class StepRunner implements Watcher {
         // Who leaves does so after a while: nobody has noticed yet.
         if (step.action.type === 'leave') return;
         world.after(done.until - world.now, () => {
-          if (this.#observer.beliefs.isAgreed) done.agreedMs ??= 0;
+          if (this.#observer.views.isAgreed) done.agreedMs ??= 0;
         });
       });
     }
@@ -117,7 +124,7 @@ export class StepRunner implements Watcher {
         this.#heal(action.name);
         return [];
       case 'weather':
-        this.#weather(action.weather, action.forMs);
+        this.#setConditions(action.weather, action.forMs);
         return [];
       case 'event':
         this.#events(action);
@@ -128,7 +135,7 @@ export class StepRunner implements Watcher {
   }
 
   #kill(node: SimNode, { powerLoss, disk }: Extract<PlanAction, { type: 'kill' }>): void {
-    this.#observer.news.begin('death', this.#observer.indexOf(node), node.name, this.#now);
+    this.#observer.propagation.begin('death', this.#observer.indexOf(node), node.name, this.#now);
     node.crash({ powerLoss, disk });
   }
 
@@ -141,7 +148,7 @@ export class StepRunner implements Watcher {
     if (other !== undefined) this.#joins.set(node.join([other]), node);
   }
 
-  #pause(who: Who, forMs: Millis | undefined): string[] {
+  #pause(who: NodeSelector, forMs: Millis | undefined): string[] {
     return this.#each(who, this.#up(), (node) => {
       const { lives } = node;
       node.pause();
@@ -159,14 +166,14 @@ export class StepRunner implements Watcher {
   }
 
   #leave(node: SimNode): void {
-    this.#observer.news.begin('leave', this.#observer.indexOf(node), node.name, this.#now);
+    this.#observer.propagation.begin('leave', this.#observer.indexOf(node), node.name, this.#now);
     this.#observer.falsePositives.leaves(node.name);
     node.leave();
   }
 
   #join(): string {
     const node = this.arrive();
-    this.#observer.news.begin('join', this.#observer.indexOf(node), node.name, this.#now);
+    this.#observer.propagation.begin('join', this.#observer.indexOf(node), node.name, this.#now);
     return node.name;
   }
 
@@ -185,15 +192,15 @@ export class StepRunner implements Watcher {
     this.#observer.falsePositives.healed(name, this.#now);
   }
 
-  #weather(weather: Partial<Weather>, forMs: Millis | undefined): void {
+  #setConditions(weather: Partial<NetworkConditions>, forMs: Millis | undefined): void {
     const { world } = this.#cluster;
-    Object.assign(world.weather, weather);
+    Object.assign(world.conditions, weather);
     if (forMs === undefined) return;
-    const usual: Weather = { ...CALM, ...this.#plan.weather };
+    const usual: NetworkConditions = { ...IDEAL_CONDITIONS, ...this.#plan.weather };
     const before = Object.fromEntries(
-      Object.keys(weather).map((key) => [key, usual[key as keyof Weather]]),
-    ) as Partial<Weather>;
-    world.after(forMs, () => Object.assign(world.weather, before));
+      Object.keys(weather).map((key) => [key, usual[key as keyof NetworkConditions]]),
+    ) as Partial<NetworkConditions>;
+    world.after(forMs, () => Object.assign(world.conditions, before));
   }
 
   #events(action: Extract<PlanAction, { type: 'event' }>): void {
@@ -202,7 +209,8 @@ export class StepRunner implements Watcher {
   }
 
   #event({ bytes, from }: Extract<PlanAction, { type: 'event' }>): void {
-    const who: Who = from === undefined ? { type: 'count', count: 1 } : { type: 'names', names: [from] };
+    const who: NodeSelector =
+      from === undefined ? { type: 'count', count: 1 } : { type: 'names', names: [from] };
     const [sender] = this.#pick(who, this.#up());
     if (sender === undefined) return;
     const others = this.#cluster.running.filter((node) => node !== sender);
@@ -212,14 +220,14 @@ export class StepRunner implements Watcher {
     sender.userEvent(name, this.#random.bytes(bytes));
   }
 
-  #each(who: Who, from: readonly SimNode[], act: (node: SimNode) => void): string[] {
+  #each(who: NodeSelector, from: readonly SimNode[], act: (node: SimNode) => void): string[] {
     const chosen = this.#pick(who, from);
     for (const node of chosen) act(node);
     return chosen.map(({ name }) => name);
   }
 
   /** The nodes meant, of those that can be; in the order they were added. */
-  #pick(who: Who, from: readonly SimNode[]): SimNode[] {
+  #pick(who: NodeSelector, from: readonly SimNode[]): SimNode[] {
     if (who.type === 'names') return from.filter(({ name }) => who.names.includes(name));
     const count = who.type === 'count' ? who.count : Math.max(1, Math.round(who.share * from.length));
     const places = from.map((_, place) => place);

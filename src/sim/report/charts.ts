@@ -1,28 +1,28 @@
 import { ascending, mean } from '../../base/math.ts';
 import { plural } from '../../base/text.ts';
-import type { News } from '../rehearsal/news.ts';
-import type { Rehearsal } from '../rehearsal/rehearsal.ts';
+import type { Propagation } from '../rehearsal/news.ts';
+import type { Simulation } from '../rehearsal/rehearsal.ts';
 import { lineChart, type Mark, type Series } from './line-chart.ts';
 import { actionText } from './wording.ts';
 
 /** Points of a curve at most; a page of thousands is slow and shows no more. */
-const POINTS_MAX = 500;
+const MAX_POINTS = 500;
 
 type Point = readonly [x: number, y: number];
 
 /** The plots of a rehearsal, as SVG; those that would be empty are left out. */
-export function chartsOf(rehearsal: Rehearsal): string[] {
+export function chartsOf(simulation: Simulation): string[] {
   return [
-    membersChart(rehearsal),
-    eventsChart(rehearsal),
-    newsChart(rehearsal),
-    bandwidthChart(rehearsal),
+    membersChart(simulation),
+    eventsChart(simulation),
+    propagationChart(simulation),
+    bandwidthChart(simulation),
   ].filter((chart) => chart !== '');
 }
 
-function membersChart(rehearsal: Rehearsal): string {
-  const zero = rehearsal.zero ?? 0;
-  const { known } = rehearsal.observer;
+function membersChart(simulation: Simulation): string {
+  const zero = simulation.zero ?? 0;
+  const { known } = simulation.observer;
   const curve = (of: (point: (typeof known)[number]) => number): Point[] =>
     thinned(known.map((point): Point => [(point.at - zero) / 1000, of(point)]));
   if (known.length === 0) return '';
@@ -32,12 +32,12 @@ function membersChart(rehearsal: Rehearsal): string {
     x: {
       label: 'seconds since the cluster had formed',
       min: (known[0]?.at ?? 0) / 1000 - zero / 1000,
-      max: (rehearsal.now - zero) / 1000,
+      max: (simulation.now - zero) / 1000,
     },
     y: { label: 'members', min: 0 },
-    marks: marksOf(rehearsal),
+    marks: marksOf(simulation),
     series: [
-      { label: 'fewest', points: curve(({ least }) => least), color: 1 },
+      { label: 'fewest', points: curve(({ least: min }) => min), color: 1 },
       { label: 'mean', points: curve((point) => point.mean), color: 0 },
       { label: 'most', points: curve(({ most }) => most), color: 2 },
       { label: 'running', points: curve(({ running }) => running), style: 'dashed', color: 5 },
@@ -45,7 +45,7 @@ function membersChart(rehearsal: Rehearsal): string {
   });
 }
 
-function eventsChart({ observer }: Rehearsal): string {
+function eventsChart({ observer }: Simulation): string {
   const { sent } = observer.events;
   const audience = mean(sent.map((event) => event.audience.size)) ?? 0;
   const all = sent.flatMap(({ learned }) => learned);
@@ -64,11 +64,11 @@ function eventsChart({ observer }: Rehearsal): string {
   });
 }
 
-function newsChart({ observer, now }: Rehearsal): string {
-  const deaths = observer.news.all.filter(({ kind }) => kind === 'death');
+function propagationChart({ observer, now }: Simulation): string {
+  const deaths = observer.propagation.all.filter(({ kind }) => kind === 'death');
   const learned = deaths.flatMap((death) => death.learned);
   if (learned.length === 0) return '';
-  const since = (of: (death: News) => number | undefined): number[] =>
+  const since = (of: (death: Propagation) => number | undefined): number[] =>
     deaths.flatMap((death) => {
       const at = of(death);
       return at === undefined ? [] : [at - death.at];
@@ -105,8 +105,8 @@ function newsChart({ observer, now }: Rehearsal): string {
   });
 }
 
-function bandwidthChart(rehearsal: Rehearsal): string {
-  const { traffic, zero = 0 } = rehearsal;
+function bandwidthChart(simulation: Simulation): string {
+  const { traffic, zero = 0 } = simulation;
   if (traffic === undefined || traffic.points.length === 0) return '';
   const { points } = traffic;
   const curve = (of: (point: (typeof points)[number]) => number): Point[] =>
@@ -114,9 +114,9 @@ function bandwidthChart(rehearsal: Rehearsal): string {
   return lineChart({
     title: 'Sent by a node',
     subtitle: 'Datagrams and streams together, without UDP and TCP headers; shaded while a step lasts',
-    x: { label: 'seconds since the cluster had formed', min: 0, max: (rehearsal.now - zero) / 1000 },
+    x: { label: 'seconds since the cluster had formed', min: 0, max: (simulation.now - zero) / 1000 },
     y: { label: 'kB/s', min: 0 },
-    marks: marksOf(rehearsal),
+    marks: marksOf(simulation),
     series: [
       { label: '99 % of the nodes send less', points: curve(({ p99 }) => p99), color: 1 },
       { label: 'mean', points: curve((point) => point.mean), color: 0 },
@@ -125,7 +125,7 @@ function bandwidthChart(rehearsal: Rehearsal): string {
 }
 
 /** Where steps begin, and how long they last. */
-function marksOf({ steps, zero = 0, now }: Rehearsal): Mark[] {
+function marksOf({ steps, zero = 0, now }: Simulation): Mark[] {
   return steps.done
     .filter(({ step }) => step.action.type !== 'event')
     .map(({ at, until, step, members }) => ({
@@ -138,7 +138,7 @@ function marksOf({ steps, zero = 0, now }: Rehearsal): Mark[] {
 /** The percentage of `total` that has come by each time, in seconds, as a staircase. */
 function shares(times: readonly number[], total: number): Point[] {
   const sorted = ascending(times);
-  const every = Math.max(1, Math.ceil(sorted.length / POINTS_MAX));
+  const every = Math.max(1, Math.ceil(sorted.length / MAX_POINTS));
   const points: Point[] = [[0, 0]];
   let before = 0;
   for (let i = every - 1; i < sorted.length + every - 1; i += every) {
@@ -152,7 +152,7 @@ function shares(times: readonly number[], total: number): Point[] {
 }
 
 /** At most so many points: of each stretch its lowest and its highest, so that no spike is lost. */
-function thinned(points: readonly Point[], most: number = POINTS_MAX): Point[] {
+function thinned(points: readonly Point[], most: number = MAX_POINTS): Point[] {
   if (points.length <= most) return [...points];
   const stretch = Math.ceil((2 * points.length) / most);
   const kept: Point[] = [];

@@ -49,7 +49,7 @@ const LETTER = 6.9;
 /** Height of the line with the labels of marks, the width of their letters, and the fewest that say something. */
 const MARK_LINE = 16;
 const MARK_LETTER = 6;
-const MARK_LETTERS_MIN = 5;
+const MIN_MARK_LETTERS = 5;
 
 /**
  * A line chart as a document of its own: SVG without scripts, fonts or anything else to load. It follows the reader's
@@ -137,7 +137,7 @@ function markLabels({ x, left, top, width }: Plot, marks: readonly Mark[]): stri
     const start = starts[i] ?? left;
     const next = Math.min(left + width, ...starts.filter((other, j) => j > i && other >= start));
     const letters = Math.floor((next - start - 4) / MARK_LETTER);
-    if (letters < Math.min(label.length, MARK_LETTERS_MIN)) return [];
+    if (letters < Math.min(label.length, MIN_MARK_LETTERS)) return [];
     const shown = label.length <= letters ? label : `${label.slice(0, letters - 1).trimEnd()}…`;
     return [text(start, top - 5, 'tick', shown)];
   });
@@ -173,8 +173,8 @@ function legendOf(
     }
     const y = line * LEGEND_LINE + 6;
     const dot = one.style === 'dots' ? `<circle cx="${pixel(at + 13)}" cy="${y}" r="3.5"/>` : '';
-    const look = `curve c${colorOf(one, i)}${one.style === 'dashed' ? ' dashed' : ''}`;
-    parts.push(`<g class="${look}"><path d="M${pixel(at)} ${y}h26"/>${dot}</g>`);
+    const className = `curve c${colorOf(one, i)}${one.style === 'dashed' ? ' dashed' : ''}`;
+    parts.push(`<g class="${className}"><path d="M${pixel(at)} ${y}h26"/>${dot}</g>`);
     parts.push(text(pixel(at + 34), y + 4, 'key', one.label));
     at += wide;
   });
@@ -204,8 +204,8 @@ ${strokes(1)}}
 </style>`;
 }
 
-function text(x: number | string, y: number, look: string, content: string): string {
-  return `<text x="${typeof x === 'number' ? pixel(x) : x}" y="${pixel(y)}" class="${look}">${escaped(content)}</text>`;
+function text(x: number | string, y: number, className: string, content: string): string {
+  return `<text x="${typeof x === 'number' ? pixel(x) : x}" y="${pixel(y)}" class="${className}">${escaped(content)}</text>`;
 }
 
 /** What lies outside the limits is drawn at them. */
@@ -247,7 +247,7 @@ export interface Scale {
   at(value: number): number;
 }
 
-const TICKS_WANTED = 6;
+const TARGET_TICKS = 6;
 
 /** Lays out an axis for these values. */
 export function scaleOf(axis: Axis, values: readonly number[]): Scale {
@@ -270,7 +270,7 @@ function linearScale(axis: Axis, values: readonly number[]): Scale {
   const usable = values.filter((value) => Number.isFinite(value));
   const low = axis.min ?? Math.min(0, ...usable);
   const high = axis.max ?? Math.max(low, ...usable);
-  const step = stepFor((high - low) / TICKS_WANTED);
+  const step = stepFor((high - low) / TARGET_TICKS);
   const from = axis.min ?? Math.floor(low / step) * step;
   const to = axis.max ?? Math.max(Math.ceil(high / step) * step, from + step);
   const ticks: number[] = [];

@@ -1,14 +1,14 @@
 import { formatDuration } from '../../base/duration.ts';
-import type { Rehearsal } from '../rehearsal/rehearsal.ts';
+import type { Simulation } from '../rehearsal/rehearsal.ts';
 import { FAULTS, type FaultName } from '../world/faults.ts';
 import { chartsOf } from './charts.ts';
 import { escaped, plainNumber } from './line-chart.ts';
-import type { Results, Spread } from './results.ts';
+import type { Percentiles, Results } from './results.ts';
 import { failureRows, formedText, leaversText, traceText, trafficRows } from './text.ts';
-import { bytes, seconds, weatherText } from './wording.ts';
+import { bytes, conditionsText, seconds } from './wording.ts';
 
 /** The report as one HTML page that loads nothing else. `command` is what was typed. */
-export function resultsPage(rehearsal: Rehearsal, results: Results, command: string): string {
+export function resultsPage(simulation: Simulation, results: Results, command: string): string {
   const title = `${results.nodes} nodes, ${results.profile}, seed ${results.seed}`;
   const parts = [
     '<!doctype html>',
@@ -19,7 +19,7 @@ export function resultsPage(rehearsal: Rehearsal, results: Results, command: str
     `<style>${PAGE_STYLE}</style></head><body><main>`,
     header(results, title, command),
     tiles(results),
-    `<section class="charts">${chartsOf(rehearsal)
+    `<section class="charts">${chartsOf(simulation)
       .map((chart) => `<figure>${chart}</figure>`)
       .join('\n')}</section>`,
     '<div class="tables">',
@@ -38,11 +38,11 @@ export function resultsPage(rehearsal: Rehearsal, results: Results, command: str
 }
 
 function header(results: Results, title: string, command: string): string {
-  const [word, look] = badgeOf(results);
+  const [word, className] = badgeOf(results);
   const secret = results.encrypted ? ', encrypted' : '';
   return [
-    `<header><h1>${escaped(title)} <span class="badge ${look}">${word}</span></h1>`,
-    `<p>Weather: ${escaped(weatherText(results.weather))}${secret}. The cluster ${formedText(results)} and was watched for ${seconds(results.duration_ms)} of virtual time.</p>`,
+    `<header><h1>${escaped(title)} <span class="badge ${className}">${word}</span></h1>`,
+    `<p>Weather: ${escaped(conditionsText(results.weather))}${secret}. The cluster ${formedText(results)} and was watched for ${seconds(results.duration_ms)} of virtual time.</p>`,
     `<p><code>${escaped(command)}</code></p></header>`,
   ].join('\n');
 }
@@ -113,7 +113,7 @@ function steps({ steps: list }: Results): string {
 
 function times(results: Results): string {
   const { detection, leaves, joins, user_events: events } = results;
-  const rows: readonly (readonly [string, Spread])[] = [
+  const rows: readonly (readonly [string, Percentiles])[] = [
     ['death noticed by the first member', detection.first],
     ['death known to a member', detection.each],
     ['death known to all', detection.all],
@@ -125,7 +125,7 @@ function times(results: Results): string {
     ['user event, each member', events.each],
     ['user event, the last member', events.all],
   ];
-  const line = ([label, spread]: readonly [string, Spread]): string[] => [
+  const line = ([label, spread]: readonly [string, Percentiles]): string[] => [
     label,
     plainNumber(spread.count),
     ...[spread.mean_ms, spread.p50_ms, spread.p90_ms, spread.p99_ms, spread.max_ms].map(seconds),
@@ -216,8 +216,8 @@ const HEADER = 104;
 const WIDTH = 2 * CHART.width + 3 * GAP;
 
 /** The plots alone, as one SVG with a heading: for a page or a ticket that has its own words. */
-export function resultsPicture(rehearsal: Rehearsal, results: Results, command: string): string {
-  const charts = chartsOf(rehearsal);
+export function resultsPicture(simulation: Simulation, results: Results, command: string): string {
+  const charts = chartsOf(simulation);
   const height = HEADER + Math.ceil(charts.length / 2) * (CHART.height + GAP);
   const [verdict] = badgeOf(results);
   const title = `${results.nodes} nodes, ${results.profile}, seed ${results.seed}: ${verdict}`;
@@ -234,13 +234,13 @@ export function resultsPicture(rehearsal: Rehearsal, results: Results, command: 
     // After the first chart: its rules for texts are those of the document.
     ...placed,
     heading(34, 'title head', title),
-    heading(60, 'note said', `Weather: ${weatherText(results.weather)}`),
+    heading(60, 'note said', `Weather: ${conditionsText(results.weather)}`),
     heading(84, 'label typed', command),
     '</svg>',
     '',
   ].join('\n');
 }
 
-function heading(y: number, look: string, content: string): string {
-  return `<text x="${GAP + 4}" y="${y}" class="${look}">${escaped(content)}</text>`;
+function heading(y: number, className: string, content: string): string {
+  return `<text x="${GAP + 4}" y="${y}" class="${className}">${escaped(content)}</text>`;
 }

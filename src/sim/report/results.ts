@@ -2,14 +2,14 @@ import type { Millis } from '../../base/machine.ts';
 import { ascending, mean, quantile } from '../../base/math.ts';
 import { TIMINGS } from '../plan/fields.ts';
 import type { FailureCount } from '../rehearsal/false-positives.ts';
-import type { News } from '../rehearsal/news.ts';
-import { type Rehearsal, timingsOf } from '../rehearsal/rehearsal.ts';
+import type { Propagation } from '../rehearsal/news.ts';
+import { type Simulation, timingsOf } from '../rehearsal/rehearsal.ts';
 import type { TrafficShare } from '../rehearsal/traffic.ts';
 import { FAULT_NAMES } from '../world/faults.ts';
 import { actionText } from './wording.ts';
 
 /** How a number of times are spread, milliseconds; all undefined where there are none. */
-export type Spread = {
+export type Percentiles = {
   readonly count: number;
   readonly mean_ms: number | null;
   readonly p50_ms: number | null;
@@ -22,39 +22,39 @@ export type Spread = {
 export type Results = ReturnType<typeof resultsOf>;
 
 /** What has been found so far; `isComplete` false says that the rehearsal was ended before its time. */
-export function resultsOf(rehearsal: Rehearsal, isComplete: boolean) {
-  const { plan, observer, cluster, now } = rehearsal;
-  const zero = rehearsal.zero ?? now;
-  const { all: news } = observer.news;
+export function resultsOf(simulation: Simulation, isComplete: boolean) {
+  const { plan, observer, cluster, now } = simulation;
+  const zero = simulation.zero ?? now;
+  const { all: propagations } = observer.propagation;
   return {
     format: 1,
     complete: isComplete,
     seed: plan.seed,
     nodes: plan.nodes,
-    nodes_at_end: observer.beliefs.runningCount,
+    nodes_at_end: observer.views.runningCount,
     profile: plan.settings.profile ?? 'lan',
     encrypted: (plan.settings.keys?.length ?? 0) > 0,
     weather: plan.weather,
-    timings: timingResults(rehearsal),
-    formed_ms: rounded(rehearsal.formedMs),
+    timings: timingResults(simulation),
+    formed_ms: rounded(simulation.formedMs),
     start_ms: rounded(zero),
     duration_ms: rounded(now - zero),
-    steps: stepResults(rehearsal, zero),
-    converged: observer.beliefs.isAgreed,
-    converged_ms: convergedMs(rehearsal),
-    detection: newsResults(news.filter(({ kind }) => kind === 'death')),
+    steps: stepResults(simulation, zero),
+    converged: observer.views.isAgreed,
+    converged_ms: convergedMs(simulation),
+    detection: propagationResults(propagations.filter(({ kind }) => kind === 'death')),
     leaves: {
-      ...newsResults(news.filter(({ kind }) => kind === 'leave')),
+      ...propagationResults(propagations.filter(({ kind }) => kind === 'leave')),
       called_failed: failureResults(observer.falsePositives.leaver),
     },
-    joins: newsResults(news.filter(({ kind }) => kind === 'join')),
-    user_events: eventResults(rehearsal),
+    joins: propagationResults(propagations.filter(({ kind }) => kind === 'join')),
+    user_events: eventResults(simulation),
     false_positives: {
       quiet: failureResults(observer.falsePositives.quiet),
       aftermath: failureResults(observer.falsePositives.aftermath),
       unreachable: failureResults(observer.falsePositives.unreachable),
     },
-    bandwidth: bandwidthResults(rehearsal),
+    bandwidth: bandwidthResults(simulation),
     faults: Object.fromEntries(
       FAULT_NAMES.map((name) => [name, cluster.world.faults[name]] as const).filter(([, count]) => count > 0),
     ),
@@ -63,7 +63,7 @@ export function resultsOf(rehearsal: Rehearsal, isComplete: boolean) {
 }
 
 /** By their names in scenario files, with the unit. */
-function timingResults({ plan }: Rehearsal): Readonly<Record<string, number>> {
+function timingResults({ plan }: Simulation): Readonly<Record<string, number>> {
   const timings = timingsOf(plan);
   const entries = Object.entries(TIMINGS).map(([key, [name]]) => [
     name.endsWith('Ms') ? `${key}_ms` : key,
@@ -72,7 +72,7 @@ function timingResults({ plan }: Rehearsal): Readonly<Record<string, number>> {
   return Object.fromEntries(entries) as Readonly<Record<string, number>>;
 }
 
-function stepResults({ steps }: Rehearsal, zero: Millis) {
+function stepResults({ steps }: Simulation, zero: Millis) {
   return steps.done.map((done) => {
     const { action } = done.step;
     const { type } = action;
@@ -91,29 +91,29 @@ function stepResults({ steps }: Rehearsal, zero: Millis) {
 }
 
 /** From the end of the last step until all agreed for good. */
-function convergedMs({ steps, observer, zero }: Rehearsal): number | null {
-  if (zero === undefined || !observer.beliefs.isAgreed) return null;
+function convergedMs({ steps, observer, zero }: Simulation): number | null {
+  if (zero === undefined || !observer.views.isAgreed) return null;
   const last = Math.max(zero, ...steps.done.map(({ until }) => until));
   return rounded(Math.max(0, (observer.agreedAt ?? last) - last));
 }
 
-function newsResults(news: readonly News[]) {
-  const firsts = news.flatMap(({ at, first }) => (first === undefined ? [] : [first - at]));
-  const alls = news.flatMap(({ at, all }) => (all === undefined ? [] : [all - at]));
-  const since = news.flatMap(({ at, first, learned }) =>
+function propagationResults(propagations: readonly Propagation[]) {
+  const firsts = propagations.flatMap(({ at, first }) => (first === undefined ? [] : [first - at]));
+  const alls = propagations.flatMap(({ at, all }) => (all === undefined ? [] : [all - at]));
+  const since = propagations.flatMap(({ at, first, learned }) =>
     first === undefined ? [] : learned.map((ms) => at + ms - first),
   );
   return {
-    count: news.length,
-    unknown_to_some: news.filter(({ all }) => all === undefined).length,
-    first: spreadOf(firsts),
-    all: spreadOf(alls),
-    each: spreadOf(news.flatMap(({ learned }) => learned)),
-    dissemination: spreadOf(since),
+    count: propagations.length,
+    unknown_to_some: propagations.filter(({ all }) => all === undefined).length,
+    first: percentilesOf(firsts),
+    all: percentilesOf(alls),
+    each: percentilesOf(propagations.flatMap(({ learned }) => learned)),
+    dissemination: percentilesOf(since),
   };
 }
 
-function eventResults({ observer, cluster }: Rehearsal) {
+function eventResults({ observer, cluster }: Simulation) {
   const { sent } = observer.events;
   const nodes = cluster.nodes;
   const reach = sent.map(({ audience, reached }) => {
@@ -132,8 +132,8 @@ function eventResults({ observer, cluster }: Rehearsal) {
     deliveries: reach.reduce((sum, { got }) => sum + got, 0),
     missed: reach.reduce((sum, { of, got }) => sum + of - got, 0),
     reached_all: complete.length,
-    each: spreadOf(sent.flatMap(({ learned }) => learned)),
-    all: spreadOf(complete),
+    each: percentilesOf(sent.flatMap(({ learned }) => learned)),
+    all: percentilesOf(complete),
   };
 }
 
@@ -141,7 +141,7 @@ function failureResults({ announcements, members }: FailureCount) {
   return { announcements, members: members.size };
 }
 
-function bandwidthResults({ traffic, now }: Rehearsal) {
+function bandwidthResults({ traffic, now }: Simulation) {
   if (traffic === undefined) return null;
   const sums = traffic.sums(now);
   return {
@@ -157,7 +157,7 @@ function shareResults({ mean: average, p99, max }: TrafficShare) {
 }
 
 /** Percentiles by nearest rank. */
-function spreadOf(values: readonly Millis[]): Spread {
+function percentilesOf(values: readonly Millis[]): Percentiles {
   const sorted = ascending(values);
   return {
     count: sorted.length,

@@ -1,5 +1,5 @@
-import type { Results, Spread } from './results.ts';
-import { bytes, perSecond, seconds, weatherText } from './wording.ts';
+import type { Percentiles, Results } from './results.ts';
+import { bytes, conditionsText, perSecond, seconds } from './wording.ts';
 
 /** Marks words in a text for a terminal; each returns its text unchanged where there is none. */
 export interface TextPaint {
@@ -52,7 +52,7 @@ function headline(results: Results): string {
 function conditions(results: Results): string[] {
   return [
     ...wrapped(
-      `weather: ${weatherText(results.weather)}; gossip ${results.encrypted ? 'encrypted' : 'plain'}`,
+      `weather: ${conditionsText(results.weather)}; gossip ${results.encrypted ? 'encrypted' : 'plain'}`,
     ),
     `${formedText(results)}, then watched for ${seconds(results.duration_ms)}`,
   ];
@@ -100,7 +100,7 @@ function row(label: string, length: number, cells: readonly string[]): string {
 
 function timeLines(results: Results, paint: TextPaint): string[] {
   const { detection, leaves, joins, user_events: events } = results;
-  const rows: readonly (readonly [string, Spread])[] = [
+  const rows: readonly (readonly [string, Percentiles])[] = [
     ['death noticed by the first', detection.first],
     ['death known to all', detection.all],
     ['death known, from the first on', detection.dissemination],

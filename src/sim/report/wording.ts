@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { formatDuration } from '../../base/duration.ts';
 import type { PlanAction } from '../plan/plan.ts';
-import type { Weather } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/weather.ts';
 
 /** Names are listed up to so many. */
 const NAMES_SHOWN = 4;
@@ -27,7 +27,7 @@ export function actionText(action: PlanAction, members: readonly string[]): stri
     case 'join':
       return `${membersText(members)} ${members.length === 1 ? `${action.type}s` : action.type}`;
     case 'weather':
-      return `weather: ${weatherText(action.weather)}${forText}`;
+      return `weather: ${conditionsText(action.weather)}${forText}`;
     case 'event':
       return action.count === 1
         ? 'a user event'
@@ -44,9 +44,9 @@ function membersText(members: readonly string[]): string {
 }
 
 /** The weather that differs from a good network, in a few words. */
-export function weatherText(weather: Partial<Weather>): string {
-  const parts = Object.entries(WEATHER_WORDS).flatMap(([key, [word, kind]]) => {
-    const value = weather[key as keyof Weather];
+export function conditionsText(conditions: Partial<NetworkConditions>): string {
+  const parts = Object.entries(CONDITION_LABELS).flatMap(([key, [word, kind]]) => {
+    const value = conditions[key as keyof NetworkConditions];
     if (value === undefined || !Number.isFinite(value)) return [];
     return [
       `${word} ${kind === 'share' ? percent(value) : kind === 'time' ? formatDuration(value) : `${value} B`}`,
@@ -56,7 +56,7 @@ export function weatherText(weather: Partial<Weather>): string {
 }
 
 /** Every part of the weather: its word for people and what kind of number it is. */
-const WEATHER_WORDS = {
+const CONDITION_LABELS = {
   latencyMs: ['latency', 'time'],
   jitterMs: ['jitter', 'time'],
   tailMs: ['tail', 'time'],
@@ -68,7 +68,10 @@ const WEATHER_WORDS = {
   streamCut: ['streams cut', 'share'],
   streamHalfOpen: ['streams half open', 'share'],
   streamLatencyMs: ['stream latency', 'time'],
-} as const satisfies Record<keyof Weather, readonly [word: string, kind: 'time' | 'share' | 'bytes']>;
+} as const satisfies Record<
+  keyof NetworkConditions,
+  readonly [word: string, kind: 'time' | 'share' | 'bytes']
+>;
 
 /** A share of 1 as people write it: 5 %, 0.1 %. */
 function percent(share: number): string {

@@ -11,7 +11,7 @@ export const INBOX_BYTES = 2 * 1024 * 1024;
 const INBOX_OVERHEAD_BYTES = 512;
 
 /** Datagrams a blocked process holds; more vanish, as from a full socket buffer. */
-const OUTBOX_LIMIT = 10_000;
+const MAX_OUTBOX_DATAGRAMS = 10_000;
 
 /** Kinds of input, as the digest tells them apart. */
 const KIND = { start: 1, command: 2, datagram: 3, tick: 4, stream: 5 } as const;
@@ -185,7 +185,7 @@ export class Hosts {
 
   /** A datagram of a blocked process waits as in a clogged link, up to a bound. */
   hold(host: Host, send: () => void): void {
-    const isFull = host.outbox.length >= OUTBOX_LIMIT;
+    const isFull = host.outbox.length >= MAX_OUTBOX_DATAGRAMS;
     this.#world.fault(isFull ? 'clog-overflow' : 'clog', host.site.address);
     if (!isFull) host.outbox.push(send);
   }

@@ -6,12 +6,12 @@ import { type FaultCounts, type FaultName, FaultTally } from './faults.ts';
 import { Hosts, INBOX_BYTES, type WorldContext, type WorldObserver } from './hosts.ts';
 import { Network } from './network/network.ts';
 import { Connections } from './network/streams.ts';
-import type { Cut, Weather } from './network/weather.ts';
+import type { Cut, NetworkConditions } from './network/weather.ts';
 import { type Host, Sites, type Startable, type Traffic } from './sites.ts';
 import { Timeline } from './time/timeline.ts';
 import { TraceHash } from './trace-hash.ts';
 
-export type { Weather } from './network/weather.ts';
+export type { NetworkConditions } from './network/weather.ts';
 export type { Startable } from './sites.ts';
 
 /** Datagrams a clogged link holds: about the length of a router's queue. */
@@ -60,8 +60,8 @@ export class World {
   }
 
   /** The weather everywhere; links may have their own. */
-  get weather(): Weather {
-    return this.#network.weather;
+  get conditions(): NetworkConditions {
+    return this.#network.conditions;
   }
 
   /** How often each fault has fired. */
@@ -75,7 +75,7 @@ export class World {
   }
 
   /** Takes something that a machine told its owner into the digest. */
-  witness(text: string): void {
+  addToDigest(text: string): void {
     this.#hash.text(text);
   }
 
@@ -174,12 +174,12 @@ export class World {
 
   /** Ends the partition of this name, or all of them. */
   heal(name?: string): void {
-    this.#network.mend(name);
+    this.#network.heal(name);
   }
 
   /** Gives one direction of one link weather of its own; undefined takes it back. */
-  link(from: Address, to: Address, weather: Partial<Weather> | undefined): void {
-    this.#network.link(this.#sites.intern(from), this.#sites.intern(to), weather);
+  link(from: Address, to: Address, conditions: Partial<NetworkConditions> | undefined): void {
+    this.#network.link(this.#sites.intern(from), this.#sites.intern(to), conditions);
   }
 
   /** For `forMs` one direction of one link delivers nothing; then it delivers what it could hold. */
@@ -188,8 +188,8 @@ export class World {
   }
 
   /** Resets all connections of the process at an address; it lives on. */
-  severStreams(address: Address): void {
-    this.#connections.sever(this.#find(address));
+  resetStreams(address: Address): void {
+    this.#connections.resetAll(this.#find(address));
   }
 
   /** Bytes and messages of an address so far. */

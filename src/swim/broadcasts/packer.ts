@@ -11,12 +11,12 @@ const USER_OVERHEAD = 1;
 export class Packer {
   readonly #parts: Uint8Array[] = [];
   #free: number;
-  #room: number;
+  #capacity: number;
 
   /** @param budget bytes left for broadcasts @param maxParts parts one compound may still take */
   constructor(budget: number, maxParts: number) {
     this.#free = budget;
-    this.#room = maxParts;
+    this.#capacity = maxParts;
   }
 
   get parts(): readonly Uint8Array[] {
@@ -25,23 +25,23 @@ export class Packer {
 
   /** Messages it still takes, however small. */
   get partsLeft(): number {
-    return this.#room;
+    return this.#capacity;
   }
 
   /** The largest membership message that still fits; negative or zero when none does. */
   get freeForMessage(): number {
-    return this.#room > 0 ? this.#free - COMPOUND_PART_BYTES : 0;
+    return this.#capacity > 0 ? this.#free - COMPOUND_PART_BYTES : 0;
   }
 
   /** The largest user payload that still fits; negative or zero when none does. */
   get freeForUser(): number {
-    return this.#room > 0 ? this.#free - COMPOUND_PART_BYTES - USER_OVERHEAD : 0;
+    return this.#capacity > 0 ? this.#free - COMPOUND_PART_BYTES - USER_OVERHEAD : 0;
   }
 
   addMessage(message: Uint8Array): void {
     this.#parts.push(message);
     this.#free -= COMPOUND_PART_BYTES + message.length;
-    this.#room -= 1;
+    this.#capacity -= 1;
   }
 
   addUser(payload: Uint8Array): void {

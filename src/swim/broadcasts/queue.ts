@@ -26,9 +26,9 @@ const SWEEP_SLACK = 64;
  */
 const ENOUGH_ECHOES = 4;
 /** The same while more waits than rounds carry: what is repeated then keeps others from hearing what is new. */
-const ENOUGH_IN_A_CROWD = 2;
+const ENOUGH_ECHOES_IN_BACKLOG = 2;
 /** So many messages are a crowd: more small events than a ping and an ack take along. */
-const CROWD = 64;
+const BACKLOG_THRESHOLD = 64;
 
 /** Bytes a message takes in a datagram besides its own, at most. */
 const FRAME_BYTES = 3;
@@ -42,17 +42,17 @@ export class BroadcastQueue {
   /** tiers[t] holds entries sent t times. */
   readonly #tiers: BroadcastTier<Broadcast>[] = [];
   readonly #byName = new Map<string, Broadcast>();
-  readonly #holdsNews: boolean;
+  readonly #holdsEager: boolean;
   /** New entries, the oldest first. */
-  #news: Broadcast[] = [];
+  #eager: Broadcast[] = [];
   #newBytes = 0;
   #size = 0;
   #gone = 0;
   #nextId = 1;
 
-  /** @param holdsNews new messages wait for `fillNews` or `settleNews`, and `fill` leaves them alone until then */
-  constructor(holdsNews = false) {
-    this.#holdsNews = holdsNews;
+  /** @param holdsEager new messages wait for `fillEager` or `settleEager`, and `fill` leaves them alone until then */
+  constructor(holdsEager = false) {
+    this.#holdsEager = holdsEager;
   }
 
   /** Live entries. */
@@ -62,7 +62,7 @@ export class BroadcastQueue {
 
   /** New entries, and those of them that were superseded. */
   get newCount(): number {
-    return this.#news.length;
+    return this.#eager.length;
   }
 
   /** What new entries would take of datagrams; 0 when there are none. */
@@ -80,7 +80,7 @@ export class BroadcastQueue {
   ): Broadcast {
     const { name, finished } = options;
     const { length } = bytes;
-    const isNew = this.#holdsNews;
+    const isNew = this.#holdsEager;
     const entry: Broadcast = {
       bytes,
       length,
@@ -99,7 +99,7 @@ export class BroadcastQueue {
       this.#byName.set(name, entry);
     }
     if (isNew) {
-      this.#news.push(entry);
+      this.#eager.push(entry);
       this.#newBytes += length + FRAME_BYTES;
     } else this.#insert(entry);
     this.#size += 1;
@@ -110,9 +110,9 @@ export class BroadcastQueue {
    * Moves new messages into `packer`, those that waited longest, each counted as sent to `copies` members; an entry sent
    * `limit` times leaves. Receivers read a datagram backwards, so the oldest is packed last.
    */
-  fillNews(packer: Packer, copies: number, limit: number, kind: 'message' | 'user'): void {
+  fillEager(packer: Packer, copies: number, limit: number, kind: 'message' | 'user'): void {
     if (this.#newBytes === 0) return;
-    const taken = this.#takeNews(packer, kind);
+    const taken = this.#takeEager(packer, kind);
     for (let i = taken.length - 1; i >= 0; i -= 1) {
       const entry = taken[i] as Broadcast;
       if (kind === 'user') packer.addUser(entry.bytes);
@@ -123,10 +123,10 @@ export class BroadcastQueue {
   }
 
   /** New messages wait no longer: the rounds have them. The one named `except` goes on waiting. */
-  settleNews(except?: string): void {
-    for (const entry of this.#news.splice(0)) {
+  settleEager(except?: string): void {
+    for (const entry of this.#eager.splice(0)) {
       if (entry.gone) continue;
-      if (except !== undefined && entry.name === except) this.#news.push(entry);
+      if (except !== undefined && entry.name === except) this.#eager.push(entry);
       else this.#settle(entry);
     }
   }
@@ -164,7 +164,7 @@ export class BroadcastQueue {
 
   /** Repeats a message no more that has left at once. Any other one stays. */
   withdraw(entry: Broadcast): void {
-    if (this.#holdsNews && !entry.gone && entry.transmits > 0) this.#retire(entry);
+    if (this.#holdsEager && !entry.gone && entry.transmits > 0) this.#retire(entry);
   }
 
   /** Drops the least deserving entries (most sent, shortest, oldest) until `keep` remain; returns how many went. */
@@ -175,54 +175,54 @@ export class BroadcastQueue {
       else this.#finish(entry);
     };
     for (const tier of this.#tiers.toReversed()) tier.takeWorst(() => this.#size > keep, drop);
-    let most = 0;
-    while (this.#size > keep && most < this.#news.length) {
-      const entry = this.#news[most] as Broadcast;
-      most += 1;
+    let max = 0;
+    while (this.#size > keep && max < this.#eager.length) {
+      const entry = this.#eager[max] as Broadcast;
+      max += 1;
       if (entry.gone) continue;
-      this.#leaveNews(entry);
+      this.#removeEager(entry);
       this.#finish(entry);
     }
-    this.#news.splice(0, most);
+    this.#eager.splice(0, max);
     this.#trim();
     return before - this.#size;
   }
 
   /** Heard so often, a message need not be repeated. Where no news leaves at once nobody counts on that. */
   get #enoughEchoes(): number {
-    if (!this.#holdsNews) return Number.POSITIVE_INFINITY;
-    return this.#size > CROWD ? ENOUGH_IN_A_CROWD : ENOUGH_ECHOES;
+    if (!this.#holdsEager) return Number.POSITIVE_INFINITY;
+    return this.#size > BACKLOG_THRESHOLD ? ENOUGH_ECHOES_IN_BACKLOG : ENOUGH_ECHOES;
   }
 
   /** The oldest new entries that fit together, in order. One that no datagram takes is left to the rounds. */
-  #takeNews(packer: Packer, kind: 'message' | 'user'): Broadcast[] {
+  #takeEager(packer: Packer, kind: 'message' | 'user'): Broadcast[] {
     const taken: Broadcast[] = [];
     let free = kind === 'user' ? packer.freeForUser : packer.freeForMessage;
-    let room = packer.partsLeft;
+    let available = packer.partsLeft;
     let next = 0;
-    for (; next < this.#news.length && room > 0; next += 1) {
-      const entry = this.#news[next] as Broadcast;
+    for (; next < this.#eager.length && available > 0; next += 1) {
+      const entry = this.#eager[next] as Broadcast;
       if (entry.gone) continue;
       if (entry.length > free) {
         if (taken.length > 0 || packer.parts.length > 0) break;
         this.#settle(entry);
         continue;
       }
-      this.#leaveNews(entry);
+      this.#removeEager(entry);
       taken.push(entry);
       free -= entry.length + (kind === 'user' ? FRAME_BYTES : FRAME_BYTES - 1);
-      room -= 1;
+      available -= 1;
     }
-    this.#news.splice(0, next);
+    this.#eager.splice(0, next);
     return taken;
   }
 
   #settle(entry: Broadcast): void {
-    this.#leaveNews(entry);
+    this.#removeEager(entry);
     this.#insert(entry);
   }
 
-  #leaveNews(entry: Broadcast): void {
+  #removeEager(entry: Broadcast): void {
     entry.isNew = false;
     this.#newBytes -= entry.length + FRAME_BYTES;
   }
@@ -243,7 +243,7 @@ export class BroadcastQueue {
 
   /** Marks a superseded entry. It stays in its tier until it is taken or all marked ones are removed. */
   #retire(entry: Broadcast): void {
-    if (entry.isNew) this.#leaveNews(entry);
+    if (entry.isNew) this.#removeEager(entry);
     else this.#gone += 1;
     this.#finish(entry);
     if (this.#gone > this.#size + SWEEP_SLACK) this.#sweep();

@@ -37,14 +37,14 @@ export class BroadcastTier<T extends Ranked> {
     this.#cursor = this.#runs.length;
   }
 
-  /** Takes the best of the entries up to `room` bytes that rank behind the one taken before; undefined when there is none. */
-  takeNext(room: number): T | undefined {
+  /** Takes the best of the entries up to `available` bytes that rank behind the one taken before; undefined when there is none. */
+  takeNext(available: number): T | undefined {
     const runs = this.#runs;
     let at = this.#size === 0 ? -1 : this.#cursor - 1;
     while (at >= 0 && (runs[at] as Run<T>).isEmpty) at -= 1;
     // A datagram fills up with the longest: they need no search.
-    if (at >= 0 && (runs[at] as Run<T>).length > room) {
-      at = firstLonger(runs, room) - 1;
+    if (at >= 0 && (runs[at] as Run<T>).length > available) {
+      at = firstLonger(runs, available) - 1;
       while (at >= 0 && (runs[at] as Run<T>).isEmpty) at -= 1;
     }
     this.#cursor = at + 1;

@@ -3,7 +3,7 @@ import type { Millis, StreamId } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { JoinTarget } from '../delegate.ts';
 import type { AckTable } from '../probe/pings.ts';
-import { type ExchangeFailure, explainTrouble } from './joins.ts';
+import { type ExchangeFailure, explainStreamError } from './joins.ts';
 import type { StateExchange } from './push-pull.ts';
 import { type RemoteState, STATE_NUMBERS } from './state-codec.ts';
 import { exchangeRole, pingRole, previewRole } from './stream-roles.ts';
@@ -59,7 +59,7 @@ export class Dialer {
       },
       failed: (now, _isRefused, trouble) => {
         const isUnreachable = trouble !== undefined && (!trouble.opened || trouble.type === 'timeout');
-        if (isUnreachable) done(now, explainTrouble(target.address, trouble));
+        if (isUnreachable) done(now, explainStreamError(target.address, trouble));
         else if (target.allowsReplacement) this.#dial(now, target, this.#preview(target, exchange, done));
         else done(now, this.#reused(target, 'has another name, encryption key or label'));
       },

@@ -2,7 +2,7 @@ import { hostPort } from '../../base/address.ts';
 import { unreachable } from '../../base/assert.ts';
 import type { Address, Millis, OperationId, StreamId } from '../../base/machine.ts';
 import type { JoinFailure, JoinTarget, SwimDelegate } from '../delegate.ts';
-import type { StreamTrouble } from './streams.ts';
+import type { StreamError } from './streams.ts';
 
 /** Why an exchange with one peer failed: a stable code and a sentence. */
 export interface ExchangeFailure {
@@ -87,10 +87,10 @@ const CAUSES: readonly (readonly [text: string, cause: string])[] = [
  * Why a stream gave no whole answer, in the words of Go's network errors, which operators know. The likely cause is added
  * where there is one.
  */
-export function explainTrouble(address: Address, trouble: StreamTrouble): ExchangeFailure {
+export function explainStreamError(address: Address, error: StreamError): ExchangeFailure {
   const peer = hostPort(address);
-  const during = trouble.opened ? `read tcp ${peer}` : `dial tcp ${peer}`;
-  switch (trouble.type) {
+  const during = error.opened ? `read tcp ${peer}` : `dial tcp ${peer}`;
+  switch (error.type) {
     case 'refused':
       return { code: 'connection-refused', text: `${during}: connect: connection refused` };
     case 'unreachable':
@@ -113,11 +113,11 @@ export function explainTrouble(address: Address, trouble: StreamTrouble): Exchan
       };
     case 'garbage':
       return withCause({
-        code: trouble.error?.code ?? 'garbage',
-        text: trouble.error?.message ?? 'unreadable answer',
+        code: error.error?.code ?? 'garbage',
+        text: error.error?.message ?? 'unreadable answer',
       });
     default:
-      return unreachable(trouble.type);
+      return unreachable(error.type);
   }
 }
 

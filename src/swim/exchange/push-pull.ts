@@ -38,7 +38,7 @@ export class AntiEntropy {
     const { config, random, members, deadlines } = this.#context;
     if (config.pushPullIntervalMs <= 0) return;
     const intervalMs = config.pushPullIntervalMs * pushPullScale(members.size);
-    deadlines.set('push-pull', now + intervalMs * random.float(), (at) => this.#turn(at));
+    deadlines.set('push-pull', now + intervalMs * random.float(), (at) => this.#onInterval(at));
   }
 
   /**
@@ -48,10 +48,10 @@ export class AntiEntropy {
   joined(now: Millis): void {
     const { config, counters, deadlines } = this.#context;
     if (config.pushPullIntervalMs <= 0 || counters.values.has(EXCHANGES)) return;
-    deadlines.set('push-pull', now + JOINER_HEAD_START_MS, (at) => this.#turn(at));
+    deadlines.set('push-pull', now + JOINER_HEAD_START_MS, (at) => this.#onInterval(at));
   }
 
-  #turn(now: Millis): void {
+  #onInterval(now: Millis): void {
     const { config, members, trace, counters } = this.#context;
     if (counters.metrics !== undefined) this.#measure(counters.metrics);
     const [target] = members.pick(
@@ -103,7 +103,7 @@ export class AntiEntropy {
   #arm(from: Millis): void {
     const { config, members, deadlines } = this.#context;
     const at = from + config.pushPullIntervalMs * pushPullScale(members.size);
-    deadlines.set('push-pull', at, (now) => this.#turn(now));
+    deadlines.set('push-pull', at, (now) => this.#onInterval(now));
   }
 }
 
@@ -147,7 +147,7 @@ export class StateExchange {
     if (joining && from.isAsked && knewNobody && membership.hasOthers()) membership.introduce();
     // One member is new to everybody: it joins. Several are known elsewhere, where nobody would pass them on along the rings.
     // That we are back, though, nobody knows, and it must not arrive after what we do next, such as leave again.
-    if (queue.newCount > 1) queue.settleNews(config.name);
+    if (queue.newCount > 1) queue.settleEager(config.name);
     const left = remote.members
       .filter(({ state }) => state === STATE_NUMBERS.left)
       .map(({ facts }) => facts.name);
@@ -205,15 +205,15 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
       delegate.low = Math.max(delegate.low, vsn[3] ?? 0);
       delegate.high = Math.min(delegate.high, vsn[4] ?? 0);
     }
-    see(protocol, spoken(vsn, 2));
-    see(delegate, spoken(vsn, 5));
+    see(protocol, versionInUse(vsn, 2));
+    see(delegate, versionInUse(vsn, 5));
   };
   for (const { facts, state } of remote)
     meet(facts.vsn, state === 0 && facts.vsn.length >= VERSION_BYTES - 1);
   members.each((facts, _incarnation, status) => meet(facts.vsn, status === 'alive'));
   if (isMet(protocol) && isMet(delegate)) return undefined;
   for (const { facts } of [...remote, ...members.values()]) {
-    const [current, currentDelegate] = [spoken(facts.vsn, 2), spoken(facts.vsn, 5)];
+    const [current, currentDelegate] = [versionInUse(facts.vsn, 2), versionInUse(facts.vsn, 5)];
     if (current < protocol.low || current > protocol.high) {
       return `Node '${facts.name}' protocol version (${current}) is incompatible: [${protocol.low}, ${protocol.high}]`;
     }
@@ -228,7 +228,7 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
 }
 
 /** A version in use: the byte at `index`, or 0 where a member never said. */
-function spoken(vsn: Uint8Array, index: number): number {
+function versionInUse(vsn: Uint8Array, index: number): number {
   return vsn.length >= VERSION_BYTES ? (vsn[index] as number) : 0;
 }
 

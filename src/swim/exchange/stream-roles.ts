@@ -18,10 +18,10 @@ import {
   MessageType,
 } from '../messages/messages.ts';
 import { pingFor } from '../probe/pings.ts';
-import { type ExchangeFailure, explainTrouble, withCause } from './joins.ts';
+import { type ExchangeFailure, explainStreamError, withCause } from './joins.ts';
 import { EXCHANGES, type StateExchange } from './push-pull.ts';
 import { decodeState, type RemoteState } from './state-codec.ts';
-import type { StreamHandle, StreamRole, StreamTrouble } from './streams.ts';
+import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
 /** What the streams of a node are used for, seen from either end. */
 
 /** Who hears of what comes in by streams. */
@@ -35,7 +35,7 @@ export interface Inbound {
 /** The accepting side: one request, at most one answer (memberlist.md 2.1–2.4). */
 export function inboundRole(context: SwimContext, exchange: StateExchange, inbound: Inbound): StreamRole {
   const { config, envelope, delegate, members, random, counters, trace } = context;
-  const complain = (stream: StreamHandle, why: string): void => {
+  const replyWithError = (stream: StreamHandle, why: string): void => {
     trace?.note({
       level: 'ERR',
       source: 'memberlist',
@@ -53,12 +53,12 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
     stream.close();
     const problem = exchange.merge(now, remote, remote.join, { address: stream.peer, isAsked: false });
     if (problem !== undefined) {
-      complain(stream, `push/pull merge refused: ${problem}`);
+      replyWithError(stream, `push/pull merge refused: ${problem}`);
       return;
     }
     // A caller that knows only itself has told us nothing about the cluster.
     if (remote.members.length > 1) {
-      members.heard(now);
+      members.markReceived(now);
       counters.add(EXCHANGES);
     } else if (remote.join) inbound.joined(now);
   };
@@ -66,10 +66,10 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
     const { node, seqNo, sourceNode } = decodePing(body);
     if (node !== '' && node !== config.name) {
       counters.add('drop:ping-for-another');
-      complain(stream, `got ping for unexpected node ${node}`);
+      replyWithError(stream, `got ping for unexpected node ${node}`);
       return false;
     }
-    members.heard(now);
+    members.markReceived(now);
     answer(stream, encodeAck({ seqNo, payload: null }));
     return inbound.pinged(now, stream, sourceNode);
   };
@@ -87,14 +87,14 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         counters.add(`drop:${error.code}`);
-        complain(stream, error.message);
+        replyWithError(stream, error.message);
       }
       stream.close();
     },
-    broken(_now, stream, trouble) {
-      if (trouble.error === undefined) return;
-      complain(stream, trouble.error.message);
-      if (trouble.answer === true) answer(stream, encodeErrorReply({ error: trouble.error.message }));
+    broken(_now, stream, error) {
+      if (error.error === undefined) return;
+      replyWithError(stream, error.error.message);
+      if (error.answer === true) answer(stream, encodeErrorReply({ error: error.error.message }));
     },
   };
 }
@@ -119,8 +119,8 @@ export function exchangeRole(
         'code' in reply ? reply : mergeReply(now, context, exchange, joining, { reply, from: stream.peer }),
       );
     },
-    broken(now, stream, trouble) {
-      done(now, explainTrouble(stream.peer, trouble));
+    broken(now, stream, error) {
+      done(now, explainStreamError(stream.peer, error));
     },
   };
 }
@@ -137,7 +137,7 @@ export function previewRole(
       stream.close();
       done(now, readReply(context, message));
     },
-    broken: (now, stream, trouble) => done(now, explainTrouble(stream.peer, trouble)),
+    broken: (now, stream, error) => done(now, explainStreamError(stream.peer, error)),
   };
 }
 
@@ -146,7 +146,7 @@ export interface StreamPing {
   /** The right node answered the right question. The stream is open still. */
   answered(now: Millis, stream: StreamHandle): void;
   /** No answer will come; `isRefused` when the host lets nobody in at that port. */
-  failed?(now: Millis, isRefused: boolean, trouble?: StreamTrouble): void;
+  failed?(now: Millis, isRefused: boolean, error?: StreamError): void;
 }
 
 export function pingRole(context: SwimContext, node: string, seq: number, ping: StreamPing): StreamRole {
@@ -158,7 +158,7 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
     message(now, stream, message) {
       try {
         if (message[0] === MessageType.ack && decodeAck(message.subarray(1)).seqNo === seq) {
-          members.heard(now);
+          members.markReceived(now);
           ping.answered(now, stream);
           return;
         }
@@ -170,7 +170,7 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
       stream.close();
       ping.failed?.(now, false);
     },
-    broken: (now, _stream, trouble) => ping.failed?.(now, trouble.type === 'refused', trouble),
+    broken: (now, _stream, error) => ping.failed?.(now, error.type === 'refused', error),
   };
 }
 
@@ -190,14 +190,16 @@ export function messageRole(
       stream.close();
       done(now, { type: 'sent' });
     },
-    broken(now, stream, trouble) {
-      done(now, { type: 'undelivered', ...explainTrouble(stream.peer, trouble) });
+    broken(now, stream, error) {
+      done(now, { type: 'undelivered', ...explainStreamError(stream.peer, error) });
     },
   };
 }
 
 /** Only finds out what a port does with a connection. */
-export function knockRole(done: (now: Millis, answer: 'accepted' | 'refused' | 'none') => void): StreamRole {
+export function tcpProbeRole(
+  done: (now: Millis, answer: 'accepted' | 'refused' | 'none') => void,
+): StreamRole {
   return {
     opened(now, stream) {
       stream.close();
@@ -245,7 +247,7 @@ function mergeReply(
   if (problem !== undefined) return withCause({ code: 'refused-state', text: problem });
   // The join addresses may include our own, and an exchange with ourselves does not count.
   if (reply.members.some(({ facts }) => facts.name !== config.name)) {
-    members.heard(now);
+    members.markReceived(now);
     counters.add(EXCHANGES);
   }
   return undefined;

@@ -1,6 +1,6 @@
 import { unreachable } from '../../base/assert.ts';
 import { WireError } from '../../base/errors.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Address, Millis, StreamFailure, StreamId, StreamInput } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import { StreamDecoder } from './stream-decoder.ts';
@@ -15,7 +15,7 @@ const STALLED_MS = 1_000;
 const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 
 /** Why a stream gave no whole message. */
-export interface StreamTrouble {
+export interface StreamError {
   readonly type: StreamFailure | 'timeout' | 'ended' | 'garbage' | 'overload';
   /** The connection had been made. */
   readonly opened: boolean;
@@ -45,7 +45,7 @@ export interface StreamHandle {
 export interface StreamRole {
   opened?(now: Millis, stream: StreamHandle): void;
   message(now: Millis, stream: StreamHandle, message: Uint8Array): void;
-  broken(now: Millis, stream: StreamHandle, trouble: StreamTrouble): void;
+  broken(now: Millis, stream: StreamHandle, error: StreamError): void;
 }
 
 interface Entry {
@@ -75,7 +75,7 @@ export class Streams {
     this.#accepting = accepting;
   }
 
-  get load(): Load {
+  get load(): QueueUsage {
     return { what: 'inbound streams', size: this.#inbound, limit: MAX_INBOUND };
   }
 
@@ -228,7 +228,7 @@ export class Streams {
     entry.buffered = 0;
   }
 
-  #break(now: Millis, entry: Entry, type: StreamTrouble['type']): void {
+  #break(now: Millis, entry: Entry, type: StreamError['type']): void {
     this.#close(entry);
     entry.role.broken(now, entry.handle, { type, opened: entry.opened });
   }

@@ -2,7 +2,7 @@ import { isMappedV4 } from '../../base/address.ts';
 import type { Cidr } from '../config.ts';
 import type { SwimContext } from '../context.ts';
 import type { AliveClaim } from './claims.ts';
-import { isNonsenseVersion, VERSION_BYTES } from './versions.ts';
+import { isInvalidVersion, VERSION_BYTES } from './versions.ts';
 
 /** Longest name taken from a peer; a longer one could not be pinged, as its messages outgrow a datagram. */
 export const MAX_NAME_LENGTH = 1024;
@@ -14,7 +14,7 @@ export const MAX_NAME_LENGTH = 1024;
 export function refusalOf(claim: AliveClaim, context: SwimContext): string | undefined {
   const { members, delegate, config } = context;
   const { facts } = claim;
-  if (isNonsenseVersion(facts.vsn)) return 'alive-version';
+  if (isInvalidVersion(facts.vsn)) return 'alive-version';
   if (facts.vsn.length < VERSION_BYTES) return 'alive-short-version';
   if (facts.name === '') return 'alive-nameless';
   if (facts.name.length > MAX_NAME_LENGTH) return 'alive-name-too-long';

@@ -1,17 +1,17 @@
 import type { Address } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import { encodeAlive, encodeSuspect } from '../messages/messages.ts';
-import type { Accusation } from './claims.ts';
+import type { FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
 
 /** Accusations that were confirmed, and are remembered. */
-const CONFIRMED_LIMIT = 4_096;
+const MAX_CONFIRMED = 4_096;
 
 /**
  * What somebody has to know who suspects a member later than others: gossip has not brought it there. If the member has refuted
  * it, that is the answer. If it is dead here, our own suspicion shortens the accuser's, where nobody else would confirm it.
  */
-export class Answers {
+export class LateSuspicionReplies {
   readonly #context: SwimContext;
   readonly #confirmed = new Set<string>();
 
@@ -20,7 +20,7 @@ export class Answers {
   }
 
   /** The answer for `sender`, who may only pass on what another has said. */
-  to(sender: Address, { name, incarnation, from }: Accusation): Uint8Array | undefined {
+  to(sender: Address, { name, incarnation, from }: FailureClaim): Uint8Array | undefined {
     const { config, members } = this.#context;
     const known = members.get(name);
     if (!config.deaths.asksBack || known === undefined) return undefined;
@@ -30,10 +30,10 @@ export class Answers {
     }
     if (known.status !== 'dead' || members.get(from) === undefined) return undefined;
     // Once to each: a sender that has come to know of the death would confirm our answer, and we its answer, for ever.
-    const accusation = `${sender.ip} ${sender.port} ${incarnation} ${name}`;
-    if (this.#confirmed.has(accusation)) return undefined;
-    if (this.#confirmed.size >= CONFIRMED_LIMIT) this.#confirmed.clear();
-    this.#confirmed.add(accusation);
+    const claim = `${sender.ip} ${sender.port} ${incarnation} ${name}`;
+    if (this.#confirmed.has(claim)) return undefined;
+    if (this.#confirmed.size >= MAX_CONFIRMED) this.#confirmed.clear();
+    this.#confirmed.add(claim);
     return encodeSuspect({ incarnation, node: name, from: config.name });
   }
 }

@@ -16,7 +16,7 @@ export interface AliveClaim {
 }
 
 /** A suspect or dead claim; `from` is the accuser. */
-export interface Accusation {
+export interface FailureClaim {
   readonly name: string;
   readonly incarnation: number;
   readonly from: string;
@@ -34,7 +34,7 @@ type PortConfig = Pick<SwimConfig, 'bindPort' | 'protocolVersion'>;
  * What was last heard of each member. Peers repeat it for ever, and a simulated cluster has many nodes that are told: all
  * of them hold the same object. Nothing but memory and time depends on it, so it may be emptied whenever it is full.
  */
-const heard = new Map<string, MemberFacts>();
+const lastFacts = new Map<string, MemberFacts>();
 const MAX_SHARED = 65_536;
 /** No ordinary member has more; a hostile peer could otherwise fill the memory. */
 const MAX_SHARED_NAME = 255;
@@ -48,13 +48,13 @@ export function factsOf(message: FactFields, name: string, config: PortConfig): 
   const { addr, meta } = message;
   const port = message.port === 0 || config.protocolVersion < 2 ? config.bindPort : message.port;
   const vsn = knownVersions(message.vsn);
-  const known = heard.get(name);
+  const known = lastFacts.get(name);
   if (known !== undefined && isSame(known, { addr, port, meta, vsn })) return known;
   const ip = ipText(addr) ?? '';
-  const facts = { name, addr, port, meta: alike(meta), vsn: alike(vsn), address: { ip, port } };
+  const facts = { name, addr, port, meta: intern(meta), vsn: intern(vsn), address: { ip, port } };
   if (ip === '' || name.length > MAX_SHARED_NAME || meta.length > MAX_SHARED_META) return facts;
-  if (heard.size >= MAX_SHARED) heard.clear();
-  heard.set(name, facts);
+  if (lastFacts.size >= MAX_SHARED) lastFacts.clear();
+  lastFacts.set(name, facts);
   return facts;
 }
 
@@ -62,9 +62,9 @@ export function factsOf(message: FactFields, name: string, config: PortConfig): 
 const common = new Array<Uint8Array | undefined>(256).fill(undefined);
 
 /** The same bytes, in one copy for many members: the object around them takes several times what they do. */
-function alike(bytes: Uint8Array): Uint8Array {
+function intern(bytes: Uint8Array): Uint8Array {
   if (bytes.length > MAX_SHARED_META) return bytes;
-  const place = placeOf(bytes) & (common.length - 1);
+  const place = slotOf(bytes) & (common.length - 1);
   const known = common[place];
   if (known !== undefined && equalBytes(known, bytes)) return known;
   common[place] = bytes;
@@ -83,11 +83,11 @@ interface Decoded {
  */
 const decoded = new Array<Decoded | undefined>(4_096).fill(undefined);
 /** In these stand the address and the incarnation, which differ most. */
-const TELLING_BYTES = 32;
+const HASHED_BYTES = 32;
 const MAX_DECODED_BYTES = 1_024;
 
-function placeOf(body: Uint8Array): number {
-  const end = Math.min(TELLING_BYTES, body.length);
+function slotOf(body: Uint8Array): number {
+  const end = Math.min(HASHED_BYTES, body.length);
   let hash = body.length;
   for (let i = 0; i < end; i += 1) hash = (Math.imul(hash, 31) + (body[i] as number)) | 0;
   return (hash ^ (hash >>> 15)) & (decoded.length - 1);
@@ -95,7 +95,7 @@ function placeOf(body: Uint8Array): number {
 
 /** What an alive message says; `body` is what follows its type byte. Throws WireError. */
 export function readAlive(body: Uint8Array, config: PortConfig): AliveClaim {
-  const place = placeOf(body);
+  const place = slotOf(body);
   const known = decoded[place];
   // In protocol 1 the port on the wire does not count.
   if (known !== undefined && config.protocolVersion >= 2 && equalBytes(known.body, body)) return known.claim;

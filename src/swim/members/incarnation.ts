@@ -4,14 +4,14 @@
  * first numbers come after the last ones, as on a clock.
  */
 
-const TURN = 2 ** 32;
+const MODULUS = 2 ** 32;
 /** So many at either end of the count. No member comes near the last ones by counting. */
 const EDGE = 2 ** 16;
 
 /** Whether `a` was declared after `b`. */
 export function isLater(a: number, b: number): boolean {
-  if (a < EDGE && b >= TURN - EDGE) return true;
-  if (b < EDGE && a >= TURN - EDGE) return false;
+  if (a < EDGE && b >= MODULUS - EDGE) return true;
+  if (b < EDGE && a >= MODULUS - EDGE) return false;
   return a > b;
 }
 
@@ -21,5 +21,5 @@ export function laterOf(a: number, b: number): number {
 
 /** The one that follows; never 0, which means nothing was declared yet. */
 export function nextIncarnation(incarnation: number): number {
-  return (incarnation + 1) % TURN || 1;
+  return (incarnation + 1) % MODULUS || 1;
 }

@@ -1,7 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { SwimMember, SwimStatus } from '../delegate.ts';
-import type { Accusation, AliveClaim } from './claims.ts';
+import type { AliveClaim, FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
 import { isSameVersion } from './versions.ts';
 
@@ -17,7 +17,7 @@ export type Verdict =
   | { readonly type: 'adopt'; readonly status: SwimStatus };
 
 /** Who judges. */
-export interface Judge {
+export interface LocalNode {
   readonly name: string;
   /** We have begun to leave: we no longer contradict what is said of us. */
   readonly leaving: boolean;
@@ -35,54 +35,54 @@ const ECHO = { type: 'ignore', why: 'echo' } as const;
  * Judges an alive claim whose versions, admission and address rules have passed (memberlist.md 3.2 rows 1 and 6–13).
  * `known` undefined stands for the fresh dead record at incarnation 0 that row 6 creates.
  */
-export function judgeAlive(
+export function evaluateAlive(
   claim: AliveClaim,
   known: SwimMember | undefined,
-  judge: Judge,
+  local: LocalNode,
   now: Millis,
 ): Verdict {
   const { facts, incarnation } = claim;
-  const isSelf = facts.name === judge.name;
-  if (isSelf && judge.leaving) return LEAVING;
+  const isSelf = facts.name === local.name;
+  if (isSelf && local.leaving) return LEAVING;
   if (known === undefined) return incarnation > 0 ? adopt('alive') : STALE;
   const moved = facts.port !== known.facts.port || !equalBytes(facts.addr, known.facts.addr);
-  if (moved && !mayMove(known, judge, now)) return { type: 'conflict' };
+  if (moved && !mayMove(known, local, now)) return { type: 'conflict' };
   if (!isSelf && !moved && !isLater(incarnation, known.incarnation)) return STALE;
   if (isSelf && isLater(known.incarnation, incarnation)) return STALE;
   if (!isSelf || claim.bootstrap) return adopt('alive');
-  const sameStory = equalBytes(facts.meta, known.facts.meta) && isSameVersion(facts.vsn, known.facts.vsn);
-  if (incarnation === known.incarnation && sameStory) return ECHO;
+  const sameFacts = equalBytes(facts.meta, known.facts.meta) && isSameVersion(facts.vsn, known.facts.vsn);
+  if (incarnation === known.incarnation && sameFacts) return ECHO;
   return { type: 'refute', above: incarnation };
 }
 
 /** Judges a suspect claim (memberlist.md 3.3). `suspected`: a suspicion timer runs for the member. */
-export function judgeSuspect(
-  claim: Accusation,
+export function evaluateSuspect(
+  claim: FailureClaim,
   known: SwimMember | undefined,
-  judge: Judge,
+  local: LocalNode,
   suspected: boolean,
 ): Verdict {
   if (known === undefined) return UNKNOWN;
   if (isLater(known.incarnation, claim.incarnation)) return STALE;
   if (suspected) return { type: 'confirm' };
   if (known.status !== 'alive') return ALREADY_KNOWN;
-  if (claim.name === judge.name) return { type: 'refute', above: claim.incarnation };
+  if (claim.name === local.name) return { type: 'refute', above: claim.incarnation };
   return adopt('suspect');
 }
 
 /** Judges a dead claim; a member that declares its own death has left (memberlist.md 3.4). */
-export function judgeDead(claim: Accusation, known: SwimMember | undefined, judge: Judge): Verdict {
+export function evaluateDead(claim: FailureClaim, known: SwimMember | undefined, local: LocalNode): Verdict {
   if (known === undefined) return UNKNOWN;
   if (isLater(known.incarnation, claim.incarnation)) return STALE;
   if (known.status === 'dead' || known.status === 'left') return ALREADY_KNOWN;
-  if (claim.name === judge.name && !judge.leaving) return { type: 'refute', above: claim.incarnation };
+  if (claim.name === local.name && !local.leaving) return { type: 'refute', above: claim.incarnation };
   return adopt(claim.name === claim.from ? 'left' : 'dead');
 }
 
 /** A name moves to a new address once its old owner left, or has been dead for long enough (3.2 row 7b). */
-function mayMove(known: SwimMember, judge: Judge, now: Millis): boolean {
+function mayMove(known: SwimMember, local: LocalNode, now: Millis): boolean {
   if (known.status === 'left') return true;
-  return known.status === 'dead' && judge.reclaimMs > 0 && now - known.since > judge.reclaimMs;
+  return known.status === 'dead' && local.reclaimMs > 0 && now - known.since > local.reclaimMs;
 }
 
 function adopt(status: SwimStatus): Verdict {

@@ -7,19 +7,19 @@ import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death } from '../findings.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../messages/messages.ts';
-import type { Questions } from '../probe/questions.ts';
-import type { Reminders } from '../probe/reminders.ts';
+import type { SuspectPings } from '../probe/questions.ts';
+import type { SuspicionRepeater } from '../probe/reminders.ts';
 import { refusalOf } from './admission.ts';
-import { Answers } from './answers.ts';
-import type { Accusation, AliveClaim } from './claims.ts';
+import { LateSuspicionReplies } from './answers.ts';
+import type { AliveClaim, FailureClaim } from './claims.ts';
 import { Credibility } from './credibility.ts';
 import { laterOf, nextIncarnation } from './incarnation.ts';
-import { type Judge, judgeAlive, judgeDead, judgeSuspect } from './judge.ts';
+import { evaluateAlive, evaluateDead, evaluateSuspect, type LocalNode } from './judge.ts';
 import { Suspicions } from './suspicions.ts';
 import { isLive, type MemberRecord } from './table.ts';
 import type { Tombstones } from './tombstones.ts';
-import { isOurs, isSameVersion } from './versions.ts';
-import { Voices } from './voices.ts';
+import { isReeve, isSameVersion } from './versions.ts';
+import { DeadSenders } from './voices.ts';
 
 /**
  * Carries verdicts out: table, broadcast, suspicion, health score, notice. It knows no rule of precedence;
@@ -30,19 +30,24 @@ export class Membership {
   readonly #tombstones: Tombstones;
   readonly #credibility: Credibility;
   readonly #suspicions: Suspicions;
-  readonly voices: Voices;
-  readonly #reminders: Reminders;
-  readonly #answers: Answers;
+  readonly deadSenders: DeadSenders;
+  readonly #suspicionRepeater: SuspicionRepeater;
+  readonly #lateReplies: LateSuspicionReplies;
   #incarnation = 0;
   #leaving = false;
 
-  constructor(context: SwimContext, tombstones: Tombstones, questions: Questions, reminders: Reminders) {
+  constructor(
+    context: SwimContext,
+    tombstones: Tombstones,
+    questions: SuspectPings,
+    suspicionRepeater: SuspicionRepeater,
+  ) {
     this.#context = context;
     this.#tombstones = tombstones;
     this.#credibility = new Credibility(context);
-    this.#answers = new Answers(context);
-    this.#reminders = reminders;
-    this.voices = new Voices(context);
+    this.#lateReplies = new LateSuspicionReplies(context);
+    this.#suspicionRepeater = suspicionRepeater;
+    this.deadSenders = new DeadSenders(context);
     this.#suspicions = new Suspicions(context, questions, (now, claim) => this.dead(now, claim));
   }
 
@@ -95,7 +100,7 @@ export class Membership {
     const { facts } = claim;
     const { config, members, counters, trace } = this.#context;
     // Most gossip repeats what is known of a live member. It is stale, whoever is admitted by now.
-    if (members.hasHeard(facts, claim.incarnation) && facts.name !== config.name) return;
+    if (members.hasFacts(facts, claim.incarnation) && facts.name !== config.name) return;
     const refusal = refusalOf(claim, this.#context);
     if (refusal !== undefined) {
       counters.add(`drop:${refusal}`);
@@ -114,7 +119,7 @@ export class Membership {
       return;
     }
     const known = members.get(facts.name);
-    const verdict = judgeAlive(claim, known, this.#judge(), now);
+    const verdict = evaluateAlive(claim, known, this.#localNode(), now);
     switch (verdict.type) {
       case 'adopt':
         this.#adoptAlive(now, claim, known ?? members.insert(facts), finished);
@@ -128,7 +133,7 @@ export class Membership {
       case 'ignore':
         if (known === undefined) members.insert(facts);
         else if (isLive(known)) learnRelease(known, claim);
-        else this.#reminders.tell(now, known);
+        else this.#suspicionRepeater.notify(now, known);
         finished?.();
         return;
       case 'confirm':
@@ -138,9 +143,9 @@ export class Membership {
     }
   }
 
-  suspect(now: Millis, claim: Accusation): void {
+  suspect(now: Millis, claim: FailureClaim): void {
     const known = this.#context.members.get(claim.name);
-    const verdict = judgeSuspect(claim, known, this.#judge(), this.#suspicions.has(claim.name));
+    const verdict = evaluateSuspect(claim, known, this.#localNode(), this.#suspicions.has(claim.name));
     if (known === undefined) return;
     switch (verdict.type) {
       case 'confirm':
@@ -161,42 +166,42 @@ export class Membership {
   }
 
   /** What an accuser has to know, unless we are about to go. */
-  answerTo(sender: Address, claim: Accusation): Uint8Array | undefined {
+  answerTo(sender: Address, claim: FailureClaim): Uint8Array | undefined {
     const isOwn = claim.name === this.#context.config.name;
-    return isOwn && this.#leaving ? undefined : this.#answers.to(sender, claim);
+    return isOwn && this.#leaving ? undefined : this.#lateReplies.to(sender, claim);
   }
 
-  dead(now: Millis, claim: Accusation, finished?: () => void): void {
+  dead(now: Millis, claim: FailureClaim, finished?: () => void): void {
     const { members, delegate, counters } = this.#context;
     const known = members.get(claim.name);
-    const verdict = judgeDead(claim, known, this.#judge());
+    const verdict = evaluateDead(claim, known, this.#localNode());
     if (verdict.type === 'refute') {
       this.#refute(now, verdict.above, 'a dead', claim.from);
       return;
     }
     if (claim.from === claim.name) {
-      if (this.#reminders.isBeingRefuted(now, claim)) return;
-      this.#reminders.left(claim);
+      if (this.#suspicionRepeater.isBeingRefuted(now, claim)) return;
+      this.#suspicionRepeater.left(claim);
     }
     if (verdict.type !== 'adopt' || known === undefined) {
       finished?.();
       return;
     }
-    if (verdict.status === 'dead' && this.#credibility.isDoubtful(now, claim)) {
-      if (this.#suspicions.question(now, known, claim)) return;
+    if (verdict.status === 'dead' && this.#credibility.isUnreliable(now, claim)) {
+      if (this.#suspicions.pingSuspect(now, known, claim)) return;
     }
     const suspicion = this.#suspicions.forget(claim.name, now);
     const death: Death = { proof: 'told', by: claim.from, ...suspicion, ...claim.death };
     counters.metrics?.count('memberlist.msg.dead', 1);
     // A leave with an incarnation that we never heard of may be of an earlier life, and no gossip goes to who has left.
     if (verdict.status === 'left' && claim.incarnation !== known.incarnation)
-      this.#reminders.tell(now, { facts: known.facts, incarnation: claim.incarnation });
+      this.#suspicionRepeater.notify(now, { facts: known.facts, incarnation: claim.incarnation });
     known.incarnation = claim.incarnation;
     members.setStatus(known, verdict.status, now);
     if (verdict.status === 'dead') {
       this.#credibility.missed(now, claim.name);
-      this.voices.died(claim.name, known.facts.address);
-      if (!suspicion?.confirmations) this.#reminders.diedSuddenly(now, claim.name);
+      this.deadSenders.died(claim.name, known.facts.address);
+      if (!suspicion?.confirmations) this.#suspicionRepeater.diedSuddenly(now, claim.name);
     }
     if (verdict.status === 'dead' && this.#credibility.withholds(claim, death)) {
       counters.add('deaths:withheld');
@@ -206,7 +211,7 @@ export class Membership {
     delegate.notice(now, { type: verdict.status === 'left' ? 'left' : 'failed', member: known, death });
   }
 
-  #judge(): Judge {
+  #localNode(): LocalNode {
     const { config } = this.#context;
     return { name: config.name, leaving: this.#leaving, reclaimMs: config.deadNodeReclaimTimeMs };
   }
@@ -217,30 +222,30 @@ export class Membership {
     this.#suspicions.forget(facts.name, now);
     const before = record.status;
     if (before === 'suspect') onFinding?.({ type: 'refute', node: facts.name });
-    if (before === 'dead' && this.isCutOff) this.#reminders.tellTheDead(now, facts.name);
+    if (before === 'dead' && this.isCutOff) this.#suspicionRepeater.notifyDeadMembers(now, facts.name);
     const changed = !equalBytes(record.facts.meta, facts.meta);
     this.#broadcastAlive(facts, incarnation, finished);
-    if (isOurs(record.facts.vsn) !== isOurs(facts.vsn)) this.#context.rings.changed(facts.name, true);
+    if (isReeve(record.facts.vsn) !== isReeve(facts.vsn)) this.#context.rings.changed(facts.name, true);
     record.facts = facts;
     record.incarnation = incarnation;
     members.setStatus(record, 'alive', now);
     this.#context.counters.metrics?.count('memberlist.msg.alive', 1);
     if (before === 'dead' || before === 'left') {
-      this.#reminders.joined(now, claim);
+      this.#suspicionRepeater.joined(now, claim);
       delegate.notice(now, { type: 'joined', member: record });
     } else if (changed) delegate.notice(now, { type: 'updated', member: record });
   }
 
-  #confirm(now: Millis, claim: Accusation): void {
+  #confirm(now: Millis, claim: FailureClaim): void {
     const { onFinding } = this.#context;
     const { name: node, from: by, unanswered } = claim;
-    if (onFinding !== undefined && this.#suspicions.isNewWitness(claim)) {
+    if (onFinding !== undefined && this.#suspicions.isNewConfirmer(claim)) {
       onFinding({ type: 'confirm', node, by, unanswered });
     }
     if (this.#suspicions.confirm(now, claim)) this.#broadcastSuspect(claim);
   }
 
-  #adoptSuspect(now: Millis, claim: Accusation, record: MemberRecord): void {
+  #adoptSuspect(now: Millis, claim: FailureClaim, record: MemberRecord): void {
     const { members, onFinding } = this.#context;
     const { name: node, from: by, unanswered } = claim;
     onFinding?.({ type: 'suspect', node, by, unanswered });
@@ -256,7 +261,7 @@ export class Membership {
     this.#broadcast(encodeAlive({ ...facts, node: facts.name, incarnation }), facts.name, finished);
   }
 
-  #broadcastSuspect(claim: Accusation): void {
+  #broadcastSuspect(claim: FailureClaim): void {
     const { name, incarnation, from } = claim;
     this.#broadcast(encodeSuspect({ incarnation, node: name, from }), name);
   }

@@ -3,11 +3,11 @@ import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 /** Rings on which all live members stand. With three, news crosses 1,000 members in about seven steps. */
 export const RINGS = 3;
 /** Gaps remembered of one ring; more than any transmit limit lets us fill. */
-const GAPS_MAX = 16;
+const MAX_GAPS = 16;
 
 /** Added to a name's hash before it is mixed anew, so that each ring has an order of its own. */
 const RING_STEP = 0x9e37_79b1;
-const FULL_TURN = 2 ** 32;
+const RING_SIZE = 2 ** 32;
 
 /** Whoever lives: their names, and whether they pass news on at once. */
 export type EachLive = (visit: (name: string, passesOn: boolean) => void) => void;
@@ -35,7 +35,7 @@ export class Rings {
   constructor(self: string, eachLive: EachLive) {
     this.#self = self;
     this.#eachLive = eachLive;
-    this.#arcs = placesOf(self).map((own) => ({ own, end: '', length: Number.POSITIVE_INFINITY }));
+    this.#arcs = positionsOf(self).map((own) => ({ own, end: '', length: Number.POSITIVE_INFINITY }));
   }
 
   /**
@@ -45,11 +45,11 @@ export class Rings {
   changed(name: string, passesOn: boolean): void {
     if (this.#isStale || name === this.#self) return;
     if (this.#successors.includes(name)) this.#isStale = true;
-    else if (passesOn || this.#successors.length < GAPS_MAX) this.#isStale = this.#isBeforeAnEnd(name);
+    else if (passesOn || this.#successors.length < MAX_GAPS) this.#isStale = this.#isBeforeAnEnd(name);
   }
 
   #isBeforeAnEnd(name: string): boolean {
-    const places = placesOf(name);
+    const places = positionsOf(name);
     return this.#arcs.some((arc, ring) => this.#isWithin(arc, name, places[ring]));
   }
 
@@ -58,11 +58,11 @@ export class Rings {
    * by ring, so that the first so many hold as many different members as can be.
    */
   get successors(): readonly string[] {
-    if (this.#isStale) this.#look();
+    if (this.#isStale) this.#refresh();
     return this.#successors;
   }
 
-  #look(): void {
+  #refresh(): void {
     this.#isStale = false;
     for (const arc of this.#arcs) {
       arc.end = '';
@@ -80,7 +80,7 @@ export class Rings {
   }
 
   #shorten(name: string): void {
-    const places = placesOf(name);
+    const places = positionsOf(name);
     for (const [ring, arc] of this.#arcs.entries()) {
       if (!this.#isWithin(arc, name, places[ring])) continue;
       arc.length = this.#distance(arc, name, places[ring]);
@@ -89,10 +89,10 @@ export class Rings {
   }
 
   #gather(name: string, gaps: readonly string[][]): void {
-    const places = placesOf(name);
+    const places = positionsOf(name);
     for (const [ring, arc] of this.#arcs.entries()) {
       const found = gaps[ring];
-      if (found === undefined || found.length >= GAPS_MAX) continue;
+      if (found === undefined || found.length >= MAX_GAPS) continue;
       if (this.#isWithin(arc, name, places[ring])) found.push(name);
     }
   }
@@ -105,19 +105,19 @@ export class Rings {
 
   /** How far a member is from us, forwards. */
   #distance({ own }: Arc, name: string, place = 0): number {
-    return place === own && name < this.#self ? FULL_TURN : (place - own) >>> 0;
+    return place === own && name < this.#self ? RING_SIZE : (place - own) >>> 0;
   }
 }
 
 /** Where a name stands on each ring, 0 to 2³² − 1: its hash, mixed with another number for each. */
-export function placesOf(name: string): readonly number[] {
+export function positionsOf(name: string): readonly number[] {
   const hash = hashName(name, FNV_OFFSET);
   return Array.from({ length: RINGS }, (_, ring) => mix(hash + ring * RING_STEP));
 }
 
 /** How far along the first ring a name stands, from 0 to just below 1. */
-export function turnOf(name: string): number {
-  return (placesOf(name)[0] ?? 0) / FULL_TURN;
+export function phaseOf(name: string): number {
+  return (positionsOf(name)[0] ?? 0) / RING_SIZE;
 }
 
 /** The finish of MurmurHash3 (public domain). */

@@ -41,17 +41,17 @@ export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: numbe
 export class Suspicion {
   readonly startedAt: Millis;
   readonly #bounds: SuspicionBounds;
-  readonly #accusers: Set<string>;
+  readonly #suspectingNodes: Set<string>;
   #confirmations = 0;
   /** Those that were told of to whoever explains this, the first one included. */
-  readonly #witnesses: Set<string>;
+  readonly #confirmers: Set<string>;
 
   /** @param accuser the first one, who counts as already heard */
-  constructor(now: Millis, accuser: string, bounds: SuspicionBounds) {
+  constructor(now: Millis, suspectingNode: string, bounds: SuspicionBounds) {
     this.startedAt = now;
     this.#bounds = bounds;
-    this.#accusers = new Set([accuser]);
-    this.#witnesses = new Set([accuser]);
+    this.#suspectingNodes = new Set([suspectingNode]);
+    this.#confirmers = new Set([suspectingNode]);
   }
 
   /** The shortest time that such a suspicion lasts. */
@@ -65,14 +65,14 @@ export class Suspicion {
   }
 
   /** Others besides the first accuser, also those that shorten nothing. */
-  get witnesses(): number {
-    return Math.max(this.#confirmations, this.#witnesses.size - 1);
+  get confirmers(): number {
+    return Math.max(this.#confirmations, this.#confirmers.size - 1);
   }
 
   /** True once for each of the first accusers, whether or not they shorten anything. */
-  isNewWitness(from: string): boolean {
-    if (this.#witnesses.size > MAX_WITNESSES || this.#witnesses.has(from)) return false;
-    this.#witnesses.add(from);
+  isNewConfirmer(from: string): boolean {
+    if (this.#confirmers.size > MAX_WITNESSES || this.#confirmers.has(from)) return false;
+    this.#confirmers.add(from);
     return true;
   }
 
@@ -88,8 +88,8 @@ export class Suspicion {
 
   /** Counts another accuser; false when it tells us nothing new. */
   confirm(from: string): boolean {
-    if (this.#confirmations >= this.#bounds.wanted || this.#accusers.has(from)) return false;
-    this.#accusers.add(from);
+    if (this.#confirmations >= this.#bounds.wanted || this.#suspectingNodes.has(from)) return false;
+    this.#suspectingNodes.add(from);
     this.#confirmations += 1;
     return true;
   }

@@ -1,8 +1,8 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { Death } from '../findings.ts';
-import type { Questions } from '../probe/questions.ts';
-import type { Accusation } from './claims.ts';
+import type { SuspectPings } from '../probe/questions.ts';
+import type { FailureClaim } from './claims.ts';
 import { fixedSuspicion, Suspicion, suspicionBounds } from './suspicion.ts';
 import type { MemberRecord } from './table.ts';
 
@@ -12,14 +12,18 @@ import type { MemberRecord } from './table.ts';
  */
 export class Suspicions {
   readonly #context: SwimContext;
-  readonly #questions: Questions;
+  readonly #suspectPings: SuspectPings;
   /** Acts on a death that nobody contradicts. */
-  readonly #declare: (now: Millis, claim: Accusation) => void;
+  readonly #declare: (now: Millis, claim: FailureClaim) => void;
   readonly #byName = new Map<string, Suspicion>();
 
-  constructor(context: SwimContext, questions: Questions, declare: (now: Millis, claim: Accusation) => void) {
+  constructor(
+    context: SwimContext,
+    suspectPings: SuspectPings,
+    declare: (now: Millis, claim: FailureClaim) => void,
+  ) {
     this.#context = context;
-    this.#questions = questions;
+    this.#suspectPings = suspectPings;
     this.#declare = declare;
   }
 
@@ -28,7 +32,7 @@ export class Suspicions {
   }
 
   /** Starts the clock of a member that is suspected from now on. */
-  begin(now: Millis, { name, from }: Accusation): void {
+  begin(now: Millis, { name, from }: FailureClaim): void {
     const { config, members } = this.#context;
     const bounds = suspicionBounds(config, members.size);
     const { dynamicSuspicion } = config.lifeguard;
@@ -38,7 +42,7 @@ export class Suspicions {
   }
 
   /** One more accuser may shorten the suspicion; false when it tells nothing new. */
-  confirm(now: Millis, { name, from }: Accusation): boolean {
+  confirm(now: Millis, { name, from }: FailureClaim): boolean {
     const suspicion = this.#byName.get(name);
     if (suspicion === undefined || !suspicion.confirm(from)) return false;
     this.#arm(name, suspicion.expiresAt, now);
@@ -48,21 +52,21 @@ export class Suspicions {
   /** Whether it lives is known: no clock runs any more, and no answer is awaited. Returns what the suspicion was. */
   forget(name: string, now: Millis): Pick<Death, 'confirmations' | 'tookMs'> | undefined {
     const suspicion = this.#byName.get(name);
-    this.#questions.drop(name);
+    this.#suspectPings.drop(name);
     if (suspicion === undefined) return undefined;
     this.#byName.delete(name);
     this.#context.deadlines.cancel(`suspicion:${name}`);
-    return { confirmations: suspicion.witnesses, tookMs: now - suspicion.startedAt };
+    return { confirmations: suspicion.confirmers, tookMs: now - suspicion.startedAt };
   }
 
   /** True once for each accuser of a suspected member, up to some. */
-  isNewWitness({ name, from }: Accusation): boolean {
-    return this.#byName.get(name)?.isNewWitness(from) === true;
+  isNewConfirmer({ name, from }: FailureClaim): boolean {
+    return this.#byName.get(name)?.isNewConfirmer(from) === true;
   }
 
   /** Asks a member whether a claim is true; its silence declares it dead. False when too many are being asked. */
-  question(now: Millis, { facts }: MemberRecord, claim: Accusation): boolean {
-    return this.#questions.ask(now, facts, claim, (at, { name, incarnation, from }, isAnswered) => {
+  pingSuspect(now: Millis, { facts }: MemberRecord, claim: FailureClaim): boolean {
+    return this.#suspectPings.ask(now, facts, claim, (at, { name, incarnation, from }, isAnswered) => {
       const suspicion = this.#byName.get(name);
       // It was told of the accusation and refutes it. Should the refutation not reach us, it is asked again.
       if (isAnswered) {
@@ -90,7 +94,7 @@ export class Suspicions {
     const known = members.get(name);
     if (known === undefined) return;
     const claim = { name, incarnation: known.incarnation, from: config.name };
-    if (!this.question(now, known, claim)) this.#expired(now, name);
+    if (!this.pingSuspect(now, known, claim)) this.#expired(now, name);
   }
 
   /** A suspicion's time is over (memberlist.md 4.5, fire). */
@@ -110,7 +114,7 @@ export class Suspicions {
       text: `Marking ${name} as failed, suspect timeout reached (${suspicion.confirmations} peer confirmations)`,
       fields: { node: name, confirmations: suspicion.confirmations },
     });
-    const { witnesses: confirmations, startedAt } = suspicion;
+    const { confirmers: confirmations, startedAt } = suspicion;
     const tookMs = now - startedAt;
     const death = { proof: 'timeout', by: config.name, confirmations, tookMs } as const;
     this.#declare(now, { name, incarnation: known.incarnation, from: config.name, death });

@@ -1,5 +1,5 @@
 import { mayBeIpText } from '../../base/address.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { NamedRows, widened } from '../../base/named-rows.ts';
 import { keepNewest } from '../../base/newest.ts';
@@ -32,7 +32,7 @@ export interface MemberView {
 /** Random draws per wanted member before a table is searched whole; a smaller one is searched at once (memberlist.md 4.1). */
 const DRAWS_PER_MEMBER = 3;
 /** Tombstones kept; one more removes the oldest. */
-export const BURIED_LIMIT = 128;
+export const MAX_TOMBSTONES = 128;
 
 /** True for the statuses an application counts as members. */
 export function isLive(member: SwimMember): boolean {
@@ -40,7 +40,7 @@ export function isLive(member: SwimMember): boolean {
 }
 
 /** Recently dead members still get gossip, so that a wrongly accused one learns of it. Members that left get none. */
-export function hearsGossip(member: SwimMember, config: SwimConfig, now: Millis): boolean {
+export function receivesGossip(member: SwimMember, config: SwimConfig, now: Millis): boolean {
   if (member.facts.name === config.name) return false;
   if (member.status === 'dead') return now - member.since <= config.gossipToTheDeadTimeMs;
   return member.status !== 'left';
@@ -55,12 +55,12 @@ export class MemberTable implements MemberView {
   /** Rows in probe order; as many as there are records count. */
   #order = new Uint32Array(0);
   /** Names whose record is a tombstone, the oldest first, and how long each is kept. */
-  readonly #buried = new Map<string, Millis>();
+  readonly #tombstones = new Map<string, Millis>();
   readonly #random: Random;
   readonly counts: Record<SwimStatus, number> = { alive: 0, suspect: 0, dead: 0, left: 0 };
   #probeIndex = 0;
   /** NaN before the first message. A field that always holds a number is changed in place, without an allocation. */
-  #heardAt: Millis = Number.NaN;
+  #lastReceivedAt: Millis = Number.NaN;
   #addressNames = 0;
   readonly #lifeChanged: (facts: MemberFacts) => void;
 
@@ -86,12 +86,12 @@ export class MemberTable implements MemberView {
   }
 
   get heardAt(): Millis | undefined {
-    return Number.isNaN(this.#heardAt) ? undefined : this.#heardAt;
+    return Number.isNaN(this.#lastReceivedAt) ? undefined : this.#lastReceivedAt;
   }
 
   /** A valid message from another node has come. */
-  heard(now: Millis): void {
-    this.#heardAt = now;
+  markReceived(now: Millis): void {
+    this.#lastReceivedAt = now;
   }
 
   /** False when no record's name can be the text of an IP address. */
@@ -99,8 +99,8 @@ export class MemberTable implements MemberView {
     return this.#addressNames > 0;
   }
 
-  get buriedLoad(): Load {
-    return { what: 'buried members', size: this.#buried.size, limit: BURIED_LIMIT };
+  get tombstoneUsage(): QueueUsage {
+    return { what: 'buried members', size: this.#tombstones.size, limit: MAX_TOMBSTONES };
   }
 
   get(name: string): MemberRecord | undefined {
@@ -123,7 +123,7 @@ export class MemberTable implements MemberView {
   }
 
   /** True when a live record holds these very facts, at this incarnation or a later one. */
-  hasHeard(facts: MemberFacts, incarnation: number): boolean {
+  hasFacts(facts: MemberFacts, incarnation: number): boolean {
     const { rows, incarnation: incarnations, status } = this.#columns;
     const row = rows.find(facts.name);
     if (row < 0 || rows.at(row) !== facts || isLater(incarnation, incarnations[row] as number)) return false;
@@ -167,7 +167,7 @@ export class MemberTable implements MemberView {
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#columns.since[record.row] = now;
     const lives = isLive(record);
-    if (lives) this.#buried.delete(record.facts.name);
+    if (lives) this.#tombstones.delete(record.facts.name);
     if (lived !== lives) this.#lifeChanged(record.facts);
   }
 
@@ -175,17 +175,17 @@ export class MemberTable implements MemberView {
    * Keeps the record of a member that is gone, as left, for `keepMs`. Claims of peers that still believe in it are then
    * stale. If the member does live, it hears from us that it left, and refutes. A live member is not touched.
    */
-  bury(now: Millis, facts: MemberFacts, incarnation: number, keepMs: Millis): void {
+  addTombstone(now: Millis, facts: MemberFacts, incarnation: number, keepMs: Millis): void {
     const record = this.get(facts.name) ?? this.insert(facts);
     if (isLive(record)) return;
     record.incarnation = laterOf(incarnation, record.incarnation);
     this.setStatus(record, 'left', now);
-    keepNewest(this.#buried, facts.name, now + keepMs, BURIED_LIMIT);
+    keepNewest(this.#tombstones, facts.name, now + keepMs, MAX_TOMBSTONES);
   }
 
   /** True while a tombstone of this name is kept. */
-  isBuried(name: string, now: Millis): boolean {
-    return (this.#buried.get(name) ?? Number.NEGATIVE_INFINITY) >= now;
+  hasTombstone(name: string, now: Millis): boolean {
+    return (this.#tombstones.get(name) ?? Number.NEGATIVE_INFINITY) >= now;
   }
 
   /**
@@ -237,12 +237,12 @@ export class MemberTable implements MemberView {
 
   /** Forgets dead and left records older than `keepDeadMs`, then shuffles what remains. */
   #purge(now: Millis, keepDeadMs: Millis): void {
-    for (const [name, until] of this.#buried) if (until < now) this.#buried.delete(name);
+    for (const [name, until] of this.#tombstones) if (until < now) this.#tombstones.delete(name);
     const total = this.size;
     let kept = 0;
     for (let i = 0; i < total; i += 1) {
       const record = this.#at(i);
-      if (isLive(record) || now - record.since <= keepDeadMs || this.#buried.has(record.facts.name)) {
+      if (isLive(record) || now - record.since <= keepDeadMs || this.#tombstones.has(record.facts.name)) {
         this.#order[kept] = record.row;
         kept += 1;
       } else {

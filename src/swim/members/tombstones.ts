@@ -5,7 +5,7 @@ import type { MemberFacts } from '../delegate.ts';
 import { encodeSuspect } from '../messages/messages.ts';
 import type { AliveClaim } from './claims.ts';
 import { isLater, laterOf } from './incarnation.ts';
-import { BURIED_LIMIT } from './table.ts';
+import { MAX_TOMBSTONES } from './table.ts';
 
 /** What was last known of a member that is gone. */
 export interface LastKnown {
@@ -32,10 +32,10 @@ export class Tombstones {
   }
 
   /** A live member is not touched; but once it dies and its record is forgotten, the tombstone counts. */
-  bury(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
+  addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
     const { members } = this.#context;
-    if (lastKnown !== undefined) members.bury(now, lastKnown.facts, lastKnown.incarnation, keepMs);
-    if (!members.isBuried(name, now)) keepNewest(this.#names, name, now + keepMs, BURIED_LIMIT);
+    if (lastKnown !== undefined) members.addTombstone(now, lastKnown.facts, lastKnown.incarnation, keepMs);
+    if (!members.hasTombstone(name, now)) keepNewest(this.#names, name, now + keepMs, MAX_TOMBSTONES);
   }
 
   /** True for a claim that may be older than the tombstone of its member. It must not be judged. */
@@ -48,8 +48,8 @@ export class Tombstones {
       if (until === undefined) return false;
       this.#names.delete(name);
       if (until < now) return false;
-      members.bury(now, facts, incarnation, until - now);
-    } else if (isLater(incarnation, known.incarnation) || !members.isBuried(name, now)) return false;
+      members.addTombstone(now, facts, incarnation, until - now);
+    } else if (isLater(incarnation, known.incarnation) || !members.hasTombstone(name, now)) return false;
     counters.add('drop:alive-buried');
     this.#broadcastSuspicion(now, name, laterOf(incarnation, known?.incarnation ?? 0));
     return true;
@@ -59,7 +59,7 @@ export class Tombstones {
     const { config, queue } = this.#context;
     const last = this.#suspected.get(name) ?? Number.NEGATIVE_INFINITY;
     if (now - last < config.suspicionMult * config.probeIntervalMs) return;
-    keepNewest(this.#suspected, name, now, BURIED_LIMIT);
+    keepNewest(this.#suspected, name, now, MAX_TOMBSTONES);
     queue.enqueue(encodeSuspect({ incarnation, node: name, from: config.name }), { name });
   }
 }

@@ -13,8 +13,8 @@ export const VERSION_BYTES = 6;
 const RELEASE_BYTES = 3;
 
 /** Oldest and newest memberlist protocol this code understands. */
-const PROTOCOL_MIN = 1;
-const PROTOCOL_MAX = 5;
+const MIN_PROTOCOL = 1;
+const MAX_PROTOCOL = 5;
 
 /**
  * The protocol our agents say they speak. Any from 1 to 5 would do, since nobody acts on it, and all of Serf's say 2. This one
@@ -28,7 +28,7 @@ export const FEATURE = { tcpPing: 3, nack: 4, crc: 5 } as const;
 /** Our own version bytes. */
 export function ownVersions({ release, protocolVersion, delegateVersion }: SwimConfig): Uint8Array {
   const current = release === undefined ? protocolVersion : OUR_PROTOCOL;
-  return Uint8Array.of(PROTOCOL_MIN, PROTOCOL_MAX, current, ...delegateVersion, ...(release ?? []));
+  return Uint8Array.of(MIN_PROTOCOL, MAX_PROTOCOL, current, ...delegateVersion, ...(release ?? []));
 }
 
 /** What is kept of a peer's version bytes. */
@@ -47,18 +47,18 @@ export function protocolMax(vsn: Uint8Array): number {
  * True for an agent like this one, false for Serf's and for our first release. Known of every member from the moment it
  * is known itself, whoever told of it.
  */
-export function isOurs(vsn: Uint8Array): boolean {
+export function isReeve(vsn: Uint8Array): boolean {
   return vsn.length >= VERSION_BYTES && vsn[2] === OUR_PROTOCOL;
 }
 
 /** The protocol a member speaks, for people and clients: the number our agents give is a mark, and they speak as Serf's do. */
-export function protocolSpoken(vsn: Uint8Array): number {
-  return isOurs(vsn) ? SWIM_DEFAULTS.protocolVersion : (vsn[2] ?? 0);
+export function protocolInUse(vsn: Uint8Array): number {
+  return isReeve(vsn) ? SWIM_DEFAULTS.protocolVersion : (vsn[2] ?? 0);
 }
 
 /** What an agent of ours is, such as `reeve 0.2.0`; without the release where only Serf's agents told of it so far. */
 export function agentText(vsn: Uint8Array): string | undefined {
-  if (!isOurs(vsn)) return undefined;
+  if (!isReeve(vsn)) return undefined;
   const [major, minor, patch] = [vsn[VERSION_BYTES], vsn[VERSION_BYTES + 1], vsn[VERSION_BYTES + 2]];
   return patch === undefined ? PROGRAM : `${PROGRAM} ${major}.${minor}.${patch}`;
 }
@@ -69,7 +69,7 @@ export function isSameVersion(claimed: Uint8Array, vsn: Uint8Array): boolean {
 }
 
 /** True for versions no node can have: a zero bound, or a minimum above the maximum (3.2 row 2). */
-export function isNonsenseVersion(vsn: Uint8Array): boolean {
+export function isInvalidVersion(vsn: Uint8Array): boolean {
   if (vsn.length < 3) return false;
   const [min = 0, max = 0] = vsn;
   return min === 0 || max === 0 || min > max;

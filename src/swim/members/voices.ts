@@ -9,21 +9,21 @@ const GRACE_MS = 3_000;
 /** How often the same member is told of. */
 const REPEAT_MS = 60_000;
 
-interface Voice {
+interface DeadSender {
   readonly name: string;
   /** When it first spoke after its death. */
   since: Millis;
-  toldAt: Millis;
+  reportedAt: Millis;
 }
 
 /**
  * Notices members that are held for dead and still send: they cannot hear us, or do not hear that they are accused. Kept only for
  * whoever explains our verdicts.
  */
-export class Voices {
+export class DeadSenders {
   readonly #context: SwimContext;
   /** By address. */
-  readonly #dead = new Map<string, Voice>();
+  readonly #dead = new Map<string, DeadSender>();
 
   constructor(context: SwimContext) {
     this.#context = context;
@@ -32,24 +32,24 @@ export class Voices {
   /** A member is held for dead. */
   died(name: string, address: Address): void {
     if (this.#context.onFinding === undefined) return;
-    const voice = { name, since: Number.NaN, toldAt: Number.NEGATIVE_INFINITY };
-    keepNewest(this.#dead, keyOf(address), voice, MAX_VOICES);
+    const sender = { name, since: Number.NaN, reportedAt: Number.NEGATIVE_INFINITY };
+    keepNewest(this.#dead, keyOf(address), sender, MAX_VOICES);
   }
 
   /** A datagram has come. */
-  heard(now: Millis, from: Address): void {
+  received(now: Millis, from: Address): void {
     if (this.#dead.size === 0) return;
     const key = keyOf(from);
-    const voice = this.#dead.get(key);
-    if (voice === undefined) return;
-    if (this.#context.members.get(voice.name)?.status !== 'dead') {
+    const sender = this.#dead.get(key);
+    if (sender === undefined) return;
+    if (this.#context.members.get(sender.name)?.status !== 'dead') {
       this.#dead.delete(key);
       return;
     }
-    if (Number.isNaN(voice.since)) voice.since = now;
-    if (now - voice.since < GRACE_MS || now - voice.toldAt < REPEAT_MS) return;
-    voice.toldAt = now;
-    this.#context.onFinding?.({ type: 'speaks', node: voice.name });
+    if (Number.isNaN(sender.since)) sender.since = now;
+    if (now - sender.since < GRACE_MS || now - sender.reportedAt < REPEAT_MS) return;
+    sender.reportedAt = now;
+    this.#context.onFinding?.({ type: 'speaks', node: sender.name });
   }
 }
 

@@ -1,7 +1,7 @@
 import { ipText, isIpText } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
 import { isAsciiName } from '../../base/name-hash.ts';
-import { encodeBriefly } from '../../wire/msgpack.ts';
+import { encodePooled } from '../../wire/msgpack.ts';
 import type { Ack, Ping } from './messages.ts';
 import * as general from './messages.ts';
 
@@ -25,7 +25,7 @@ const NIL = 0xc0;
 export function encodePing(ping: Ping): Uint8Array {
   const { seqNo, node, sourceAddr, sourcePort, sourceNode } = ping;
   if (sourceAddr.length === 0 || sourcePort === 0 || sourceNode === '') return general.encodePing(ping);
-  return encodeBriefly((to) => {
+  return encodePooled((to) => {
     to.byte(general.MessageType.ping);
     to.raw(PING.node);
     to.text(node);
@@ -42,7 +42,7 @@ export function encodePing(ping: Ping): Uint8Array {
 
 /** An ack, as `encodePing` makes a ping. */
 export function encodeAck({ seqNo, payload }: Ack): Uint8Array {
-  return encodeBriefly((to) => {
+  return encodePooled((to) => {
     to.byte(general.MessageType.ack);
     to.raw(ACK.payload);
     if (payload === null) to.nil();
@@ -53,7 +53,7 @@ export function encodeAck({ seqNo, payload }: Ack): Uint8Array {
 }
 
 /** What a ping asks for: an ack of this number to this address. */
-export interface Question {
+export interface AckRequest {
   readonly seqNo: number;
   readonly source: Address;
 }
@@ -62,7 +62,7 @@ export interface Question {
  * What a ping for `self`, or for anybody, asks for; undefined for every other form, which is for `decodePing`. `message`
  * begins with its type byte. `from` is the datagram's source; where the ping names the same address, it is returned as is.
  */
-export function questionOf(message: Uint8Array, from: Address, self: string): Question | undefined {
+export function ackRequestOf(message: Uint8Array, from: Address, self: string): AckRequest | undefined {
   at = 1;
   if (!take(message, PING.node)) return undefined;
   const nodeAt = takeText(message);

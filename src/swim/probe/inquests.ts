@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
-import { knockRole } from '../exchange/stream-roles.ts';
+import { tcpProbeRole } from '../exchange/stream-roles.ts';
 import type { Streams } from '../exchange/streams.ts';
 import { MANY_MISSING } from '../members/credibility.ts';
 import type { Membership } from '../members/membership.ts';
@@ -33,18 +33,18 @@ const RELAYS = 2;
 /** A relay answers after so many probe timeouts at the latest. */
 const ANSWER_TIMEOUTS = 1.25;
 /** So many relays have to say that they got no answer. Where fewer do, silence means little: the network loses too much. */
-const WITNESSES = 5;
+const REQUIRED_NACKS = 5;
 /** Where fewer of those we asked answer at all, we are cut off with a few others. */
-const WITNESS_SHARE = 0.5;
+const MIN_NACK_SHARE = 0.5;
 
-export interface InquestParts {
+export interface FastFailureParts {
   readonly membership: Membership;
   readonly acks: AckTable;
   readonly sender: Sender;
   readonly streams: Pick<Streams, 'open'>;
 }
 
-interface Inquest {
+interface FailureCheck {
   readonly target: MemberFacts;
   readonly incarnation: number;
   readonly seq: number;
@@ -66,23 +66,23 @@ interface Inquest {
  * - **Silent**: our probe has failed. If its host accepts no connection either, and others cannot reach the member, we need
  *   not wait for the end of its suspicion.
  */
-export class Inquests {
+export class FastFailureDetector {
   readonly #context: SwimContext;
-  readonly #parts: InquestParts;
-  readonly #open = new Map<string, Inquest>();
+  readonly #parts: FastFailureParts;
+  readonly #open = new Map<string, FailureCheck>();
 
-  constructor(context: SwimContext, parts: InquestParts) {
+  constructor(context: SwimContext, parts: FastFailureParts) {
     this.#context = context;
     this.#parts = parts;
   }
 
   /** A connection with the member's process has ended. */
   ended(now: Millis, name: string): void {
-    const inquest = this.#begin(now, name, true);
-    if (inquest === undefined) return;
-    this.#knock(inquest, now + this.#context.config.probeTimeoutMs, (at) => {
+    const check = this.#begin(now, name, true);
+    if (check === undefined) return;
+    this.#probeTcp(check, now + this.#context.config.probeTimeoutMs, (at) => {
       const { probeTimeoutMs } = this.#context.config;
-      this.#askUntil(at, inquest, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));
+      this.#askUntil(at, check, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));
     });
   }
 
@@ -91,27 +91,27 @@ export class Inquests {
     const { config, members } = this.#context;
     const suspect = members.get(name);
     if (!config.deaths.inquests || suspect?.status !== 'suspect' || this.#areManyMissing) return;
-    const inquest = this.#begin(now, name, false);
-    if (inquest === undefined) return;
+    const check = this.#begin(now, name, false);
+    if (check === undefined) return;
     const shortestMs = suspicionBounds(config, members.size).minMs;
     const graceMs = Math.max(GRACE_MS, GRACE_TIMEOUTS * config.probeTimeoutMs);
     const silenceMs = SILENCE_SHARE * shortestMs - LESS_PROBES * config.probeIntervalMs;
     const endsAt = Math.max(now + graceMs, suspect.since + silenceMs);
-    this.#knock(inquest, endsAt, () => undefined);
-    this.#askUntil(now, inquest, endsAt);
+    this.#probeTcp(check, endsAt, () => undefined);
+    this.#askUntil(now, check, endsAt);
   }
 
   /** An ack, straight or by a relay: the member lives. False when it is for no inquest. */
   ack(seq: number): boolean {
-    const inquest = this.#find(seq);
-    if (inquest !== undefined) this.#close(inquest);
-    return inquest !== undefined;
+    const check = this.#find(seq);
+    if (check !== undefined) this.#close(check);
+    return check !== undefined;
   }
 
   /** A relay could not reach the member either. */
   nack(seq: number): void {
-    const inquest = this.#find(seq);
-    if (inquest !== undefined) inquest.witnesses += 1;
+    const check = this.#find(seq);
+    if (check !== undefined) check.witnesses += 1;
   }
 
   /** So many are rather cut off than dead: then silence has all the time that a suspicion gives it. */
@@ -120,7 +120,7 @@ export class Inquests {
     return suspect >= SILENT_TOGETHER || suspect + dead >= MANY_MISSING;
   }
 
-  #begin(now: Millis, name: string, isGone: boolean): Inquest | undefined {
+  #begin(now: Millis, name: string, isGone: boolean): FailureCheck | undefined {
     const { members, counters } = this.#context;
     const member = members.get(name);
     const open = this.#open.get(name);
@@ -136,7 +136,7 @@ export class Inquests {
     }
     const { facts: target, incarnation } = member;
     const seq = this.#parts.acks.nextSeq();
-    const inquest = {
+    const check = {
       target,
       incarnation,
       seq,
@@ -147,67 +147,67 @@ export class Inquests {
       asked: 0,
       witnesses: 0,
     };
-    this.#open.set(name, inquest);
+    this.#open.set(name, check);
     counters.add(isGone ? 'inquests' : 'inquests:silent');
-    return inquest;
+    return check;
   }
 
-  #find(seq: number): Inquest | undefined {
-    for (const inquest of this.#open.values()) if (inquest.seq === seq) return inquest;
+  #find(seq: number): FailureCheck | undefined {
+    for (const check of this.#open.values()) if (check.seq === seq) return check;
     return undefined;
   }
 
   /** Connects to the member's port. Whoever accepts lives. For one that is gone only a refusal leads on. */
-  #knock(inquest: Inquest, until: Millis, refused: (now: Millis) => void): void {
-    const role = knockRole((now, answer) => {
-      if (this.#open.get(inquest.target.name) !== inquest) return;
+  #probeTcp(check: FailureCheck, until: Millis, refused: (now: Millis) => void): void {
+    const role = tcpProbeRole((now, answer) => {
+      if (this.#open.get(check.target.name) !== check) return;
       if (answer === 'refused') refused(now);
-      else if (answer === 'accepted' || inquest.isGone) this.#close(inquest);
+      else if (answer === 'accepted' || check.isGone) this.#close(check);
     });
-    this.#parts.streams.open(inquest.target.address, role, until);
+    this.#parts.streams.open(check.target.address, role, until);
   }
 
-  #askUntil(now: Millis, inquest: Inquest, endsAt: Millis): void {
-    inquest.endsAt = endsAt;
-    inquest.everyMs = (endsAt - now) / TRIES;
-    this.#ask(now, inquest);
+  #askUntil(now: Millis, check: FailureCheck, endsAt: Millis): void {
+    check.endsAt = endsAt;
+    check.everyMs = (endsAt - now) / TRIES;
+    this.#ask(now, check);
   }
 
   /** Pings the member, and has it pinged. */
-  #ask(now: Millis, inquest: Inquest): void {
+  #ask(now: Millis, check: FailureCheck): void {
     const { config, members, deadlines } = this.#context;
     const { sender } = this.#parts;
-    const { name, address, addr, port } = inquest.target;
-    const ping = pingFor(config, name, inquest.seq);
+    const { name, address, addr, port } = check.target;
+    const ping = pingFor(config, name, check.seq);
     sender.send(address, encodePing(ping));
-    const isTime = now + ANSWER_TIMEOUTS * config.probeTimeoutMs < inquest.endsAt;
+    const isTime = now + ANSWER_TIMEOUTS * config.probeTimeoutMs < check.endsAt;
     const relays = members.pick(isTime ? RELAYS : 0, ({ status, facts }) => {
       return status === 'alive' && facts.name !== config.name && facts.name !== name;
     });
     for (const { facts } of relays) {
-      inquest.asked += 1;
+      check.asked += 1;
       sender.send(facts.address, encodeIndirectPing({ ...ping, target: addr, port, nack: true }));
     }
-    const next = now + inquest.everyMs;
-    deadlines.set(`inquest:${name}`, Math.min(next, inquest.endsAt), (due) => {
-      if (due < inquest.endsAt) this.#ask(due, inquest);
-      else if (inquest.isGone)
-        this.#knock(inquest, due + config.probeTimeoutMs, (at) => this.#judge(at, inquest));
-      else this.#judge(due, inquest);
+    const next = now + check.everyMs;
+    deadlines.set(`inquest:${name}`, Math.min(next, check.endsAt), (due) => {
+      if (due < check.endsAt) this.#ask(due, check);
+      else if (check.isGone)
+        this.#probeTcp(check, due + config.probeTimeoutMs, (at) => this.#decide(at, check));
+      else this.#decide(due, check);
     });
   }
 
-  #judge(now: Millis, inquest: Inquest): void {
+  #decide(now: Millis, check: FailureCheck): void {
     const { config, members, rings, counters, trace } = this.#context;
-    const { target, incarnation, startedAt, isGone, asked, witnesses } = inquest;
+    const { target, incarnation, startedAt, isGone, asked, witnesses } = check;
     const { name } = target;
-    this.#close(inquest);
+    this.#close(check);
     const member = members.get(name);
     if (member === undefined || !isLive(member) || member.incarnation !== incarnation) return;
     // Where there is nobody else to ask, a refusal is proof enough and silence is none.
-    const isConfirmed = witnesses >= WITNESSES || (isGone && asked === 0);
-    const isDoubtful = this.#areManyMissing || witnesses < WITNESS_SHARE * asked;
-    if (!isConfirmed || (!isGone && isDoubtful)) {
+    const isConfirmed = witnesses >= REQUIRED_NACKS || (isGone && asked === 0);
+    const isUnreliable = this.#areManyMissing || witnesses < MIN_NACK_SHARE * asked;
+    if (!isConfirmed || (!isGone && isUnreliable)) {
       counters.add('inquests:unconfirmed');
       return;
     }
@@ -231,7 +231,7 @@ export class Inquests {
     }
   }
 
-  #close({ target: { name } }: Inquest): void {
+  #close({ target: { name } }: FailureCheck): void {
     if (this.#open.delete(name)) this.#context.deadlines.cancel(`inquest:${name}`);
   }
 }

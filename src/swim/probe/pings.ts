@@ -1,12 +1,12 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Deadline, Deadlines } from '../../base/deadlines.ts';
-import type { Load } from '../../base/load.ts';
+import type { QueueUsage } from '../../base/load.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { SwimConfig } from '../config.ts';
 import type { SwimContext } from '../context.ts';
 import { decodePing, encodeNack, type IndirectPing, type Ping } from '../messages/messages.ts';
-import { encodeAck, encodePing, questionOf } from '../messages/ping-codec.ts';
+import { ackRequestOf, encodeAck, encodePing } from '../messages/ping-codec.ts';
 import type { Sender } from '../sender.ts';
 /** Answers pings, and pings on another's behalf (memberlist.md 4.4). */
 export class PingResponder {
@@ -24,7 +24,7 @@ export class PingResponder {
 
   /** A ping, type byte first. Throws WireError. */
   ping(from: Address, message: Uint8Array): void {
-    const question = questionOf(message, from, this.#context.config.name);
+    const question = ackRequestOf(message, from, this.#context.config.name);
     if (question === undefined) this.#pingInFull(from, decodePing(message.subarray(1)));
     else this.#answer(question.source, question.seqNo);
   }
@@ -131,7 +131,7 @@ export class AckTable {
     this.#counters = counters;
   }
 
-  get load(): Load {
+  get load(): QueueUsage {
     return { what: 'relayed pings', size: this.#relayed.size, limit: MAX_RELAYED };
   }
 
@@ -163,7 +163,7 @@ export class AckTable {
 }
 
 /** Unanswered pings remembered. One more replaces the oldest, whose answer is then ignored. */
-export const CONTACTS_LIMIT = 1_024;
+export const MAX_CONTACTS = 1_024;
 /** Whoever needs longer for an answer cannot be talked to. */
 const CONTACT_MS = 10_000;
 
@@ -186,8 +186,8 @@ export class Contacts {
     this.#sender = sender;
   }
 
-  get load(): Load {
-    return { what: 'unanswered contacts', size: this.#waiting.size, limit: CONTACTS_LIMIT };
+  get load(): QueueUsage {
+    return { what: 'unanswered contacts', size: this.#waiting.size, limit: MAX_CONTACTS };
   }
 
   ping(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void {
@@ -195,7 +195,7 @@ export class Contacts {
     this.#waiting.set(seq, answered);
     this.#deadlines.set(`contact:${seq}`, now + CONTACT_MS, () => this.#waiting.delete(seq));
     const oldest = this.#waiting.keys().next();
-    if (this.#waiting.size > CONTACTS_LIMIT && oldest.done !== true) this.#forget(oldest.value);
+    if (this.#waiting.size > MAX_CONTACTS && oldest.done !== true) this.#forget(oldest.value);
     this.#sender.send(to, encodePing(pingFor(this.#config, name, seq)));
   }
 

@@ -19,7 +19,7 @@ export interface ProberParts {
   readonly openPingStream: (target: MemberFacts, seq: number, until: Millis) => StreamId;
   readonly abandonStream: (id: StreamId) => void;
   /** A probe interval has passed. */
-  readonly turned: (now: Millis) => void;
+  readonly onInterval: (now: Millis) => void;
   /** A member has not answered, and is suspected. */
   readonly failed: (now: Millis, name: string) => void;
 }
@@ -49,7 +49,7 @@ interface Probe {
 export type Detour = 'others' | 'tcp';
 
 /** Where there are more, the way is broken between two sites, and nobody goes by single members. */
-const DETOURS_LIMIT = 1_024;
+const MAX_DETOURS = 1_024;
 
 /**
  * SWIM's failure detector with Lifeguard's health-aware probing: ping, then indirect pings and a ping over a stream,
@@ -63,15 +63,15 @@ export class Prober {
   readonly #deadlines: Readonly<Record<'probe' | 'late' | 'over', DeadlineSlot>>;
   readonly #succeeded: Tally;
   #probe: Probe | undefined;
-  #turnMissed = false;
-  #turnAt: Millis = 0;
+  #intervalMissed = false;
+  #intervalAt: Millis = 0;
 
   constructor(context: SwimContext, parts: ProberParts) {
     const { deadlines, counters } = context;
     this.#context = context;
     this.#parts = parts;
     this.#deadlines = {
-      probe: deadlines.slot((now) => this.#turn(now)),
+      probe: deadlines.slot((now) => this.#onInterval(now)),
       late: deadlines.slot(() => this.#ackLate()),
       over: deadlines.slot((now) => this.#over(now)),
     };
@@ -81,21 +81,21 @@ export class Prober {
   start(now: Millis): void {
     const { config, random } = this.#context;
     if (config.probeIntervalMs <= 0) return;
-    this.#turnAt = now + config.probeIntervalMs * (1 - random.float());
-    this.#deadlines.probe.set(this.#turnAt);
+    this.#intervalAt = now + config.probeIntervalMs * (1 - random.float());
+    this.#deadlines.probe.set(this.#intervalAt);
   }
 
   /** The probe interval is over: probe the next member, unless a slow probe still runs. */
-  #turn(now: Millis): void {
+  #onInterval(now: Millis): void {
     const { config } = this.#context;
-    if (now >= this.#turnAt) {
-      const next = this.#turnAt + config.probeIntervalMs;
-      this.#turnAt = next > now ? next : now + config.probeIntervalMs;
+    if (now >= this.#intervalAt) {
+      const next = this.#intervalAt + config.probeIntervalMs;
+      this.#intervalAt = next > now ? next : now + config.probeIntervalMs;
     }
-    this.#deadlines.probe.set(this.#turnAt);
-    this.#parts.turned(now);
+    this.#deadlines.probe.set(this.#intervalAt);
+    this.#parts.onInterval(now);
     if (this.#probe === undefined) this.#probeNext(now);
-    else this.#turnMissed = true;
+    else this.#intervalMissed = true;
   }
 
   /** ProbeTimeout is over without an ack: ask others, and try a stream. */
@@ -226,7 +226,7 @@ export class Prober {
   #probeNext(now: Millis): void {
     const { config, members, awareness, counters } = this.#context;
     const { acks, sender } = this.#parts;
-    this.#turnMissed = false;
+    this.#intervalMissed = false;
     const record = members.nextProbe(config.name, now, config.gossipToTheDeadTimeMs);
     if (record === undefined) return;
     const seq = acks.nextSeq();
@@ -263,7 +263,7 @@ export class Prober {
   #succeed(now: Millis, probe: Probe, detour: Detour = 'others'): void {
     const { name } = probe.target;
     if (!probe.indirect) this.detours.delete(name);
-    else if (this.detours.size < DETOURS_LIMIT) this.detours.set(name, detour);
+    else if (this.detours.size < MAX_DETOURS) this.detours.set(name, detour);
     if (!probe.sendFailed) this.#context.awareness.apply(-1);
     this.#succeeded.add();
     this.#finish(now, probe);
@@ -276,6 +276,6 @@ export class Prober {
     deadlines.late.cancel();
     deadlines.over.cancel();
     if (probe.stream !== undefined) this.#parts.abandonStream(probe.stream);
-    if (this.#turnMissed) deadlines.probe.set(now);
+    if (this.#intervalMissed) deadlines.probe.set(now);
   }
 }

@@ -3,24 +3,24 @@ import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 import type { SwimMember } from '../delegate.ts';
 import { MAX_NAME_LENGTH } from '../members/admission.ts';
-import type { Accusation, AliveClaim } from '../members/claims.ts';
+import type { AliveClaim, FailureClaim } from '../members/claims.ts';
 import { isLater, laterOf } from '../members/incarnation.ts';
-import { isOurs } from '../members/versions.ts';
+import { isReeve } from '../members/versions.ts';
 import { encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
-import type { Questions } from './questions.ts';
+import type { SuspectPings } from './questions.ts';
 
 /** How many of those that were cut off tell the same member, on average. */
-const TELLERS = 5;
+const NOTIFIERS = 5;
 /** After so many probe intervals the gossip about a death has run out. */
 const SPREAD_PROBES = 2;
 /** With so many dead, and such a share of all members, gossip loses enough to miss somebody. */
 const MANY_DEAD = 3;
 const DEAD_SHARE = 1 / 8;
 /** Leaves that are remembered; the one that was told of longest ago gives way. */
-const LEAVES_LIMIT = 1_024;
+const MAX_LEAVES = 1_024;
 /** So many members would tell one of its old leave, if all were ours and knew of it. */
-const LEAVE_TELLERS = 32;
+const LEAVE_NOTIFIERS = 32;
 
 interface Leave {
   readonly incarnation: number;
@@ -32,20 +32,20 @@ interface Leave {
  * Says again that a member is gone, where somebody may have missed it: the member itself, which may well live, or others.
  * A reminder is always a suspicion, so that a member that lives has time to object (memberlist.md 4.10).
  */
-export class Reminders {
+export class SuspicionRepeater {
   readonly #context: SwimContext;
-  readonly #questions: Questions;
+  readonly #suspectPings: SuspectPings;
   readonly #sender: Sender;
   /** Members that have died suddenly since the last reminder. */
   readonly #sudden = new Set<string>();
   /** By name. They outlast the records of the table. */
   readonly #leaves = new Map<string, Leave>();
   /** When all of the dead were told last. */
-  #toldAt = Number.NEGATIVE_INFINITY;
+  #notifiedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(context: SwimContext, questions: Questions, sender: Sender) {
+  constructor(context: SwimContext, suspectPings: SuspectPings, sender: Sender) {
     this.#context = context;
-    this.#questions = questions;
+    this.#suspectPings = suspectPings;
     this.#sender = sender;
   }
 
@@ -53,19 +53,19 @@ export class Reminders {
    * Tells a member that it is gone for us. One that has started again counts its incarnations from 1, and if it joined
    * through somebody who never knew it, nothing else tells it that everybody takes its claims for stale.
    */
-  tell(now: Millis, { facts, incarnation }: Pick<SwimMember, 'facts' | 'incarnation'>): void {
+  notify(now: Millis, { facts, incarnation }: Pick<SwimMember, 'facts' | 'incarnation'>): void {
     const { config } = this.#context;
     if (!config.deaths.asksBack || facts.name === config.name) return;
-    this.#questions.ask(now, facts, { name: facts.name, incarnation, from: config.name }, () => undefined);
+    this.#suspectPings.ask(now, facts, { name: facts.name, incarnation, from: config.name }, () => undefined);
   }
 
   /** Somebody says that a member has left, whether we know it or not. */
-  left({ name, incarnation }: Accusation): void {
+  left({ name, incarnation }: FailureClaim): void {
     const { config } = this.#context;
     if (!config.deaths.asksBack || name === config.name || name.length > MAX_NAME_LENGTH) return;
     const last = laterOf(incarnation, this.#leaves.get(name)?.incarnation ?? incarnation);
     const leave = { incarnation: last, refutedBy: Number.NEGATIVE_INFINITY };
-    keepNewest(this.#leaves, name, leave, LEAVES_LIMIT);
+    keepNewest(this.#leaves, name, leave, MAX_LEAVES);
   }
 
   /**
@@ -77,14 +77,14 @@ export class Reminders {
     const leave = this.#leaves.get(facts.name);
     if (leave === undefined || isLater(incarnation, leave.incarnation)) return;
     const isSerf = ({ facts: { name, vsn } }: SwimMember): boolean =>
-      name !== facts.name && name !== config.name && !isOurs(vsn);
-    if (random.float() * members.liveCount >= LEAVE_TELLERS || ![...members.values()].some(isSerf)) return;
+      name !== facts.name && name !== config.name && !isReeve(vsn);
+    if (random.float() * members.liveCount >= LEAVE_NOTIFIERS || ![...members.values()].some(isSerf)) return;
     leave.refutedBy = now + SPREAD_PROBES * config.probeIntervalMs;
-    this.tell(now, { facts, incarnation: leave.incarnation });
+    this.notify(now, { facts, incarnation: leave.incarnation });
   }
 
   /** True for an old leave whose refutation is on its way: an agent of Serf sends that with its next rounds only. */
-  isBeingRefuted(now: Millis, { name, incarnation }: Accusation): boolean {
+  isBeingRefuted(now: Millis, { name, incarnation }: FailureClaim): boolean {
     const leave = this.#leaves.get(name);
     return leave !== undefined && now < leave.refutedBy && !isLater(incarnation, leave.incarnation);
   }
@@ -93,13 +93,13 @@ export class Reminders {
    * One of the dead is back while we are cut off, so the others live too. A few of us tell each, so that all refute now and not
    * when somebody finds them again.
    */
-  tellTheDead(now: Millis, except: string): void {
+  notifyDeadMembers(now: Millis, except: string): void {
     const { config, members, random } = this.#context;
-    if (now < this.#toldAt + config.probeIntervalMs) return;
-    this.#toldAt = now;
+    if (now < this.#notifiedAt + config.probeIntervalMs) return;
+    this.#notifiedAt = now;
     for (const member of members.values()) {
       if (member.status !== 'dead' || member.facts.name === except) continue;
-      if (random.float() * members.liveCount < TELLERS) this.tell(now, member);
+      if (random.float() * members.liveCount < NOTIFIERS) this.notify(now, member);
     }
   }
 
@@ -111,12 +111,14 @@ export class Reminders {
     const { config, deadlines } = this.#context;
     if (!config.deaths.inquests) return;
     if (this.#sudden.size === 0)
-      deadlines.set('reminders', now + SPREAD_PROBES * config.probeIntervalMs, () => this.#tellSuccessors());
+      deadlines.set('reminders', now + SPREAD_PROBES * config.probeIntervalMs, () =>
+        this.#notifySuccessors(),
+      );
     this.#sudden.add(name);
   }
 
   /** Everybody is the successor of three others: enough accusers for the shortest suspicion. */
-  #tellSuccessors(): void {
+  #notifySuccessors(): void {
     const { config, members, rings } = this.#context;
     const names = [...this.#sudden];
     this.#sudden.clear();

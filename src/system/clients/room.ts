@@ -16,7 +16,7 @@ const MAX_UNREAD_BYTES = 128 * 1024 * 1024;
 export type DropReason = 'newest' | 'idle' | 'unread';
 
 /** One connection to a server. */
-export interface RoomClient {
+export interface LimitedClient {
   readonly socket: Socket;
   /** The user at the other end, where that can be known; asked only when it matters, because that takes a while. */
   readonly user: () => Promise<number | undefined>;
@@ -25,12 +25,12 @@ export interface RoomClient {
 }
 
 /** The clients that are connected. */
-export class ClientRoom<C extends RoomClient> {
+export class ConnectionLimiter<C extends LimitedClient> {
   readonly #clients = new Set<C>();
   readonly #limit: number;
   readonly #maxUnreadBytes: number;
   readonly #drop: (client: C, why: DropReason) => void;
-  #isMakingRoom = false;
+  #isEvicting = false;
 
   /** @param drop disconnects a client that has no room any more */
   constructor(
@@ -48,7 +48,7 @@ export class ClientRoom<C extends RoomClient> {
   }
 
   /** True when so many come at once that they are to be refused unseen. */
-  get isOverrun(): boolean {
+  get isOverloaded(): boolean {
     return this.#clients.size >= ADMITTED_TIMES * this.#limit;
   }
 
@@ -58,7 +58,7 @@ export class ClientRoom<C extends RoomClient> {
 
   add(client: C): void {
     this.#clients.add(client);
-    if (this.#clients.size > this.#limit) void this.#makeRoom();
+    if (this.#clients.size > this.#limit) void this.#evict();
   }
 
   delete(client: C): void {
@@ -66,22 +66,22 @@ export class ClientRoom<C extends RoomClient> {
   }
 
   /** To be called before a client is sent more. Disconnects those that leave most unread, while it is too much. */
-  relieve(): void {
+  dropSlowClients(): void {
     let unread = 0;
     for (const { socket } of this.#clients) unread += socket.writableLength;
     while (unread > this.#maxUnreadBytes) {
-      const [most] = [...this.#clients].sort((a, b) => b.socket.writableLength - a.socket.writableLength);
-      if (most === undefined) return;
-      unread -= most.socket.writableLength;
-      this.#clients.delete(most);
-      this.#drop(most, 'unread');
+      const [slowest] = [...this.#clients].sort((a, b) => b.socket.writableLength - a.socket.writableLength);
+      if (slowest === undefined) return;
+      unread -= slowest.socket.writableLength;
+      this.#clients.delete(slowest);
+      this.#drop(slowest, 'unread');
     }
   }
 
   /** Disconnects the clients above the limit. Who they are is looked up only now, because that takes a while. */
-  async #makeRoom(): Promise<void> {
-    if (this.#isMakingRoom) return;
-    this.#isMakingRoom = true;
+  async #evict(): Promise<void> {
+    if (this.#isEvicting) return;
+    this.#isEvicting = true;
     while (this.#clients.size > this.#limit) {
       const clients = [...this.#clients];
       const counted = await Promise.all(clients.map(counting));
@@ -91,11 +91,11 @@ export class ClientRoom<C extends RoomClient> {
         this.#drop(client, client === clients.at(-1) ? 'newest' : 'idle');
       }
     }
-    this.#isMakingRoom = false;
+    this.#isEvicting = false;
   }
 }
 
-async function counting<C extends RoomClient>(client: C): Promise<CountedClient & { readonly client: C }> {
+async function counting<C extends LimitedClient>(client: C): Promise<CountedClient & { readonly client: C }> {
   const user = await client.user();
   const owner = user === undefined ? (client.socket.remoteAddress ?? '') : String(user);
   return { client, owner, isTrusted: isOurs(user), idleSince: client.idleSince };
@@ -124,8 +124,8 @@ export function surplus<C extends CountedClient>(clients: readonly C[], limit: n
   const left = new Set(clients);
   const chosen: C[] = [];
   while (left.size > limit) {
-    const strangers = [...left].filter(({ isTrusted }) => !isTrusted);
-    const next = nextToGo(strangers.length > 0 ? strangers : [...left]);
+    const untrusted = [...left].filter(({ isTrusted }) => !isTrusted);
+    const next = nextToEvict(untrusted.length > 0 ? untrusted : [...left]);
     if (next === undefined) break;
     left.delete(next);
     chosen.push(next);
@@ -133,18 +133,18 @@ export function surplus<C extends CountedClient>(clients: readonly C[], limit: n
   return chosen;
 }
 
-function nextToGo<C extends CountedClient>(clients: readonly C[]): C | undefined {
+function nextToEvict<C extends CountedClient>(clients: readonly C[]): C | undefined {
   const owned = new Map<string, C[]>();
   for (const client of clients) {
     const others = owned.get(client.owner);
     if (others === undefined) owned.set(client.owner, [client]);
     else others.push(client);
   }
-  let most: readonly C[] = [];
-  for (const held of owned.values()) if (held.length > most.length) most = held;
+  let slowest: readonly C[] = [];
+  for (const held of owned.values()) if (held.length > slowest.length) slowest = held;
   let idlest: C | undefined;
-  for (const client of most) {
+  for (const client of slowest) {
     if ((client.idleSince ?? Infinity) < (idlest?.idleSince ?? Infinity)) idlest = client;
   }
-  return idlest ?? most.at(-1);
+  return idlest ?? slowest.at(-1);
 }

@@ -20,7 +20,7 @@ const CONNECTING = '02';
 const NOBODY = 65_534;
 
 /** Readings until two agree; a busy table may lose a row while it is read. */
-const MOST_READINGS = 5;
+const MAX_READINGS = 5;
 
 /**
  * The numeric user that owns the other end of a connection. Undefined where nobody can tell: the peer is another host, it
@@ -32,7 +32,7 @@ export async function peerUser(socket: Socket): Promise<number | undefined> {
   const ends = [endText(remoteAddress, remotePort), endText(localAddress, localPort)] as const;
   // A socket that is being closed shows root for a moment. It never comes back, so two equal readings are true.
   let before = await readOwner(ends);
-  for (let reading = 1; reading < MOST_READINGS; reading += 1) {
+  for (let reading = 1; reading < MAX_READINGS; reading += 1) {
     const now = await readOwner(ends);
     if (now === before) return now === NOBODY && !(await knowsEveryUser()) ? undefined : now;
     before = now;

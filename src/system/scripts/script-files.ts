@@ -46,7 +46,7 @@ export function foreignWriters(argv: readonly string[], directory = '.', user?: 
 
 function writersOf(argv: readonly string[], directory: string, user?: number): readonly Writers[] {
   if (process.getuid?.() !== 0) return [];
-  return filesRun(argv).flatMap((file) => writersOfFile(wholePath(directory, file), user) ?? []);
+  return filesRun(argv).flatMap((file) => writersOfFile(absolutePath(directory, file), user) ?? []);
 }
 
 /** The program, and the script that it reads, as far as a path names them. */
@@ -67,7 +67,7 @@ function filesOfWords(words: readonly string[]): readonly string[] {
 }
 
 /** The whole path of a file; as it is where the working directory has been removed. */
-function wholePath(directory: string, file: string): string {
+function absolutePath(directory: string, file: string): string {
   try {
     return resolve(directory, file);
   } catch {
@@ -87,7 +87,7 @@ const writersOfFile = remembered((path: string, user: number | undefined): Write
 });
 
 /** More files than handlers name; with more of them all are looked at anew. */
-const MOST_REMEMBERED = 256;
+const MAX_CACHED_FILES = 256;
 
 /** Works out what follows from a text alone, once for each. */
 function known<T>(read: (text: string) => T): (text: string) => T {
@@ -95,7 +95,7 @@ function known<T>(read: (text: string) => T): (text: string) => T {
   return (text) => {
     const before = answers.get(text);
     if (before !== undefined) return before;
-    if (answers.size >= MOST_REMEMBERED) answers.clear();
+    if (answers.size >= MAX_CACHED_FILES) answers.clear();
     const answer = read(text);
     answers.set(text, answer);
     return answer;
@@ -104,7 +104,7 @@ function known<T>(read: (text: string) => T): (text: string) => T {
 
 /** Answers as before while neither the file nor what its directory holds has changed; undefined for no file. */
 function remembered<T>(
-  look: (path: string, user?: number) => T,
+  inspect: (path: string, user?: number) => T,
 ): (path: string, user?: number) => T | undefined {
   const answers = new Map<string, { readonly state: string; readonly answer: T }>();
   return (path, user) => {
@@ -114,8 +114,8 @@ function remembered<T>(
     const state = `${user} ${stateOf(file)} ${stateOf(folder)}`;
     const before = answers.get(path);
     if (before?.state === state) return before.answer;
-    if (answers.size >= MOST_REMEMBERED) answers.clear();
-    const answer = look(path, user);
+    if (answers.size >= MAX_CACHED_FILES) answers.clear();
+    const answer = inspect(path, user);
     answers.set(path, { state, answer });
     return answer;
   };

@@ -19,7 +19,7 @@ const RUN_BITS = 0o111;
 const NOT_RUN = [126, 127];
 
 /** What is wrong with a file that should be run, in a sentence that ends with what to do; undefined where nothing is seen. */
-export function scriptMistake(file: string, search: ProgramSearch = {}): string | undefined {
+export function diagnoseScript(file: string, search: ProgramSearch = {}): string | undefined {
   const found = find(file, search);
   if (found === undefined) return undefined;
   const { path, stats } = found;
@@ -32,13 +32,13 @@ export function scriptMistake(file: string, search: ProgramSearch = {}): string 
  * The same for a shell's command line that failed: the mistake is in one of the files it names. Without the right to run
  * a file is only to blame where the shell says that it could not run one.
  */
-export function commandMistake(line: string, code: number, search: ProgramSearch = {}): string | undefined {
+export function diagnoseCommand(line: string, code: number, search: ProgramSearch = {}): string | undefined {
   if (code === 0) return undefined;
   for (const word of wordsOf(line)) {
     const found = word.includes('/') ? find(word, search) : undefined;
     if (!found?.stats.isFile()) continue;
-    const mistake = NOT_RUN.includes(code) ? scriptMistake(word, search) : lineEnds(found.path);
-    if (mistake !== undefined) return mistake;
+    const problem = NOT_RUN.includes(code) ? diagnoseScript(word, search) : lineEnds(found.path);
+    if (problem !== undefined) return problem;
   }
   return undefined;
 }

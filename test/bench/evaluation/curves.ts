@@ -56,7 +56,7 @@ export function runCurve(job: Curve): CurveResult {
   const random = seededRandom(job.seed, 'schedule');
   const load = measureLoad(cluster);
   const firstPingMs = detections(cluster, job.stops, random);
-  world.weather.loss = job.loss;
+  world.conditions.loss = job.loss;
   const heard = Array.from({ length: job.events }, (_, i) => {
     return propagation(cluster, nodes[random.below(nodes.length)] as SimNode, `evaluation-${i}`);
   });

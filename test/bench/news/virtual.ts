@@ -57,7 +57,7 @@ export interface StreamFigures {
 function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0 }: Omit<NewsRun, 'events'>) {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
-  Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
+  Object.assign(world.conditions, { latencyMs: 0.2, tailMs: 0.3 });
   const swim = { enableCompression: false, pushPullIntervalMs: 0, newsAtOnce };
   const nodes = formConverged(cluster, n, (i) => ({
     snapshot: false,
@@ -73,7 +73,7 @@ function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0 }: Omit<NewsRun, '
 export function measureStream(run: StreamRun): StreamFigures {
   const { nodes: n, perSecond, seconds, loss, senders = 1 } = run;
   const { cluster, world, nodes, idle } = quietCluster(run);
-  world.weather.loss = loss;
+  world.conditions.loss = loss;
   const sent = new Map<string, { readonly at: number; readonly by: SimNode }>();
   const each: number[] = [];
   cluster.watch({
@@ -104,7 +104,7 @@ export function measureStream(run: StreamRun): StreamFigures {
 export function measureNews(run: NewsRun): NewsFigures {
   const { nodes: n, events, loss, seed } = run;
   const { cluster, world, nodes, idle } = quietCluster(run);
-  world.weather.loss = loss;
+  world.conditions.loss = loss;
   const random = seededRandom(seed, 'schedule');
   const each: number[] = [];
   const last: number[] = [];

@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { WireError } from '../../../src/base/errors.ts';
 import { Session } from '../../../src/rpc/server/session.ts';
-import { Turns } from '../../../src/rpc/server/turns.ts';
+import { UnprivilegedThrottle } from '../../../src/rpc/server/turns.ts';
 import { fieldsOf, integerField, textField, textMapField, textsField } from '../../../src/rpc/wire/fields.ts';
 import { CLIENT_LIMITS, FrameReader } from '../../../src/rpc/wire/framing.ts';
 import { FakeBackend } from '../../unit/rpc/fake-backend.ts';
@@ -63,7 +63,7 @@ function socketOf(input: Uint8Array): Socket {
 
 async function session(input: Uint8Array): Promise<void> {
   const one = new Session({
-    turns: new Turns(),
+    turns: new UnprivilegedThrottle(),
     socket: socketOf(input),
     name: 'fuzz',
     backend: new FakeBackend(),

@@ -10,7 +10,7 @@ import { decodeDns } from '../../../src/agent/search/mdns/dns.ts';
 import { readKeyringFile } from '../../../src/agent/system/keyring-file.ts';
 import { decodeBase64, encodeBase64 } from '../../../src/base/base64.ts';
 import { formatDuration, parseDuration } from '../../../src/base/duration.ts';
-import { parseFlags, splitLine, yargsWords } from '../../../src/cli/argv.ts';
+import { parseFlags, splitLine, yargsArgs } from '../../../src/cli/argv.ts';
 import { command as queryCommand } from '../../../src/cli/commands/query/query.ts';
 import { runFlags } from '../../../src/cli/commands/run.ts';
 import { command as simCommand } from '../../../src/cli/commands/sim/sim.ts';
@@ -162,7 +162,7 @@ export const TEXT_TARGETS: readonly Target[] = [
         [queryCommand.builder, false],
         [simCommand.builder, true],
       ] as const) {
-        refusable(() => parseFlags(yargsWords(splitLine(words, table, mixed), table), table));
+        refusable(() => parseFlags(yargsArgs(splitLine(words, table, mixed), table), table));
       }
     },
   },

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../src/base/machine.ts';
-import { SEEK_SLICE_MS } from '../../../src/serf/search/reconnect.ts';
-import { SEEK_EVERY_MS } from '../../../src/serf/search/wanted.ts';
+import { PING_TICK_MS } from '../../../src/serf/search/reconnect.ts';
+import { RECONNECT_PING_INTERVAL_MS } from '../../../src/serf/search/wanted.ts';
 import type { SwimProfile } from '../../../src/swim/config.ts';
 import { suspicionBounds } from '../../../src/swim/members/suspicion.ts';
 import { pushPullScale } from '../../../src/swim/scaling.ts';
@@ -39,7 +39,7 @@ export function convergenceBound(profile: SwimProfile, reclaimMs: Millis, n: num
   const intervals = 2 + Math.max(1, 32 - Math.clz32(n));
   return {
     streamsOver: 3 * profile.tcpTimeoutMs,
-    found: 2 * (SEEK_EVERY_MS + SEEK_SLICE_MS) + 2 * RETRY_JOIN_MS + profile.tcpTimeoutMs,
+    found: 2 * (RECONNECT_PING_INTERVAL_MS + PING_TICK_MS) + 2 * RETRY_JOIN_MS + profile.tcpTimeoutMs,
     probed: (2 * n - 1) * profile.probeIntervalMs * profile.awarenessMaxMultiplier,
     condemned: 2 * maxMs,
     reclaimed: reclaimMs,

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../src/base/machine.ts';
 import { type Random, seededRandom, shuffle } from '../../../src/base/random.ts';
-import type { Weather } from '../../../src/sim/world/network/weather.ts';
+import type { NetworkConditions } from '../../../src/sim/world/network/weather.ts';
 import type { Action, Finale, Scenario, Step } from './scenario.ts';
 
 /** How long chaos lasts at least and at most: several probe cycles, a few suspicions, one or two push/pulls. */
@@ -157,8 +157,8 @@ function operatorAction(
   }
 }
 
-function weatherOf({ random, encrypted }: Draft): Partial<Weather> {
-  const weather: Partial<Weather> = {};
+function weatherOf({ random, encrypted }: Draft): Partial<NetworkConditions> {
+  const weather: Partial<NetworkConditions> = {};
   const maybe = (probability: number): boolean => random.float() < probability;
   if (maybe(0.6)) weather.loss = 0.5 * random.float() * random.float();
   if (maybe(0.5)) weather.tailMs = 300 * random.float() * random.float();

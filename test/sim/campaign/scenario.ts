@@ -1,12 +1,12 @@
 import type { Millis } from '../../../src/base/machine.ts';
-import type { DiskFate } from '../../../src/sim/cluster/disk.ts';
-import type { Weather } from '../../../src/sim/world/network/weather.ts';
+import type { CrashOutcome } from '../../../src/sim/cluster/disk.ts';
+import type { NetworkConditions } from '../../../src/sim/world/network/weather.ts';
 import type { WorldLimits } from '../../../src/sim/world/world.ts';
 import type { ProfileName } from '../../../src/swim/config.ts';
 
 /** What is done to a cluster. Nodes are named; what cannot be done when its time comes is left out. */
 export type Action =
-  | { readonly type: 'weather'; readonly weather: Partial<Weather>; readonly forMs: Millis }
+  | { readonly type: 'weather'; readonly weather: Partial<NetworkConditions>; readonly forMs: Millis }
   | {
       readonly type: 'partition';
       readonly kind: 'separate' | 'deafen' | 'mute';
@@ -21,7 +21,7 @@ export type Action =
   | {
       readonly type: 'crash';
       readonly node: string;
-      readonly disk: DiskFate;
+      readonly disk: CrashOutcome;
       readonly powerLoss: boolean;
       /** Absent: it never comes back. */
       readonly restartAfterMs?: Millis;

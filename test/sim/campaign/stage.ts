@@ -7,7 +7,12 @@ import { plainQuery } from '../../../src/events/requests.ts';
 import type { Outcome } from '../../../src/serf/effects.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { NodeEnd, SimNode, Watcher } from '../../../src/sim/cluster/node.ts';
-import { CALM, deafen, mute, separate } from '../../../src/sim/world/network/weather.ts';
+import {
+  blockInbound,
+  blockOutbound,
+  IDEAL_CONDITIONS,
+  separate,
+} from '../../../src/sim/world/network/weather.ts';
 import type { QueryAsked } from '../checks/messages.ts';
 import { RETRY_JOIN_MS } from './bound.ts';
 import { keepHistory } from './history.ts';
@@ -23,7 +28,7 @@ const EVICTED_RESTART_MS = 30_000;
 const STILL_LEAVING_MS = 500;
 /** Members an operator names for a join. */
 const JOIN_TARGETS = 3;
-const PARTITION = { separate, deafen, mute } as const;
+const PARTITION = { separate, deafen: blockInbound, mute: blockOutbound } as const;
 
 type Crash = Extract<Action, { type: 'crash' }>;
 
@@ -97,7 +102,7 @@ export class Stage implements Watcher {
   calm(): void {
     const { world } = this.cluster;
     world.heal();
-    Object.assign(world.weather, CALM);
+    Object.assign(world.conditions, IDEAL_CONDITIONS);
     for (const node of this.cluster.nodes) {
       world.setClockRate(node.address, 1);
       if (node.isPaused) node.resume();
@@ -133,8 +138,8 @@ export class Stage implements Watcher {
     const { world } = this.cluster;
     switch (action.type) {
       case 'weather':
-        Object.assign(world.weather, CALM, action.weather);
-        world.after(action.forMs, () => Object.assign(world.weather, CALM));
+        Object.assign(world.conditions, IDEAL_CONDITIONS, action.weather);
+        world.after(action.forMs, () => Object.assign(world.conditions, IDEAL_CONDITIONS));
         return;
       case 'partition': {
         this.#marks += 1;

@@ -89,7 +89,7 @@ export const SERF_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a false leave intent is not refuted',
     file: 'src/serf/members/statuses.ts',
-    from: 'this.#object(now);\n      return false;',
+    from: 'this.#refuteLeave(now);\n      return false;',
     to: 'return false;',
   },
   {
@@ -114,7 +114,7 @@ export const SERF_MUTATIONS: readonly Mutation[] = [
     name: 'a member that comes back has its old tags',
     file: 'src/serf/members/statuses.ts',
     from: 'record.leaveTime = undefined;\n    this.#describe(record, facts);',
-    to: 'record.leaveTime = undefined;\n    noteUnreadableTags(facts, this.#context);',
+    to: 'record.leaveTime = undefined;\n    reportUnreadableTags(facts, this.#context);',
   },
   {
     name: 'queries are not told apart from repeated ones',

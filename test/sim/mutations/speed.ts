@@ -5,25 +5,25 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the silence of who is accused counts as an answer',
     file: 'src/swim/probe/questions.ts',
-    from: 'question.over(due, claim, false);',
-    to: 'question.over(due, claim, true);',
+    from: 'pending.over(due, claim, false);',
+    to: 'pending.over(due, claim, true);',
   },
   {
     name: 'one refused connection proves a death',
     file: 'src/swim/probe/inquests.ts',
-    from: 'this.#askUntil(at, inquest, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
-    to: 'this.#judge(at + probeTimeoutMs, inquest);',
+    from: 'this.#askUntil(at, check, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
+    to: 'this.#decide(at + probeTimeoutMs, check);',
   },
   {
     name: 'two who know of a death confirm it to each other for ever',
     file: 'src/swim/members/answers.ts',
-    from: 'if (this.#confirmed.has(accusation)) return undefined;',
+    from: 'if (this.#confirmed.has(claim)) return undefined;',
     to: '',
   },
   {
     name: 'an accuser is believed whom no other member confirms',
     file: 'src/swim/probe/inquests.ts',
-    from: 'if (!isConfirmed || (!isGone && isDoubtful)) {',
+    from: 'if (!isConfirmed || (!isGone && isUnreliable)) {',
     to: 'if (!isGone && this.#areManyMissing) {',
   },
   {
@@ -59,8 +59,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'credit for news is never earned again',
     file: 'src/swim/broadcasts/news.ts',
-    from: 'const { payableAt } = this.#credit;',
-    to: 'const payableAt = this.#waitedBytes > 0 ? now : now + this.#context.config.gossipIntervalMs;',
+    from: 'const { availableAt } = this.#budget;',
+    to: 'const availableAt = this.#waitedBytes > 0 ? now : now + this.#context.config.gossipIntervalMs;',
   },
   {
     name: 'an event that comes back is passed on again',
@@ -83,19 +83,19 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'rounds go on beside a trickle of events',
     file: 'src/swim/gossiper.ts',
-    from: 'this.#news.trickles(now) &&',
+    from: 'this.#eagerPush.trickles(now) &&',
     to: 'false &&',
   },
   {
     name: 'all members of a stream send in step',
     file: 'src/swim/broadcasts/credit.ts',
-    from: 'turnOf(config.name)',
+    from: 'phaseOf(config.name)',
     to: '1',
   },
   {
     name: 'no reminder for a member that started again',
     file: 'src/swim/members/membership.ts',
-    from: 'else this.#reminders.tell(now, known);',
+    from: 'else this.#suspicionRepeater.notify(now, known);',
     to: '',
   },
   {

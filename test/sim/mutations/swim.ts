@@ -29,32 +29,32 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a suspicion about oneself is believed',
     file: 'src/swim/members/judge.ts',
-    from: "if (claim.name === judge.name) return { type: 'refute', above: claim.incarnation };\n  return adopt('suspect');",
+    from: "if (claim.name === local.name) return { type: 'refute', above: claim.incarnation };\n  return adopt('suspect');",
     to: "return adopt('suspect');",
   },
   {
     name: 'a suspicion about oneself is ignored',
     file: 'src/swim/members/judge.ts',
-    from: "if (claim.name === judge.name) return { type: 'refute', above: claim.incarnation };\n  return adopt('suspect');",
-    to: "if (claim.name === judge.name) return ALREADY_KNOWN;\n  return adopt('suspect');",
+    from: "if (claim.name === local.name) return { type: 'refute', above: claim.incarnation };\n  return adopt('suspect');",
+    to: "if (claim.name === local.name) return ALREADY_KNOWN;\n  return adopt('suspect');",
   },
   {
     name: 'a leaving node contradicts its own death',
     file: 'src/swim/members/judge.ts',
-    from: 'if (claim.name === judge.name && !judge.leaving) return',
-    to: 'if (claim.name === judge.name) return',
+    from: 'if (claim.name === local.name && !local.leaving) return',
+    to: 'if (claim.name === local.name) return',
   },
   {
     name: 'a name may always move to another address',
     file: 'src/swim/members/judge.ts',
-    from: "if (moved && !mayMove(known, judge, now)) return { type: 'conflict' };",
+    from: "if (moved && !mayMove(known, local, now)) return { type: 'conflict' };",
     to: '',
   },
   {
     name: 'a name may never move to another address',
     file: 'src/swim/members/judge.ts',
-    from: "if (known.status === 'left') return true;\n  return known.status === 'dead' && judge.reclaimMs > 0 && now - known.since > judge.reclaimMs;",
-    to: 'return now < 0 && judge.reclaimMs > 0 && known.since > 0;',
+    from: "if (known.status === 'left') return true;\n  return known.status === 'dead' && local.reclaimMs > 0 && now - known.since > local.reclaimMs;",
+    to: 'return now < 0 && local.reclaimMs > 0 && known.since > 0;',
   },
   {
     name: 'a refutation has no higher incarnation',
@@ -83,7 +83,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the same accuser confirms again and again',
     file: 'src/swim/members/suspicion.ts',
-    from: 'if (this.#confirmations >= this.#bounds.wanted || this.#accusers.has(from)) return false;',
+    from: 'if (this.#confirmations >= this.#bounds.wanted || this.#suspectingNodes.has(from)) return false;',
     to: 'if (this.#confirmations >= this.#bounds.wanted) return false;',
   },
   {
@@ -143,8 +143,8 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'gossip that fell asleep never wakes',
     file: 'src/swim/gossiper.ts',
-    from: '    this.#awake = false;\n    this.#beat = now;',
-    to: '    if (this.#beat === now) return;\n    this.#beat = now;',
+    from: '    this.#awake = false;\n    this.#lastRoundAt = now;',
+    to: '    if (this.#lastRoundAt === now) return;\n    this.#lastRoundAt = now;',
   },
   {
     name: 'a broadcast is never sent often enough',

@@ -146,7 +146,7 @@ const CAUSES: readonly (readonly [what: string, act: (scene: Scene) => void])[] 
     'a NAT that forgets the connections of a member that nobody can connect to',
     (on) => {
       refuseAt(on);
-      on.world.severStreams(on.victim.address);
+      on.world.resetStreams(on.victim.address);
     },
   ],
   [
@@ -187,11 +187,11 @@ const CAUSES: readonly (readonly [what: string, act: (scene: Scene) => void])[] 
   [
     'such a firewall, and 30 % of all datagrams lost',
     (on) => {
-      on.world.weather.loss = 0.3;
+      on.world.conditions.loss = 0.3;
       refuseStreams(on);
       on.world.run(3 * SECOND);
       // So much loss for longer makes members suspect each other, with lifelines or without.
-      on.world.weather.loss = 0;
+      on.world.conditions.loss = 0;
     },
   ],
 ];
@@ -205,12 +205,13 @@ function restart({ victim, nodes, world }: Scene, ms: Millis): void {
 
 /** Connections to the victim are refused, and datagrams get through. */
 function refuseAt({ world, nodes, victim }: Scene): void {
-  for (const { address } of nodes) world.link(address, victim.address, { ...world.weather, streamRefuse: 1 });
+  for (const { address } of nodes)
+    world.link(address, victim.address, { ...world.conditions, streamRefuse: 1 });
 }
 
 function refuseStreams({ world, nodes }: Scene): void {
-  world.weather.streamRefuse = 1;
-  for (const { address } of nodes) world.severStreams(address);
+  world.conditions.streamRefuse = 1;
+  for (const { address } of nodes) world.resetStreams(address);
 }
 
 describe('a process that comes back at another port', () => {

@@ -37,7 +37,7 @@ interface Took {
 function run({ members, dying, isHostUp = false, serfs }: Setting, seed: number): Took {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
-  Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
+  Object.assign(world.conditions, { latencyMs: 0.2, tailMs: 0.3 });
   const isSerf = (i: number): boolean => Math.floor((i + 1) * serfs) > Math.floor(i * serfs);
   const nodes = formConverged(cluster, members, (i) => ({
     snapshot: false,

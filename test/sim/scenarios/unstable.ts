@@ -1,6 +1,11 @@
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { deafen, mute, separate, type Weather } from '../../../src/sim/world/network/weather.ts';
+import {
+  blockInbound,
+  blockOutbound,
+  type NetworkConditions,
+  separate,
+} from '../../../src/sim/world/network/weather.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
 import { formConverged } from '../converged.ts';
 
@@ -21,8 +26,8 @@ export const LOSES_MOST = lossy({ loss: 0.8, streamLatencyMs: 5 * SECOND });
 
 /** What happens to the bad ones for four minutes. */
 export const FAULTS: readonly (readonly [what: string, fault: Fault])[] = [
-  ['hear nobody', cutWith(deafen)],
-  ['are heard by nobody', cutWith(mute)],
+  ['hear nobody', cutWith(blockInbound)],
+  ['are heard by nobody', cutWith(blockOutbound)],
   ['lose 80 % of their datagrams', lossy({ loss: 0.8 })],
   ['lose 80 % of all packets, so that TCP takes seconds', LOSES_MOST],
   [
@@ -38,7 +43,7 @@ export const FAULTS: readonly (readonly [what: string, fault: Fault])[] = [
   ],
 ];
 
-function cutWith(cut: typeof deafen): Fault {
+function cutWith(cut: typeof blockInbound): Fault {
   return ({ world }, bad) => {
     world.partition(cut(bad.map(({ address }) => address)));
     world.run(FAULT_MS);
@@ -46,9 +51,9 @@ function cutWith(cut: typeof deafen): Fault {
   };
 }
 
-function lossy(losses: Partial<Weather>): Fault {
+function lossy(losses: Partial<NetworkConditions>): Fault {
   return ({ world }, bad, all) => {
-    const setLinks = (weather: Weather | undefined): void => {
+    const setLinks = (weather: NetworkConditions | undefined): void => {
       for (const { address } of bad) {
         for (const { address: other } of all) {
           world.link(address, other, weather);
@@ -56,7 +61,7 @@ function lossy(losses: Partial<Weather>): Fault {
         }
       }
     };
-    setLinks({ ...world.weather, ...losses });
+    setLinks({ ...world.conditions, ...losses });
     world.run(FAULT_MS);
     setLinks(undefined);
   };

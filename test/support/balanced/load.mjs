@@ -13,10 +13,10 @@ const now = () => performance.timeOrigin + performance.now();
 
 function ask() {
   const at = now();
-  let told = false;
-  const tell = (outcome) => {
-    if (told) return;
-    told = true;
+  let reported = false;
+  const report = (outcome) => {
+    if (reported) return;
+    reported = true;
     process.stdout.write(
       `${JSON.stringify([Math.round(at), Math.round((now() - at) * 10) / 10, outcome])}\n`,
     );
@@ -26,11 +26,11 @@ function ask() {
     response.on('data', (chunk) => {
       body += chunk;
     });
-    response.on('end', () => tell(response.statusCode === 200 ? body : `!${response.statusCode}`));
-    response.on('error', (error) => tell(`!${error.code ?? error.message}`));
+    response.on('end', () => report(response.statusCode === 200 ? body : `!${response.statusCode}`));
+    response.on('error', (error) => report(`!${error.code ?? error.message}`));
   });
   request.on('timeout', () => request.destroy(new Error('timeout')));
-  request.on('error', (error) => tell(`!${error.code ?? error.message}`));
+  request.on('error', (error) => report(`!${error.code ?? error.message}`));
 }
 
 let due = performance.now();

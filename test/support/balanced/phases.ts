@@ -21,7 +21,7 @@ export function without(...gone: readonly string[]): string[] {
 }
 
 /** Changes the role of servers, and with it whether they are listed. */
-export async function turn(at: Site, webs: readonly string[], role: string): Promise<void> {
+export async function changeRole(at: Site, webs: readonly string[], role: string): Promise<void> {
   const tags = new Map([['role', role]]);
   await Promise.all(webs.map((web) => at.rpc(web, (client) => client.updateTags(tags))));
 }
@@ -62,7 +62,7 @@ export function outcomeOf(site: Site, one: Phase): Outcome {
     ...one,
     asked: mine.length,
     failures: mine.filter(({ by }) => by === undefined),
-    slowestMs: mine.reduce((most, { tookMs }) => Math.max(most, tookMs), 0),
+    slowestMs: mine.reduce((max, { tookMs }) => Math.max(max, tookMs), 0),
     reloads: reloadsOf(site, one),
     answering: new Set(mine.slice(-10).flatMap(({ by }) => (by === undefined ? [] : [by]))),
   };

@@ -169,14 +169,14 @@ export class Site {
     const words = [...this.net.enter(BALANCER), this.#options.haproxy, '-W', '-f', this.config];
     const child = spawn(words[0]!, words.slice(1), { stdio: ['ignore', 'ignore', 'pipe'] });
     this.#others.push(child);
-    let said = '';
+    let output = '';
     child.stderr.on('data', (chunk: Buffer) => {
-      said = (said + chunk.toString()).slice(-10_000);
+      output = (output + chunk.toString()).slice(-10_000);
     });
     child.once('exit', (code, signal) => {
-      if (signal !== 'SIGKILL') console.warn(`haproxy ended (${code ?? signal}): ${said}`);
+      if (signal !== 'SIGKILL') console.warn(`haproxy ended (${code ?? signal}): ${output}`);
     });
-    await this.until('haproxy is up', () => said.includes('Loading success'));
+    await this.until('haproxy is up', () => output.includes('Loading success'));
     writeFileSync(join(this.folder, 'master'), String(child.pid));
   }
 

@@ -13,7 +13,7 @@ const RECORDED: {
 } = JSON.parse(readFileSync(new URL('../../vectors/data/go-random.json', import.meta.url), 'utf8'));
 
 /** What Serf's own client reaches with this generator: mean and largest error, and the share of the drift. */
-export const SERFS_FIGURES = { split: RECORDED.split, drift: RECORDED.drift } as const;
+export const SERF_RESULTS = { split: RECORDED.split, drift: RECORDED.drift } as const;
 
 /** Go's generator as `rand.Seed(1)` leaves it: the draws of Serf's own coordinate tests. */
 export function goRandom(): Random {

@@ -1,7 +1,7 @@
 import { createConnection, createServer, type Server } from 'node:net';
 
 /** Carries TCP from one address to another and nothing else, as a firewall does that forgets UDP. */
-export function carryTcp(from: string, to: string): Promise<Server> {
+export function proxyTcp(from: string, to: string): Promise<Server> {
   const server = createServer((near) => {
     const far = createConnection({ host: to, port: 7946 });
     near.on('error', () => far.destroy());

@@ -25,12 +25,12 @@ export class MountSpace {
     const holder = spawn('unshare', ['--mount', 'sh', '-ec', `${script}\necho ready\nexec sleep 600`], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    const [said] = (await Promise.race([once(holder.stdout, 'data'), once(holder.stderr, 'data')])) as [
+    const [output] = (await Promise.race([once(holder.stdout, 'data'), once(holder.stderr, 'data')])) as [
       Buffer,
     ];
-    if (said.toString() === 'ready\n') return new MountSpace(holder, holder.pid ?? -1);
+    if (output.toString() === 'ready\n') return new MountSpace(holder, holder.pid ?? -1);
     holder.kill('SIGKILL');
-    throw new Error(`no mount namespace: ${said.toString()}`);
+    throw new Error(`no mount namespace: ${output.toString()}`);
   }
 
   private constructor(holder: ChildProcess, pid: number) {

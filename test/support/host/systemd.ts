@@ -82,7 +82,7 @@ export const NO_SYSTEMD: string | undefined = (() => {
   return tried.status === 0 ? undefined : (tried.error?.message ?? tried.stderr.trim());
 })();
 
-export interface Said {
+export interface CommandOutput {
   readonly code: number | null;
   /** Both streams. */
   readonly text: string;
@@ -103,8 +103,8 @@ export class SystemdHost {
     const masks = MASKED.map((name) => `ln -sf /dev/null etc/systemd/system/${name}.service`);
     const env = { ...ENVIRONMENT, INSTALL: [...masks, install].join('\n'), TREE: tree };
     const moved = `echo $$ >${group}/cgroup.procs; exec unshare "$@"`;
-    const words = [...UNSHARE, 'sh', '-ec', ENTER, 'sh', SYSTEMD ?? '', '--unit=basic.target'];
-    const holder = spawn('sh', ['-ec', moved, 'sh', ...words], { env, stdio: ['ignore', 'ignore', 'pipe'] });
+    const argv = [...UNSHARE, 'sh', '-ec', ENTER, 'sh', SYSTEMD ?? '', '--unit=basic.target'];
+    const holder = spawn('sh', ['-ec', moved, 'sh', ...argv], { env, stdio: ['ignore', 'ignore', 'pipe'] });
     let errors = '';
     holder.stderr.on('data', (bytes) => {
       errors += bytes;
@@ -126,10 +126,10 @@ export class SystemdHost {
   }
 
   /** Runs a shell script on the host, as root or as another user. */
-  run(script: string, user = 0): Said {
+  run(script: string, user = 0): CommandOutput {
     const as = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--clear-groups'];
-    const words = ['--all', `--target=${this.#pid}`, ...as, 'sh', '-c', `exec 2>&1; cd /; ${script}`];
-    const { status, stdout } = spawnSync('nsenter', words, {
+    const argv = ['--all', `--target=${this.#pid}`, ...as, 'sh', '-c', `exec 2>&1; cd /; ${script}`];
+    const { status, stdout } = spawnSync('nsenter', argv, {
       encoding: 'utf8',
       env: { PATH: ENVIRONMENT.PATH },
       timeout: 60_000,

@@ -42,14 +42,14 @@ export interface LoneSwim {
   /** Lets time pass, firing every deadline on the way. */
   pass(ms: Millis): void;
   /** A datagram from THERE. */
-  hear(bytes: Uint8Array, from?: Address): void;
+  receive(bytes: Uint8Array, from?: Address): void;
   /** Tells it of members b, c, … at 10.0.0.2, 10.0.0.3, …. */
   meet(...names: readonly string[]): void;
   /** A stream somebody opened, with these bytes in one piece. */
   accept(bytes: Uint8Array, from?: Address): LoneStream;
   /** Messages sent since the last call, with where to. Compounds, checksums and compression are opened. */
-  said(): { readonly to: Address; readonly message: Uint8Array }[];
-  story(name: string): string[];
+  takeSent(): { readonly to: Address; readonly message: Uint8Array }[];
+  noticeTypes(name: string): string[];
 }
 
 /** Every probe, gossip and push/pull off: only what the test does happens. */
@@ -61,7 +61,7 @@ export const STILL = {
 } as const satisfies Partial<SwimConfig>;
 
 /** Suspicion takes its time: nobody looks for a faster proof. */
-export const NO_INQUESTS = {
+export const NO_FAST_FAILURE = {
   deaths: { asksBack: true, inquests: false },
 } as const satisfies Partial<SwimConfig>;
 
@@ -101,7 +101,7 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
   const sent: LoneSwim['sent'] = [];
   const streams = new Map<StreamId, LoneStream>();
   let nextStream = 1;
-  let told = 0;
+  let reported = 0;
   const addStream = (to: Address | undefined): LoneStream => {
     const stream: LoneStream = { id: nextStream, to, written: [], closed: false };
     nextStream += 1;
@@ -122,7 +122,7 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
     now: 0,
     pass(ms) {
       // The layer above may have filled its outbox.
-      lone.swim.attend(lone.now);
+      lone.swim.afterInput(lone.now);
       const until = lone.now + ms;
       for (let at = lone.swim.nextDeadline(); at <= until; at = lone.swim.nextDeadline()) {
         lone.now = Math.max(lone.now, at);
@@ -130,10 +130,10 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
       }
       lone.now = until;
     },
-    hear: (bytes, from = THERE) => lone.swim.datagram(lone.now, from, bytes),
+    receive: (bytes, from = THERE) => lone.swim.datagram(lone.now, from, bytes),
     meet: (...names) =>
       names.forEach((name, i) => {
-        lone.hear(aliveOf(name, i + 2));
+        lone.receive(aliveOf(name, i + 2));
       }),
     accept(bytes, from = THERE) {
       const stream = addStream(undefined);
@@ -141,12 +141,12 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
       lone.swim.stream(lone.now, stream.id, { type: 'data', bytes });
       return stream;
     },
-    said() {
-      const fresh = sent.slice(told);
-      told = sent.length;
+    takeSent() {
+      const fresh = sent.slice(reported);
+      reported = sent.length;
       return fresh.flatMap(({ to, bytes }) => messagesOf(bytes).map((message) => ({ to, message })));
     },
-    story: (name) =>
+    noticeTypes: (name) =>
       lone.notices.flatMap((n) =>
         'member' in n && n.type !== 'rtt' && n.member.facts.name === name ? [n.type] : [],
       ),
@@ -175,8 +175,8 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
         }
       },
       newBytes: () => 0,
-      contributeNews() {},
-      settleNews() {},
+      contributeEager() {},
+      settleEager() {},
       localState: () => lone.localState,
       mergeRemoteState: (_now, state) => void lone.received.push(`state ${Buffer.from(state).toString()}`),
       ackPayload: () => Buffer.from('payload of a'),

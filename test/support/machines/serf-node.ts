@@ -83,7 +83,7 @@ export interface SerfNode extends Recording {
   view(): string[];
   member(name: string): MemberInfo | undefined;
   /** Types of the member events about `name`, in order. */
-  story(name: string): string[];
+  eventTypes(name: string): string[];
   userEvents(): string[];
   queries(): QueryEvent[];
   texts(): string[];
@@ -126,7 +126,7 @@ export function addSerf(world: World, name: string, host: number, settings: Serf
     run,
     view: () => serf.members().map((member) => `${member.name}:${member.status}`),
     member: (wanted) => serf.members().find((member) => member.name === wanted),
-    story: (wanted) =>
+    eventTypes: (wanted) =>
       recorded.events.flatMap((event) =>
         'members' in event && event.members.some((member) => member.name === wanted) ? [event.type] : [],
       ),

@@ -41,7 +41,7 @@ export interface Bench {
   /** Log lines as Serf prints them. */
   texts(): string[];
   /** `type name` of every member event, name alone of every other. */
-  story(): string[];
+  eventSummaries(): string[];
   /** Does everything due by then. */
   wake(now: Millis): void;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
@@ -72,7 +72,11 @@ export function bench(settings: BenchSettings = {}): Bench {
     metrics,
     trace: { note: (record) => void log.push(record) },
   });
-  context.connect({ bury: nothing, self: { facts: facts(name, 100) }, ...port } as unknown as SwimPort);
+  context.connect({
+    addTombstone: nothing,
+    self: { facts: facts(name, 100) },
+    ...port,
+  } as unknown as SwimPort);
   return {
     context,
     clock: context.clocks.member,
@@ -82,7 +86,7 @@ export function bench(settings: BenchSettings = {}): Bench {
     sent,
     log,
     texts: () => log.map((record) => record.text ?? record.message),
-    story: () =>
+    eventSummaries: () =>
       events.map((event) =>
         'members' in event ? `${event.type} ${event.members.map((m) => m.name).join()}` : event.name,
       ),
@@ -101,7 +105,12 @@ export function statusesOn({
   queues,
   pipeline,
 }: Pick<Bench, 'context' | 'queues' | 'pipeline'>): MemberStatuses {
-  return new MemberStatuses(context, { queues, pipeline, table: new SerfMembers(1), strangerLeft: nothing });
+  return new MemberStatuses(context, {
+    queues,
+    pipeline,
+    table: new SerfMembers(1),
+    unknownMemberLeft: nothing,
+  });
 }
 
 /** User events on a bench. */

@@ -21,7 +21,7 @@ export interface SwimNode {
   /** `name:status` of every record, sorted. */
   view(): string[];
   /** Types of the notices about a member, in order. */
-  story(name: string): string[];
+  noticeTypes(name: string): string[];
   join(to: Address | readonly Address[]): OperationId;
 }
 
@@ -70,15 +70,15 @@ export function addSwim(
       }
     },
     newBytes: () => 0,
-    contributeNews() {},
-    settleNews() {},
+    contributeEager() {},
+    settleEager() {},
     localState: () => Buffer.from(`state of ${name}`),
     mergeRemoteState: (_now, state) => received.push(Buffer.from(state).toString()),
     ackPayload: () => Buffer.from(`ack of ${name}`),
     admit: (members, merging) => node.admit(members, merging),
     notice(_now: Millis, notice: SwimNotice) {
-      const told = keepable(notice);
-      notices.push(told);
+      const kept = keepable(notice);
+      notices.push(kept);
     },
     settled: (_now, operation, outcome) => outcomes.set(operation, outcome),
   };
@@ -93,7 +93,7 @@ export function addSwim(
     admit: () => undefined,
     swim: undefined as unknown as Swim,
     view: () => Array.from(node.swim.members.values(), (m) => `${m.facts.name}:${m.status}`).sort(),
-    story: (member) =>
+    noticeTypes: (member) =>
       notices
         .filter((n) => n.type !== 'rtt' && n.type !== 'conflict' && n.member.facts.name === member)
         .map((n) => n.type),
@@ -123,21 +123,22 @@ export function addSwim(
 export function addProbe(
   world: World,
   address: Address,
-): { heard: Uint8Array[]; send(to: Address, bytes: Uint8Array): void } {
-  const heard: Uint8Array[] = [];
+): { received: Uint8Array[]; send(to: Address, bytes: Uint8Array): void } {
+  const received: Uint8Array[] = [];
   let send: (to: Address, bytes: Uint8Array) => void = () => {};
   world.add(address, (effects) => {
     send = (to, bytes) => effects.sendDatagram(to, bytes);
     return {
       start() {},
-      datagram: (_now: Millis, _from: Address, bytes: Uint8Array) => void heard.push(Uint8Array.from(bytes)),
+      datagram: (_now: Millis, _from: Address, bytes: Uint8Array) =>
+        void received.push(Uint8Array.from(bytes)),
       stream() {},
       undeliverable() {},
       tick() {},
       nextDeadline: () => Number.POSITIVE_INFINITY,
     };
   });
-  return { heard, send };
+  return { received, send };
 }
 
 /** A cluster of `count` nodes named n1…, all joined through n1 and settled. */

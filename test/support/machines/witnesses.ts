@@ -10,7 +10,7 @@ import { addSerf, type SerfNode, type SerfSettings } from './serf-node.ts';
 const EPOCH = new Date(2026, 11, 22, 14, 0, 0);
 
 /** A node that keeps a history, as an agent does. */
-export interface Witness extends SerfNode {
+export interface HistoryNode extends SerfNode {
   readonly recorder: HistoryRecorder;
   /** What `reeve why` says there. */
   why(
@@ -21,7 +21,12 @@ export interface Witness extends SerfNode {
   ): Explanation;
 }
 
-export function addWitness(world: World, name: string, host: number, settings: SerfSettings = {}): Witness {
+export function addHistoryNode(
+  world: World,
+  name: string,
+  host: number,
+  settings: SerfSettings = {},
+): HistoryNode {
   const node = addSerf(world, name, host, settings);
   const now = (): Date => new Date(EPOCH.getTime() + world.now);
   const values = { state_dir: '', history_size: 10_000, history_age: 1e10 };
@@ -58,13 +63,15 @@ export function addWitness(world: World, name: string, host: number, settings: S
 }
 
 /** A settled cluster of witnesses, by name, at 127.0.0.1 and on. */
-export function witnesses(
+export function historyCluster(
   names: readonly string[],
   tags: (name: string) => Record<string, string> = () => ({}),
 ) {
   const world = new World(11);
-  const nodes = new Map(names.map((name, i) => [name, addWitness(world, name, i + 1, { tags: tags(name) })]));
-  const at = (name: string): Witness => {
+  const nodes = new Map(
+    names.map((name, i) => [name, addHistoryNode(world, name, i + 1, { tags: tags(name) })]),
+  );
+  const at = (name: string): HistoryNode => {
     const node = nodes.get(name);
     if (node === undefined) throw new Error(`no ${name}`);
     return node;

@@ -19,7 +19,7 @@ export function startBrowser(): Promise<Browser> {
 export interface Visit {
   readonly page: Page;
   /** Everything that a browser found wrong, and every request that left for another place. */
-  readonly complaints: readonly string[];
+  readonly errors: readonly string[];
   /** Bytes of the page's own files, as they came. */
   fileBytes(): Promise<number>;
 }
@@ -30,15 +30,15 @@ export async function visit(
   options: BrowserContextOptions = {},
 ): Promise<Visit> {
   const page = await browser.newPage({ viewport: { width: 1600, height: 1000 }, ...options });
-  const complaints: string[] = [];
+  const errors: string[] = [];
   const files: Promise<number>[] = [];
   page.on('console', (message) => {
     // Browsers also give advice.
-    if (/^(?:error|warning)$/.test(message.type())) complaints.push(`${message.type()}: ${message.text()}`);
+    if (/^(?:error|warning)$/.test(message.type())) errors.push(`${message.type()}: ${message.text()}`);
   });
-  page.on('pageerror', (error) => complaints.push(`error: ${error.stack}`));
+  page.on('pageerror', (error) => errors.push(`error: ${error.stack}`));
   page.on('request', (request) => {
-    if (!request.url().startsWith(url)) complaints.push(`left the host: ${request.url()}`);
+    if (!request.url().startsWith(url)) errors.push(`left the host: ${request.url()}`);
   });
   page.on('requestfinished', (request) => {
     if (request.url().includes('/v1/')) return;
@@ -47,7 +47,7 @@ export async function visit(
   await page.goto(url);
   const fileBytes = async (): Promise<number> =>
     (await Promise.all(files)).reduce((sum, size) => sum + size, 0);
-  return { page, complaints, fileBytes };
+  return { page, errors, fileBytes };
 }
 
 /** What keeps somebody from using what is shown now, by the rules of axe-core. */

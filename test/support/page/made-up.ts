@@ -1,17 +1,17 @@
 import type { MemberStatus } from '../../../src/events/event.ts';
 import type { HealthRecord, MemberRecord } from '../../../src/events/health.ts';
 import type { HistoryEntry } from '../../../src/events/history.ts';
-import type { HandlerForReaders, RendererForReaders } from '../../../src/events/readers.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../../src/events/readers.ts';
 
 /** A cluster that never was, with a week behind it: what the page is looked at with. */
-export interface MadeUp {
+export interface FakeCluster {
   readonly node: string;
   readonly warnings: readonly string[];
   readonly members: readonly MemberRecord[];
   readonly events: readonly HistoryEntry[];
   readonly health: HealthRecord;
-  readonly renderers: readonly RendererForReaders[];
-  readonly handlers: readonly HandlerForReaders[];
+  readonly renderers: readonly PublicRendererStatus[];
+  readonly handlers: readonly PublicHandlerStatus[];
 }
 
 const MINUTE = 60_000;
@@ -27,7 +27,7 @@ const SITES = [
 const ROLES = ['web', 'web', 'web', 'db', 'cache', 'worker', 'lb'] as const;
 
 /** What some say of themselves in a cluster that is large enough, by their place. */
-const UNFIT: Readonly<Record<number, Readonly<Record<string, string>>>> = {
+const SERVICE_TAGS: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   7: { maint: 'new disk (anna, until 2026-12-24 18:00 UTC)' },
   11: { health: 'failing' },
   17: { health: 'warning' },
@@ -35,7 +35,7 @@ const UNFIT: Readonly<Record<number, Readonly<Record<string, string>>>> = {
 };
 
 /** The same numbers in every run. */
-function dice(seed: number): () => number {
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state * 1_103_515_245 + 12_345) % 2_147_483_648;
@@ -43,31 +43,37 @@ function dice(seed: number): () => number {
   };
 }
 
-type News = Omit<HistoryEntry, 'id' | 'at'> & { readonly time: number };
+type PendingEntry = Omit<HistoryEntry, 'id' | 'at'> & { readonly time: number };
 
-export interface MadeUpOptions {
+export interface FakeClusterOptions {
   readonly count: number;
   readonly isCutOff?: boolean;
   readonly now?: number;
 }
 
 /** One that has `count` members; every fifth has had a bad day. */
-export function madeUp({ count, isCutOff = false, now = Date.now() }: MadeUpOptions): MadeUp {
-  const random = dice(count);
-  const news: News[] = [{ time: now - 160 * HOUR, type: 'start', text: 'this agent started' }];
+export function fakeCluster({ count, isCutOff = false, now = Date.now() }: FakeClusterOptions): FakeCluster {
+  const random = seededRandom(count);
+  const entries: PendingEntry[] = [{ time: now - 160 * HOUR, type: 'start', text: 'this agent started' }];
   const members = Array.from({ length: count }, (_, index) => memberAt(index, count, random, now));
   const first = now - 160 * HOUR + 900;
-  for (const { name, tags } of members) news.push({ time: first, type: 'join', node: name, tags });
+  for (const { name, tags } of members) entries.push({ time: first, type: 'join', node: name, tags });
   const status = new Map<string, { status: MemberStatus; since: number }>();
-  const troubles = count === 1 ? 0 : Math.max(1, Math.ceil(count / 5));
-  for (let index = 0; index < troubles; index += 1) {
+  const failureCount = count === 1 ? 0 : Math.max(1, Math.ceil(count / 5));
+  for (let index = 0; index < failureCount; index += 1) {
     const member = members[1 + Math.floor(random() * (count - 1))];
     if (member === undefined || status.has(member.name)) continue;
-    const end = trouble(member.name, index, random, now, news);
+    const end = addFailure(member.name, index, random, now, entries);
     if (end !== undefined) status.set(member.name, end);
   }
-  news.push({ time: now - 50 * MINUTE, type: 'event', name: 'deploy', by: members[0]?.name ?? '', size: 12 });
-  news.push({
+  entries.push({
+    time: now - 50 * MINUTE,
+    type: 'event',
+    name: 'deploy',
+    by: members[0]?.name ?? '',
+    size: 12,
+  });
+  entries.push({
     time: now - 49 * MINUTE,
     type: 'handler',
     name: 'deploy',
@@ -76,9 +82,9 @@ export function madeUp({ count, isCutOff = false, now = Date.now() }: MadeUpOpti
     duration_ms: 840,
   });
   if (isCutOff) {
-    news.push({ time: now - 7 * MINUTE, type: 'network', text: 'this node hears nobody' });
+    entries.push({ time: now - 7 * MINUTE, type: 'network', text: 'this node hears nobody' });
   }
-  const events = news
+  const events = entries
     .sort((a, b) => a.time - b.time)
     .map(({ time, ...entry }, index) => ({ ...entry, id: index + 1, at: new Date(time).toISOString() }));
   const clock = new Date(now - 7 * MINUTE).toTimeString().slice(0, 5);
@@ -118,7 +124,7 @@ function memberAt(index: number, count: number, random: () => number, now: numbe
     port: 7946,
     status: 'alive',
     since: new Date(now).toISOString(),
-    tags: { dc: site.dc, role, ...(count < 40 ? {} : UNFIT[index]) },
+    tags: { dc: site.dc, role, ...(count < 40 ? {} : SERVICE_TAGS[index]) },
     agent: index % 9 === 4 ? 'reeve 0.1.0' : 'reeve 0.2.0',
     self: index === 0,
     rtt_ms: Math.hypot(...position) + 0.2 + random() * 0.3,
@@ -127,29 +133,37 @@ function memberAt(index: number, count: number, random: () => number, now: numbe
 }
 
 /** Lets a member fail, and in most cases come back; returns its status if it did not. */
-function trouble(
+function addFailure(
   node: string,
   index: number,
   random: () => number,
   now: number,
-  news: News[],
+  entries: PendingEntry[],
 ): { status: MemberStatus; since: number } | undefined {
   const time = now - (index === 0 ? 12 * MINUTE : (0.3 + random() ** 2 * 20) * HOUR);
   if (index % 5 === 3) {
-    news.push({ time, type: 'leave', node, text: `${node} left` });
+    entries.push({ time, type: 'leave', node, text: `${node} left` });
     return { status: 'left', since: time };
   }
-  news.push({ time: time - 4200, type: 'suspect', node, by: 'fra-web1' });
+  entries.push({ time: time - 4200, type: 'suspect', node, by: 'fra-web1' });
   if (index % 5 === 2) {
-    news.push({ time: time + 9 * MINUTE, type: 'refute', node });
+    entries.push({ time: time + 9 * MINUTE, type: 'refute', node });
     return undefined;
   }
-  news.push({ time, type: 'failed', node, proof: 'timeout', confirmations: 3, tookMs: 4200, by: 'fra-web1' });
+  entries.push({
+    time,
+    type: 'failed',
+    node,
+    proof: 'timeout',
+    confirmations: 3,
+    tookMs: 4200,
+    by: 'fra-web1',
+  });
   if (index % 5 === 0) return { status: 'failed', since: time };
   const back = Math.min(now - MINUTE, time + (4 + random() * 50) * MINUTE);
-  news.push({ time: back, type: 'join', node });
+  entries.push({ time: back, type: 'join', node });
   if (index % 2 === 0) {
-    news.push({ time: Math.min(now, back + 5 * MINUTE), type: 'update', node, changed: ['version'] });
+    entries.push({ time: Math.min(now, back + 5 * MINUTE), type: 'update', node, changed: ['version'] });
   }
   return undefined;
 }
@@ -168,7 +182,7 @@ function healthOf(node: string, isCutOff: boolean): HealthRecord {
   };
 }
 
-function renderersOf(now: number, members: number, isHeld: boolean): RendererForReaders[] {
+function renderersOf(now: number, members: number, isHeld: boolean): PublicRendererStatus[] {
   const ago = (ms: number) => ({ at: new Date(now - ms).toISOString(), ok: true });
   const common = { state: 'idle', runs: 7, failures: 0, holds: [], left_out: [] };
   const text = 'half of the members are gone at once; `reeve render approve haproxy` writes it all the same';
@@ -185,7 +199,7 @@ function renderersOf(now: number, members: number, isHeld: boolean): RendererFor
   ];
 }
 
-function handlersOf(now: number): HandlerForReaders[] {
+function handlersOf(now: number): PublicHandlerStatus[] {
   const last = { at: new Date(now - 49 * MINUTE).toISOString(), ok: true };
   const figures = { queued: 0, runs: 4, failures: 0, dropped: 0 };
   return [{ name: 'deploy', kind: 'classic', state: 'idle', ...figures, holds: [], last }];

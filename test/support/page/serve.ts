@@ -1,12 +1,12 @@
-import { startStandIn } from './stand-in.ts';
+import { startFakeAgent } from './stand-in.ts';
 
 /** `npm run page -- 3000 [cut-off]`: the page with a made-up cluster, where something happens every few seconds. */
 const [count = '40', state] = process.argv.slice(2);
-const standIn = await startStandIn({ count: Number(count), isCutOff: state === 'cut-off', port: 7380 });
-process.stdout.write(`${standIn.url}\n`);
-const { members } = standIn.cluster;
+const fakeAgent = await startFakeAgent({ count: Number(count), isCutOff: state === 'cut-off', port: 7380 });
+process.stdout.write(`${fakeAgent.url}\n`);
+const { members } = fakeAgent.cluster;
 for (let round = 1; ; round += 1) {
   await new Promise((resolve) => setTimeout(resolve, 4000));
   const node = members[(Math.ceil(round / 2) * 7) % members.length]?.name ?? '';
-  standIn.tell(round % 2 === 1 ? { type: 'failed', node } : { type: 'join', node });
+  fakeAgent.publish(round % 2 === 1 ? { type: 'failed', node } : { type: 'join', node });
 }

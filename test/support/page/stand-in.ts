@@ -4,14 +4,14 @@ import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { HistoryEntry } from '../../../src/events/history.ts';
-import { type MadeUp, type MadeUpOptions, madeUp } from './made-up.ts';
+import { type FakeCluster, type FakeClusterOptions, fakeCluster } from './made-up.ts';
 
 /** Answers like an agent's HTTP port, for clusters that no machine could run: thousands of members, a node cut off. */
-export interface StandIn {
+export interface FakeAgent {
   readonly url: string;
-  readonly cluster: MadeUp;
+  readonly cluster: FakeCluster;
   /** Lets something happen. */
-  tell(entry: Omit<HistoryEntry, 'id' | 'at'>): void;
+  publish(entry: Omit<HistoryEntry, 'id' | 'at'>): void;
   close(): Promise<void>;
 }
 
@@ -29,10 +29,10 @@ const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; connect-src 'self'; " +
   "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-export async function startStandIn(
-  options: MadeUpOptions & { readonly port?: number; readonly aheadMs?: number },
-): Promise<StandIn> {
-  const cluster = madeUp(options);
+export async function startFakeAgent(
+  options: FakeClusterOptions & { readonly port?: number; readonly aheadMs?: number },
+): Promise<FakeAgent> {
+  const cluster = fakeCluster(options);
   const events = [...cluster.events];
   const listeners = new Set<ServerResponse>();
   const server = createServer((request, response) => {
@@ -53,8 +53,8 @@ export async function startStandIn(
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     cluster,
-    tell: (news) => {
-      const entry = { ...news, id: events.length + 1, at: new Date().toISOString() };
+    publish: (fields) => {
+      const entry = { ...fields, id: events.length + 1, at: new Date().toISOString() };
       events.push(entry);
       for (const listener of listeners) send(listener, entry);
     },
@@ -72,7 +72,7 @@ function send(response: ServerResponse, entry: HistoryEntry): void {
 
 function answerTo(
   { pathname, searchParams }: URL,
-  cluster: MadeUp,
+  cluster: FakeCluster,
   events: readonly HistoryEntry[],
   aheadMs = 0,
 ): unknown {
@@ -90,7 +90,7 @@ function answerTo(
   return { first: 1, last: events.length, events: found.slice(-Number(searchParams.get('limit') ?? 1000)) };
 }
 
-function whyOf(name: string, { members }: MadeUp, events: readonly HistoryEntry[]): unknown {
+function whyOf(name: string, { members }: FakeCluster, events: readonly HistoryEntry[]): unknown {
   const member = members.find((each) => each.name === name);
   const isWell = member?.status === 'alive';
   const why = isWell

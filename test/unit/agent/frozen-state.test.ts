@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { DutyMemoryFile } from '../../../src/agent/duties/memory-file.ts';
-import { GuardMemory } from '../../../src/agent/parts/guard-memory.ts';
+import { DutyStateFile } from '../../../src/agent/duties/memory-file.ts';
+import { GuardStateFile } from '../../../src/agent/parts/guard-memory.ts';
 import { HistoryRecorder } from '../../../src/agent/parts/history.ts';
 import { AgentChecks } from '../../../src/agent/service/checks.ts';
 import { runFile } from '../../../src/handlers/record/history-file.ts';
@@ -40,7 +40,10 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
   ] as const)('yields all that the guards of %s %s had seen', (kind, name) => {
     const { warnings, open } = rig(release);
     const { content, context } = open(`guards/${kind}-${name}.json`);
-    expect([new GuardMemory(context, kind).recall(name), warnings]).toEqual([{ ...content, agoMs: 0 }, []]);
+    expect([new GuardStateFile(context, kind).restore(name), warnings]).toEqual([
+      { ...content, agoMs: 0 },
+      [],
+    ]);
   });
 });
 
@@ -57,7 +60,7 @@ describe('the files that release 316f3049 added', () => {
     const { directory, warn, open } = rig('316f3049');
     const { content, now } = open('duties.json');
     const held = new Map([['nightly', content.held.nightly]]);
-    expect(new DutyMemoryFile(directory, now, warn).read()).toEqual({ held, seen: content.seen });
+    expect(new DutyStateFile(directory, now, warn).read()).toEqual({ held, seen: content.seen });
   });
 
   it('yield the last result of the check', () => {

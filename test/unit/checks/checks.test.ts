@@ -52,7 +52,7 @@ function rig(specs: readonly CheckSpec[], presumed: Verdict | undefined = undefi
       },
       onTags: (kept) => void tags.push([...kept].map((pair) => pair.join('=')).join(' ')),
       onVerdict: (name, verdict, text) => void verdicts.push(`${name} ${verdict}: ${text}`),
-      onLook: () => undefined,
+      onRun: () => undefined,
     },
     specs,
     () => presumed,

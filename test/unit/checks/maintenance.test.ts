@@ -34,7 +34,7 @@ function start(file = path, room = 64) {
     path: file,
     now: () => new Date(),
     tags,
-    tell: (text) => void told.push(text),
+    notify: (text) => void told.push(text),
     warn: (text) => void warnings.push(text),
   });
   return { maintenance, told, warnings, tags };

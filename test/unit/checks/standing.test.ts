@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { after, needed, type Standing, tagsOf, UNKNOWN } from '../../../src/checks/standing.ts';
+import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from '../../../src/checks/standing.ts';
 import type { Verdict } from '../../../src/events/service.ts';
 
 const RULE = { failures: 3, passes: 2 };
@@ -7,7 +7,7 @@ const LETTERS: Readonly<Record<string, Verdict>> = { p: 'passing', w: 'warning',
 
 /** The verdicts after each of these results, `stepMs` apart. */
 function story(results: string, stepMs = 10_000): string {
-  let standing: Standing = UNKNOWN;
+  let standing: CheckStatus = UNKNOWN;
   return [...results]
     .map((letter, i) => {
       standing = after(standing, LETTERS[letter] as Verdict, i * stepMs, RULE);
@@ -30,7 +30,7 @@ describe('the verdict of a check', () => {
   });
 
   it('comes back more slowly with each relapse, and forgets that after ten minutes', () => {
-    const fallen = (falls: number): Standing => ({ ...UNKNOWN, verdict: 'failing', falls, failedAt: 0 });
+    const fallen = (falls: number): CheckStatus => ({ ...UNKNOWN, verdict: 'failing', falls, failedAt: 0 });
     const passes = [1, 2, 3, 4, 5, 9].map((falls) => needed(fallen(falls), 'passing', 1_000, RULE));
     expect(passes).toEqual([2, 4, 8, 16, 32, 32]);
     expect(needed(fallen(5), 'passing', 600_000, RULE)).toBe(2);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mentions, parseFlags, splitLine, yargsWords } from '../../../src/cli/argv.ts';
+import { mentions, parseFlags, splitLine, yargsArgs } from '../../../src/cli/argv.ts';
 import type { FlagTable } from '../../../src/cli/flags.ts';
 
 const TABLE = {
@@ -18,7 +18,7 @@ function read(words: readonly string[], mixed = false) {
 /** What a command receives, or why not. */
 function values(words: readonly string[]) {
   try {
-    return parseFlags(yargsWords(splitLine(words, TABLE, false), TABLE), TABLE);
+    return parseFlags(yargsArgs(splitLine(words, TABLE, false), TABLE), TABLE);
   } catch (error) {
     return (error as Error).message;
   }

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { bytesOfText } from '../../../src/base/bytes.ts';
-import { givenWords } from '../../../src/cli/context.ts';
+import { rawArgs } from '../../../src/cli/context.ts';
 
 describe('the words of a command line', () => {
   const shell = (script: string): Buffer => execFileSync('/bin/sh', ['-c', script]);
@@ -14,7 +14,7 @@ describe('the words of a command line', () => {
       `exec '${process.execPath}' -e "${print}" event "" "$(printf 'caf\\351')" "$(printf 'a\\nb')"`,
     );
     const end = out.indexOf(10);
-    const words = givenWords(JSON.parse(out.toString('utf8', 0, end)), () => out.subarray(end + 1));
+    const words = rawArgs(JSON.parse(out.toString('utf8', 0, end)), () => out.subarray(end + 1));
     expect(words.map((word) => Buffer.from(bytesOfText(word)).toString('latin1'))).toEqual([
       'event',
       '',
@@ -27,6 +27,6 @@ describe('the words of a command line', () => {
     const fail = (): never => {
       throw new Error('no such file');
     };
-    expect(givenWords(['event', 'caf\ufffd'], fail)).toEqual(['event', 'caf\ufffd']);
+    expect(rawArgs(['event', 'caf\ufffd'], fail)).toEqual(['event', 'caf\ufffd']);
   });
 });

@@ -52,7 +52,7 @@ describe('output', () => {
     await output.flush();
     await new Promise((resolve) => setImmediate(resolve));
     expect(output.broken.aborted).toBe(true);
-    expect(output.fault).toBeUndefined();
+    expect(output.writeError).toBeUndefined();
     output.line('c');
     await output.flush();
     expect(out.chunks).toHaveLength(1);
@@ -65,7 +65,7 @@ describe('output', () => {
     out.finish[0]?.(Object.assign(new Error('write ENOSPC'), { code: 'ENOSPC' }));
     await output.flush();
     await new Promise((resolve) => setImmediate(resolve));
-    expect(output.fault?.message).toBe('write ENOSPC');
+    expect(output.writeError?.message).toBe('write ENOSPC');
   });
 
   it('what happens to the writes of others is none of its faults', async () => {
@@ -76,7 +76,7 @@ describe('output', () => {
     await new Promise((resolve) => setImmediate(resolve));
     output.line('a');
     await output.flush();
-    expect([output.broken.aborted, output.fault]).toEqual([true, undefined]);
+    expect([output.broken.aborted, output.writeError]).toEqual([true, undefined]);
   });
 
   it('ready waits only while the reader is behind', async () => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { goRandom, SERFS_FIGURES } from '../../support/coordinates/go-random.ts';
+import { goRandom, SERF_RESULTS } from '../../support/coordinates/go-random.ts';
 import {
   DRIFT,
   drift,
@@ -76,7 +76,7 @@ describe("the runs of Serf's own performance tests", () => {
   it("split, which draws a direction whenever two nodes are at one place, ends as Serf's and within the limits", () => {
     const topology = named('split');
     const { errors } = settleWith(topology, topology.truth(seededRandom(1)), goRandom());
-    expect([errors.mean, errors.max]).toEqual(SERFS_FIGURES.split);
+    expect([errors.mean, errors.max]).toEqual(SERF_RESULTS.split);
     expect(errors.mean).toBeLessThanOrEqual(topology.limits.newest.mean);
     expect(errors.max).toBeLessThanOrEqual(topology.limits.newest.max);
   });
@@ -84,7 +84,7 @@ describe("the runs of Serf's own performance tests", () => {
   it("drift ends as Serf's and within the limit", () => {
     // Where a direction is drawn depends on the run; without one, both generators would go on as one.
     const { before, after } = driftWith(goRandom(), goRandom());
-    expect(after / before).toBeCloseTo(SERFS_FIGURES.drift, 12);
+    expect(after / before).toBeCloseTo(SERF_RESULTS.drift, 12);
     expect(after / before).toBeLessThanOrEqual(0.8);
   });
 

@@ -140,7 +140,7 @@ describe('an owner', () => {
     me.look({ isHeard: false });
     expect([me.phase, me.told, me.why]).toEqual(['releasing', ['lost vip'], 'b should do it']);
     expect(me.duties.tags.has('duty.vip')).toBe(true);
-    me.duties.get('vip')?.heard('lost');
+    me.duties.get('vip')?.endNotify('lost');
     expect(me.duties.tags.has('duty.vip')).toBe(false);
   });
 
@@ -210,7 +210,7 @@ describe('an owner', () => {
     me.duties.configure(me.now, []);
     me.look({ isHeard: false });
     expect([me.told, me.duties.tags.has('duties')]).toEqual([['lost vip'], false]);
-    me.duties.get('vip')?.heard('lost');
+    me.duties.get('vip')?.endNotify('lost');
     me.look();
     expect([me.duties.all, me.duties.tags.size]).toEqual([[], 0]);
   });
@@ -222,7 +222,7 @@ describe('an owner', () => {
     me.look({ isHeard: false });
     expect(me.told.at(-1)).toBe('acquired vip');
     me.duties.retire('the agent stops');
-    expect(me.duties.get('vip')?.news).toBe('lost');
+    expect(me.duties.get('vip')?.pendingTransition).toBe('lost');
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { rollCall } from '../../support/member.ts';
+import { reachabilitySweep } from '../../support/member.ts';
 import { host, rule, Subject } from './samples.ts';
 
 const SECOND = 1_000;
@@ -11,7 +11,7 @@ describe('a duty with a quorum', () => {
       const me = new Subject([host('a', { duties: '' }), host('b', { duties: '' })], {
         rules: [rule({ quorum })],
       });
-      me.sight = { rollCall: rollCall((name) => pinged.add(name)), ...more };
+      me.sight = { reachability: reachabilitySweep((name) => pinged.add(name)), ...more };
       me.run(20 * SECOND);
       return [...pinged];
     };
@@ -26,7 +26,7 @@ describe('a duty with a quorum', () => {
     expect(me.run(20 * SECOND).phase).toBe('owning');
     me.sight = {
       suspects: new Set(['a']),
-      rollCall: rollCall((name, answered) => {
+      reachability: reachabilitySweep((name, answered) => {
         if (name === 'd') answered();
       }),
     };

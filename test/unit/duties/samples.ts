@@ -1,4 +1,4 @@
-import { Duties, type Sight } from '../../../src/duties/duties.ts';
+import { type ClusterView, Duties } from '../../../src/duties/duties.ts';
 import type { DutyRule } from '../../../src/duties/outlook.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
@@ -24,7 +24,7 @@ export class Subject {
   readonly duties: Duties;
   readonly told: string[] = [];
   members: readonly MemberInfo[];
-  sight: Partial<Sight> = {};
+  sight: Partial<ClusterView> = {};
   /** Tags of this node besides those of its duties. */
   own: Record<string, string> = {};
   /** These have no room for those of its duties. */
@@ -52,18 +52,18 @@ export class Subject {
   look({ isHeard = true } = {}): this {
     const kept = this.isFull ? {} : Object.fromEntries(this.duties.tags);
     const self = host('me', { ...this.own, ...kept });
-    this.duties.look(this.now, {
+    this.duties.evaluate(this.now, {
       self: 'me',
       wall: 1_000_000 + this.now,
       ...clusterFacts([self, ...this.members]),
       ...this.sight,
     });
     for (const duty of this.duties.all) {
-      if (duty.news === undefined) continue;
-      this.told.push(`${duty.news} ${duty.rule.name}`);
-      const { news } = duty;
-      duty.telling();
-      if (isHeard) duty.heard(news);
+      if (duty.pendingTransition === undefined) continue;
+      this.told.push(`${duty.pendingTransition} ${duty.rule.name}`);
+      const { pendingTransition: news } = duty;
+      duty.beginNotify();
+      if (isHeard) duty.endNotify(news);
     }
     return this;
   }

@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest';
 import type { Explanation } from '../../../src/events/history.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import { explain } from '../../../src/history/why/why.ts';
-import { deafen, mute, separate } from '../../../src/sim/world/network/weather.ts';
-import { addWitness, witnesses } from '../../support/machines/witnesses.ts';
+import { blockInbound, blockOutbound, separate } from '../../../src/sim/world/network/weather.ts';
+import { addHistoryNode, historyCluster } from '../../support/machines/witnesses.ts';
 
 /** What a person is told about real faults: the protocol itself runs, in virtual time, and each node keeps its history. */
 
 const NAMES = ['web1', 'web2', 'web3', 'web4', 'web5', 'db1', 'db2'];
-type Cluster = ReturnType<typeof witnesses>;
+type Cluster = ReturnType<typeof historyCluster>;
 
 /** A cluster of seven to which something happens at 14:01:00. */
-function having(act: (cluster: Cluster) => void, tags?: Parameters<typeof witnesses>[1]): Cluster {
-  const cluster = witnesses(NAMES, tags);
+function having(act: (cluster: Cluster) => void, tags?: Parameters<typeof historyCluster>[1]): Cluster {
+  const cluster = historyCluster(NAMES, tags);
   act(cluster);
   return cluster;
 }
@@ -83,7 +83,7 @@ describe('why a member is failed', () => {
 
   it('puts a name into a command so that a shell takes it for a name', () => {
     const evil = 'x; reboot';
-    const { world, at } = witnesses(['web1', 'web2', evil]);
+    const { world, at } = historyCluster(['web1', 'web2', evil]);
     world.kill(at(evil).address);
     world.run(30_000);
     expect(at('web1').why(evil).next.at(-1)).toContain("reeve force-leave 'x; reboot'");
@@ -106,7 +106,7 @@ describe('why a member is failed', () => {
 
   it('sees that a member still sends which hears nobody', () => {
     const { at } = having(({ world, at }) => {
-      world.partition(deafen([at('db1').address]));
+      world.partition(blockInbound([at('db1').address]));
       world.run(60_000);
     });
     const { verdict, sentences, next } = at('web1').why('db1');
@@ -137,7 +137,7 @@ describe('why a member is failed', () => {
 
   it('leads a member that nobody hears to its own network', () => {
     const { at } = having(({ world, at }) => {
-      world.partition(mute([at('db1').address]));
+      world.partition(blockOutbound([at('db1').address]));
       world.run(60_000);
     });
     expect(at('web1').why('db1').verdict).toContain('nothing on its host answers');
@@ -242,7 +242,7 @@ describe('why a member is alive', () => {
 
   it('names the second node of its name', () => {
     const { at } = having(({ world, at }) => {
-      addWitness(world, 'db1', 50).join(at('web2'));
+      addHistoryNode(world, 'db1', 50).join(at('web2'));
       world.run(5_000);
     });
     const { verdict, next } = at('web1').why('db1');

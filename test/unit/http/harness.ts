@@ -3,14 +3,14 @@ import { connect, type Socket } from 'node:net';
 import { CodedError } from '../../../src/base/errors.ts';
 import type { CheckRecord } from '../../../src/events/checks.ts';
 import type { DutyList } from '../../../src/events/duties.ts';
-import type { HealthRecord, MemberRecord, NodeFigures } from '../../../src/events/health.ts';
+import type { HealthRecord, MemberRecord, NodeMetrics } from '../../../src/events/health.ts';
 import type { MemberDetail } from '../../../src/events/history.ts';
 import type { RendererRecord } from '../../../src/events/renders.ts';
 import type { HandlerRecord } from '../../../src/events/runs.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
 import type { HttpBackend } from '../../../src/http/backend.ts';
-import { HttpServer, type HttpServerOptions, Measured } from '../../../src/http/server.ts';
+import { Histograms, HttpServer, type HttpServerOptions } from '../../../src/http/server.ts';
 
 export const MEMBER: MemberRecord = {
   name: 'db1',
@@ -28,7 +28,7 @@ export class FakeBackend implements HttpBackend {
   checkList: readonly CheckRecord[] = [];
   handlerList: HandlerRecord[] = [];
   rendererList: RendererRecord[] = [];
-  nodeFigures: NodeFigures = { members: [], counters: new Map(), stats: new Map(), loads: [] };
+  nodeFigures: NodeMetrics = { members: [], counters: new Map(), stats: new Map(), loads: [] };
   readonly history = new Journal({ entries: 1_000, ageMs: Number.POSITIVE_INFINITY });
   record: HealthRecord = { node: 'db1', status: 'ok', live: true, ready: true, score: 0, problems: [] };
 
@@ -65,7 +65,7 @@ export class FakeBackend implements HttpBackend {
     return this.rendererList;
   }
 
-  figures(): NodeFigures {
+  nodeMetrics(): NodeMetrics {
     return this.nodeFigures;
   }
 }
@@ -88,7 +88,7 @@ const OPEN: AccessRules = { hosts: [], token: '', mayRead: async () => true };
 export async function rig(more: Partial<AccessRules & HttpServerOptions> = {}) {
   const errors: string[] = [];
   const backend = new FakeBackend();
-  const measured = new Measured();
+  const measured = new Histograms();
   const server = await HttpServer.listen({
     backend,
     measured,

@@ -2,7 +2,13 @@ import { describe, expect, it } from 'vitest';
 import type { MemberStatus } from '../../../src/events/event.ts';
 import type { MemberRecord } from '../../../src/events/health.ts';
 import type { HistoryEntry } from '../../../src/events/history.ts';
-import { chronicleOf, cutOff, failedOverTime, type Lane, laneOf } from '../../../src/page/model/lanes.ts';
+import {
+  cutOff,
+  failedOverTime,
+  type Lane,
+  laneOf,
+  memberHistoriesOf,
+} from '../../../src/page/model/lanes.ts';
 
 /** Entries written as `minute type`, about `db2`. */
 function entries(...lines: readonly string[]): HistoryEntry[] {
@@ -73,11 +79,11 @@ describe('the lane of a member', () => {
       'alive 100-170, failed 170-200',
     ],
   ])('when %s', (_title, lines, who, expected) => {
-    expect(drawn(laneOf(chronicleOf(entries(...lines)), who, STRETCH))).toBe(expected);
+    expect(drawn(laneOf(memberHistoriesOf(entries(...lines)), who, STRETCH))).toBe(expected);
   });
 
   it('of the agent itself begins with its start', () => {
-    const chronicle = chronicleOf(entries('120 start', '150 stop', '160 start'));
+    const chronicle = memberHistoriesOf(entries('120 start', '150 stop', '160 start'));
     expect(drawn(laneOf(chronicle, member('alive', 160, true), STRETCH))).toBe(
       'alive 120-150, alive 160-200',
     );

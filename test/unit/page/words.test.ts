@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import type { MemberStatus } from '../../../src/events/event.ts';
 import type { MemberRecord } from '../../../src/events/health.ts';
 import { HISTORY_TYPES, type HistoryEntry } from '../../../src/events/history.ts';
-import { happeningsOf } from '../../../src/page/model/feed.ts';
+import { activityOf } from '../../../src/page/model/feed.ts';
 import {
   briefTimeOf,
+  describeEntry,
   entriesAbout,
   headlineOf,
   listOf,
-  phraseOf,
   rttOf,
   spanOf,
   subjectOf,
@@ -37,7 +37,7 @@ describe('the headline', () => {
     [['alive', 'failed', 'failed'], 'm2 and m3 failed. | 1 of 3 alive.'],
     [['alive', 'failed', 'failed', 'failed', 'failed'], '4 members failed. | 1 of 5 alive.'],
   ])('of %j is %j', (statuses, expected) => {
-    const { trouble = '', rest } = headlineOf(members(...statuses));
+    const { problem: trouble = '', rest } = headlineOf(members(...statuses));
     expect(`${trouble} | ${rest}`.trim()).toBe(expected);
   });
 });
@@ -52,26 +52,28 @@ describe('members out of service', () => {
     [[{}, { health: 'failing' }], 'The checks of m2 fail. | All 2 members are alive.'],
     [[{ maint: 'on' }, { maint: 'on', health: 'failing' }], '| All 2 members are alive, 2 in maintenance.'],
   ])('with %j make it %j', (tags, expected) => {
-    const { trouble = '', rest } = headlineOf(unfit(...tags));
+    const { problem: trouble = '', rest } = headlineOf(unfit(...tags));
     expect(`${trouble} | ${rest}`.trim()).toBe(expected);
   });
 
   it('come after those that failed', () => {
     const all = [...unfit({ health: 'failing' }), { ...members('failed')[0], name: 'db1' } as MemberRecord];
-    expect(headlineOf(all).trouble).toBe('db1 failed. The checks of m1 fail.');
+    expect(headlineOf(all).problem).toBe('db1 failed. The checks of m1 fail.');
   });
 
   it.each<[Record<string, string>, string]>([
     [{ maint: 'new disk (anna)' }, 'is in maintenance: new disk (anna)'],
     [{}, 'is out of maintenance'],
   ])('are told of when their tags become %j', (tags, expected) => {
-    expect(phraseOf({ id: 1, at: '', type: 'update', node: 'm1', changed: ['maint'], tags })).toBe(expected);
+    expect(describeEntry({ id: 1, at: '', type: 'update', node: 'm1', changed: ['maint'], tags })).toBe(
+      expected,
+    );
   });
 
   it('are told of with their checks', () => {
     const entry = { id: 1, at: '', type: 'update', node: 'm1', changed: ['health'] } as const;
-    expect(phraseOf({ ...entry, tags: { health: 'failing' } })).toBe('is out of service: checks fail');
-    expect(phraseOf({ ...entry, changed: ['role'], tags: { health: 'failing' } })).toBe('changed role');
+    expect(describeEntry({ ...entry, tags: { health: 'failing' } })).toBe('is out of service: checks fail');
+    expect(describeEntry({ ...entry, changed: ['role'], tags: { health: 'failing' } })).toBe('changed role');
   });
 });
 
@@ -98,7 +100,7 @@ describe('words', () => {
   it('there are for every kind of entry', () => {
     for (const type of HISTORY_TYPES) {
       const entry: HistoryEntry = { id: 1, at: '', type, node: 'db2', by: 'web1', name: 'x', text: 'why' };
-      expect(`${subjectOf(entry)} ${phraseOf(entry)}`).toMatch(/^(db2|web1|x) \S/);
+      expect(`${subjectOf(entry)} ${describeEntry(entry)}`).toMatch(/^(db2|web1|x) \S/);
     }
   });
 });
@@ -111,7 +113,7 @@ describe('the list of events', () => {
     at: new Date(second * 1000).toISOString(),
   });
   const lines = (entries: readonly HistoryEntry[], most = 9): string[] =>
-    happeningsOf(entries, most).map(({ type, subjects }) => `${type} ${subjects.join(' ')}`);
+    activityOf(entries, most).map(({ type, subjects }) => `${type} ${subjects.join(' ')}`);
 
   it('has one line for what came at once, newest first', () => {
     const joins = [entry(1, 'join', 'a', 0), entry(2, 'join', 'b', 1), entry(3, 'join', 'a', 5)];
@@ -136,10 +138,9 @@ describe('the list of events', () => {
     const runs = ['replaced', 'unchanged'].map((exit, id): HistoryEntry => {
       return { id, at: new Date(0).toISOString(), type: 'renderer', name: `r${id}`, ok: true, exit };
     });
-    expect(happeningsOf(runs, 9).map((line) => `${line.subjects.join()} ${phraseOf(line.entry)}`)).toEqual([
-      'r1 found its file up to date',
-      'r0 wrote its file',
-    ]);
+    expect(activityOf(runs, 9).map((line) => `${line.subjects.join()} ${describeEntry(line.entry)}`)).toEqual(
+      ['r1 found its file up to date', 'r0 wrote its file'],
+    );
   });
 
   it('names no reporter for suspicions that came from several', () => {
@@ -147,7 +148,7 @@ describe('the list of events', () => {
       { ...entry(1, 'suspect', 'a', 0), by: 'x' },
       { ...entry(2, 'suspect', 'b', 0), by: 'y' },
     ];
-    expect(happeningsOf(doubts, 9).map((line) => phraseOf(line.entry))).toEqual(['is suspected']);
+    expect(activityOf(doubts, 9).map((line) => describeEntry(line.entry))).toEqual(['is suspected']);
   });
 
   it('lists a failure under the failed member and not under its witness', () => {

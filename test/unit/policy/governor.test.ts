@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { viewFilter } from '../../../src/policy/view.ts';
-import { rollCall } from '../../support/member.ts';
+import { reachabilitySweep } from '../../support/member.ts';
 import { facts, governor, member, step } from './samples.ts';
 
 describe('a governor', () => {
@@ -209,7 +209,7 @@ describe('a resync that somebody asked for', () => {
 
 describe('a member that is to be taken out for its failure', () => {
   const guards = { requireQuorum: 0.5 };
-  const silent = () => ({ rollCall: rollCall((name, answered) => name === 'x' && answered()) });
+  const silent = () => ({ reachability: reachabilitySweep((name, answered) => name === 'x' && answered()) });
 
   it('stays until the others were called, also when another one returns at that moment', () => {
     const subject = governor({}, guards);

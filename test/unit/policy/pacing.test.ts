@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ClusterMemory } from '../../../src/policy/cluster-memory.ts';
+import { RecentMembers } from '../../../src/policy/cluster-memory.ts';
 import type { FlapConfig } from '../../../src/policy/config.ts';
 import { Debounce } from '../../../src/policy/debounce.ts';
 import { FlapDamping } from '../../../src/policy/flaps.ts';
@@ -116,7 +116,7 @@ describe('removals', () => {
 
 describe('the memory of a cluster', () => {
   it('holds who was alive lately, without those that left, for as long as the window', () => {
-    const memory = new ClusterMemory();
+    const memory = new RecentMembers();
     const sized = (now: number, text: string) => {
       const { alive, failed, largest } = memory.observe(now, facts(text), 100);
       return { alive, failed, largest };
@@ -127,11 +127,11 @@ describe('the memory of a cluster', () => {
   });
 
   it('goes on from what an earlier run has seen', () => {
-    const earlier = new ClusterMemory();
+    const earlier = new RecentMembers();
     earlier.observe(0, facts('a b'), 100);
     earlier.observe(30, facts('b c'), 100);
-    const memory = new ClusterMemory();
-    memory.recall(1_000, earlier.seenLately(60));
+    const memory = new RecentMembers();
+    memory.restore(1_000, earlier.recentlySeen(60));
     expect(memory.observe(1_000, facts('me'), 100).largest).toBe(4);
     expect(memory.observe(1_050, facts('me'), 100).largest).toBe(3);
     expect(memory.observe(1_071, facts('me'), 100).largest).toBe(1);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
-import type { ClusterFacts, GovernorMemory, GovernorOptions } from '../../../src/policy/governance.ts';
+import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/policy/governance.ts';
 import { Governor } from '../../../src/policy/governor.ts';
-import { rollCall } from '../../support/member.ts';
+import { reachabilitySweep } from '../../support/member.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, facts, member, members } from './samples.ts';
 
 /** What an agent does over minutes and hours of trouble, with the waits of a real one. */
@@ -19,7 +19,7 @@ class Watch {
   readonly #options: GovernorOptions;
   #seen: ClusterFacts = facts('me');
 
-  constructor(guards: Partial<GuardConfig>, memory?: GovernorMemory) {
+  constructor(guards: Partial<GuardConfig>, memory?: GuardState) {
     this.#options = {
       self: 'me',
       name: 'lb',
@@ -156,7 +156,7 @@ describe('a partition that leaves some company', () => {
 
   it('holds before the first removal also where nobody is suspected yet, for the others are called', () => {
     const rollCalls = (away: string) => ({
-      rollCall: rollCall((name, answered) => {
+      reachability: reachabilitySweep((name, answered) => {
         if (!away.includes(name)) answered();
       }),
     });
@@ -185,10 +185,10 @@ describe('a partition that leaves some company', () => {
 
 describe('a restarted balancer', () => {
   const guards = { maxRemoved: { share: 0.5 }, requireQuorum: 0.5, holdWhenIsolated: true };
-  const memory = (): GovernorMemory => {
+  const memory = (): GuardState => {
     const watch = new Watch(guards);
     watch.sees(TEN, MINUTE);
-    return watch.subject.memory(watch.now) as GovernorMemory;
+    return watch.subject.savedState(watch.now) as GuardState;
   };
 
   it('that reaches nobody leaves the file, also when its settle time is over', () => {
@@ -247,7 +247,7 @@ describe('a restarted balancer', () => {
   it('has nothing to tell the next one before it has acted', () => {
     const watch = new Watch(guards);
     watch.sees('', MINUTE, { exchanges: 0 });
-    expect(watch.subject.memory(watch.now)).toBeUndefined();
+    expect(watch.subject.savedState(watch.now)).toBeUndefined();
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RollCall } from '../../../src/policy/roll-call.ts';
+import { ReachabilitySweep } from '../../../src/policy/roll-call.ts';
 import { members } from './samples.ts';
 
 describe('a roll call', () => {
@@ -8,11 +8,11 @@ describe('a roll call', () => {
   it('finds out who misses three calls in a row, and who is there again', () => {
     const away = new Set(['b']);
     const answers: (() => void)[] = [];
-    const call = new RollCall((name, answered) => {
+    const call = new ReachabilitySweep((name, answered) => {
       if (away.has(name)) answers.push(answered);
       else answered();
     });
-    const callAt = (now: number): unknown => [...call.call(now, 'me', names)];
+    const callAt = (now: number): unknown => [...call.sweep(now, 'me', names)];
     expect([0, 500, 700, 1_000].map(callAt)).toEqual([[], [], [], []]);
     expect(answers.length).toBe(3);
     expect(callAt(1_500)).toEqual(['b']);
@@ -23,14 +23,14 @@ describe('a roll call', () => {
 
   it('is over as soon as all have answered, or when the rest is known to be absent', () => {
     const away = new Set<string>();
-    const call = new RollCall((name, answered) => {
+    const call = new ReachabilitySweep((name, answered) => {
       if (!away.has(name)) answered();
     });
-    call.call(10_000, 'me', names);
+    call.sweep(10_000, 'me', names);
     expect([call.isOver(10_000), call.isOver(10_400), call.isOver(11_000)]).toEqual([true, true, false]);
     away.add('a');
     const overAt = [20_000, 20_500, 21_000, 21_500].map((now) => {
-      call.call(now, 'me', names);
+      call.sweep(now, 'me', names);
       return call.isOver(20_000);
     });
     expect(overAt).toEqual([false, false, false, true]);
@@ -38,29 +38,29 @@ describe('a roll call', () => {
 
   it('calls nobody who is known to be there and not to answer us', () => {
     const called: string[] = [];
-    const call = new RollCall(
+    const call = new ReachabilitySweep(
       (name) => called.push(name),
       () => new Set(['a']),
     );
-    call.call(0, 'me', names);
+    call.sweep(0, 'me', names);
     expect(called).toEqual(['b']);
   });
 
   it('finds out of a large cluster how much of it is missing, whatever the names', () => {
     const many = members(Array.from({ length: 2_000 }, (_, at) => `n${10_000 + at}`).join(' '));
     const pinged = new Set<string>();
-    const call = new RollCall((name, answered) => {
+    const call = new ReachabilitySweep((name, answered) => {
       pinged.add(name);
       if (name >= 'n11900') answered();
     });
-    for (const now of [0, 500, 1_000]) call.call(now, 'n11999', many);
-    expect(call.call(1_500, 'n11999', many).size).toBeGreaterThan(1_800);
+    for (const now of [0, 500, 1_000]) call.sweep(now, 'n11999', many);
+    expect(call.sweep(1_500, 'n11999', many).size).toBeGreaterThan(1_800);
     expect(pinged.size).toBe(500);
   });
 
   it('forgets what it knew of those who were not called for long', () => {
-    const call = new RollCall(() => undefined);
-    for (const now of [0, 500, 1_000]) call.call(now, 'me', names);
-    expect(call.call(60_000, 'me', names).size).toBe(0);
+    const call = new ReachabilitySweep(() => undefined);
+    for (const now of [0, 500, 1_000]) call.sweep(now, 'me', names);
+    expect(call.sweep(60_000, 'me', names).size).toBe(0);
   });
 });

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
-import type { KeptMemory } from '../../../src/policy/governance.ts';
+import type { SavedGuardState } from '../../../src/policy/governance.ts';
 import type { RenderContext } from '../../../src/render/context.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
@@ -23,12 +23,16 @@ afterEach(async () => {
 });
 
 /** A runner of a template on disk, in a cluster that a test changes. */
-async function rig(more: Parameters<typeof spec>[1] = {}, template = HOSTS_TEMPLATE, memory?: KeptMemory) {
+async function rig(
+  more: Parameters<typeof spec>[1] = {},
+  template = HOSTS_TEMPLATE,
+  memory?: SavedGuardState,
+) {
   const target = files.path('f');
   put(files.path('t'), template);
   const logs: string[] = [];
   const gauges: string[] = [];
-  const kept: KeptMemory[] = [];
+  const kept: SavedGuardState[] = [];
   const cluster: { members: readonly MemberInfo[]; exchanges: number; staying: boolean } = {
     members: [host('a', 2)],
     exchanges: 1,
@@ -51,7 +55,7 @@ async function rig(more: Parameters<typeof spec>[1] = {}, template = HOSTS_TEMPL
       gauge: (name, value) => gauges.push(`${name} ${value}`),
     },
     memory: {
-      recall: () => memory,
+      restore: () => memory,
       keep: (_name, one) => void (one !== undefined && kept.push(one)),
     },
   };
@@ -111,7 +115,7 @@ describe('a renderer in an agent', () => {
     await runner.start();
     await until(() => outcomes(runner).length === 1);
     cluster.members = [host('a', 2), host('b', 3)];
-    runner.poke();
+    runner.wake();
     await until(() => outcomes(runner).length === 2);
     expect(text(target)).toBe('10.0.0.2 a\n10.0.0.3 b\n');
     expect(outcomes(runner)).toEqual(['created', 'replaced']);
@@ -127,7 +131,7 @@ describe('a renderer in an agent', () => {
     put(target, 'old\n');
     cluster.members = [];
     await runner.start();
-    runner.poke();
+    runner.wake();
     const held = logs.filter((line) => line.includes('HOLDS'));
     expect(held).toEqual([
       "WARN renderer 'hosts' HOLDS, nothing is written: allow_empty: an empty view would replace one that is not empty; 'reeve handlers approve hosts' lets it write once",
@@ -158,7 +162,7 @@ describe('a renderer in an agent', () => {
     await runner.start();
     expect(logs).toEqual([expect.stringMatching(/^INFO .* settle: waiting for the cluster/)]);
     cluster.exchanges = 1;
-    runner.poke();
+    runner.wake();
     await until(() => outcomes(runner).length === 1);
     expect(gauges).toEqual(['agent.held.renderer.hosts 1', 'agent.held.renderer.hosts 0']);
   });
@@ -183,10 +187,10 @@ describe('a renderer in an agent', () => {
     await until(() => outcomes(runner).length === 1);
     cluster.staying = false;
     cluster.members = [host('b', 3)];
-    runner.poke();
+    runner.wake();
     expect(runner.report().state).toBe('idle');
     cluster.staying = true;
-    runner.poke();
+    runner.wake();
     expect(runner.report().state).toBe('running');
   });
 
@@ -258,7 +262,7 @@ describe('a renderer in an agent', () => {
     const why = 'another member has the same name: "db1"';
     expect(runner.report()).toMatchObject({ members: 1, leftOut: [{ name: 'DB1', why }] });
     cluster.members = [host('db1', 2)];
-    runner.poke();
+    runner.wake();
     expect(runner.report()).toMatchObject({ members: 1, leftOut: [] });
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { commandFault, fillArguments } from '../../../src/render/spec.ts';
+import { commandError, fillArguments } from '../../../src/render/spec.ts';
 
 describe('a command', () => {
   it.each([
@@ -8,7 +8,7 @@ describe('a command', () => {
     [['awk', '{print}', '{target}']],
     [['sh', '-c', 'nginx -t -c "$REEVE_STAGED"']],
   ])('is good: %j', (argv) => {
-    expect(commandFault('check', argv)).toBeUndefined();
+    expect(commandError('check', argv)).toBeUndefined();
   });
 
   it.each([
@@ -20,11 +20,11 @@ describe('a command', () => {
     [['cat', '{stagd}'], 'did you mean {staged}'],
     [['cat', 'a\0b'], 'NUL'],
   ])('is refused: %j', (argv, expected) => {
-    expect(commandFault('check', argv)).toContain(expected);
+    expect(commandError('check', argv)).toContain(expected);
   });
 
   it('finds the staged file only while there is one', () => {
-    expect(commandFault('reload', ['cat', '{staged}'])).toContain('during the check only');
+    expect(commandError('reload', ['cat', '{staged}'])).toContain('during the check only');
   });
 
   it('gets values as arguments of their own, whatever they hold', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Counters } from '../../../src/base/counters.ts';
 import type { TraceRecord } from '../../../src/base/trace.ts';
-import { shielded } from '../../../src/runtime/onlookers.ts';
+import { isolateObservers } from '../../../src/runtime/onlookers.ts';
 
 const RECORD: TraceRecord = { level: 'INFO', source: 'serf', message: 'something' };
 
@@ -13,7 +13,7 @@ describe('shielded', () => {
   it('keeps whoever fails from stopping the machine, counts it, and logs the first failure of each', () => {
     const logged: (string | undefined)[] = [];
     const counters = new Counters();
-    const { metrics, onFinding } = shielded(
+    const { metrics, onFinding } = isolateObservers(
       {
         trace: { note: ({ text }) => logged.push(text) },
         metrics: { count: fails, sample: fails, gauge: fails, timed: fails },
@@ -40,7 +40,7 @@ describe('shielded', () => {
 
   it('only counts a log that fails', () => {
     const counters = new Counters();
-    shielded({ trace: { note: fails } }, counters, () => 0).trace?.note(RECORD);
+    isolateObservers({ trace: { note: fails } }, counters, () => 0).trace?.note(RECORD);
     expect(counters.get('onlooker-failed:log')).toBe(1);
   });
 
@@ -53,7 +53,7 @@ describe('shielded', () => {
       timed: fails,
       sample: (name: string, value: number) => samples.push([name, value]),
     };
-    const { metrics } = shielded({ metrics: hub }, new Counters(), () => now);
+    const { metrics } = isolateObservers({ metrics: hub }, new Counters(), () => now);
     metrics?.timed('memberlist.gossip', () => {
       now += 3;
     });

@@ -26,7 +26,7 @@ describe('joining', () => {
     const { nodes } = three({ tags: { role: 'web' } });
     for (const node of nodes) {
       expect(node.view()).toEqual(ALL_ALIVE);
-      for (const other of nodes) expect(node.story(other.name)).toEqual(['member-join']);
+      for (const other of nodes) expect(node.eventTypes(other.name)).toEqual(['member-join']);
       expect(node.member('n2')?.tags).toEqual(new Map([['role', 'web']]));
     }
     expect([...nodes[1]!.outcomes.values()]).toEqual([{ type: 'joined', contacted: 1, failures: [] }]);
@@ -86,7 +86,7 @@ describe('leaving', () => {
     expect(nodes[2]!.outcomes.get(operation)).toEqual({ type: 'done' });
     expect(nodes[2]!.serf.state).toBe('left');
     expect(nodes[0]!.view()).toEqual(['n1:alive', 'n2:alive', 'n3:left']);
-    expect(nodes[1]!.story('n3')).toEqual(['member-join', 'member-leave']);
+    expect(nodes[1]!.eventTypes('n3')).toEqual(['member-join', 'member-leave']);
     expect(nodes[0]!.serf.stats().get('left')).toBe('1');
   });
 
@@ -95,7 +95,7 @@ describe('leaving', () => {
     nodes[2]!.join(nodes[0]!);
     nodes[2]!.run((now, id) => nodes[2]!.serf.leave(now, id));
     world.run(8_000);
-    expect(nodes[2]!.story('n3')).toEqual(['member-join', 'member-leave']);
+    expect(nodes[2]!.eventTypes('n3')).toEqual(['member-join', 'member-leave']);
     for (const node of nodes) expect(node.view()).toEqual(['n1:alive', 'n2:alive', 'n3:left']);
   });
 
@@ -104,7 +104,7 @@ describe('leaving', () => {
     nodes[2]!.run((now, id) => nodes[2]!.serf.leave(now, id));
     nodes[1]!.join(nodes[2]!);
     world.run(8_000);
-    for (const node of nodes) expect(node.story('n3')).toEqual(['member-join', 'member-leave']);
+    for (const node of nodes) expect(node.eventTypes('n3')).toEqual(['member-join', 'member-leave']);
   });
 
   it('a lone node leaves after the propagate delay alone', () => {
@@ -180,7 +180,7 @@ describe('failing', () => {
     expect(nodes[0]!.view()).toEqual(['n1:alive', 'n2:alive', 'n3:failed']);
     const back = addSerf(world, 'n3', 3);
     world.run(120_000);
-    expect(nodes[0]!.story('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
+    expect(nodes[0]!.eventTypes('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
     expect(back.view()).toEqual(ALL_ALIVE);
     // Whichever way the dice let them try first: a reconnect, or a ping that is answered.
     const reconnected = nodes[0]!.texts().concat(nodes[1]!.texts());
@@ -195,7 +195,7 @@ describe('failing', () => {
     expect(nodes[0]!.view()).toContain('n3:failed');
     world.run(40_000);
     expect(nodes[0]!.view()).toEqual(['n1:alive', 'n2:alive']);
-    expect(nodes[0]!.story('n3')).toEqual(['member-join', 'member-failed', 'member-reap']);
+    expect(nodes[0]!.eventTypes('n3')).toEqual(['member-join', 'member-failed', 'member-reap']);
   });
 
   it('a forced leave turns failed into left on every node', () => {
@@ -206,7 +206,7 @@ describe('failing', () => {
     world.run(3_000);
     expect(nodes[0]!.outcomes.get(operation)).toEqual({ type: 'done' });
     expect(nodes[1]!.view()).toEqual(['n1:alive', 'n2:alive', 'n3:left']);
-    expect(nodes[1]!.story('n3')).toEqual(['member-join', 'member-failed', 'member-leave']);
+    expect(nodes[1]!.eventTypes('n3')).toEqual(['member-join', 'member-failed', 'member-leave']);
   });
 
   it('a forced leave with prune removes a failed member on every node', () => {
@@ -249,7 +249,7 @@ describe('failing', () => {
     expect(b.view()).toContain('n3:leaving');
     world.run(120_000);
     for (const node of nodes) expect(node.view()).toEqual(ALL_ALIVE);
-    expect(b.story('n3')).toEqual(['member-join']);
+    expect(b.eventTypes('n3')).toEqual(['member-join']);
   });
 
   it('a forced leave of an unknown name on a lone node succeeds at once', () => {
@@ -267,7 +267,7 @@ describe('tags', () => {
     expect(nodes[1]!.outcomes.get(operation)).toEqual({ type: 'done' });
     for (const node of nodes) {
       expect(node.member('n2')?.tags).toEqual(new Map([['v', '2']]));
-      expect(node.story('n2')).toEqual(['member-join', 'member-update']);
+      expect(node.eventTypes('n2')).toEqual(['member-join', 'member-update']);
     }
   });
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { nodeNameFault, serfConfigFaults } from '../../../src/serf/config.ts';
-import { admissionFault } from '../../../src/serf/members/admission.ts';
+import { nodeNameError, serfConfigErrors } from '../../../src/serf/config.ts';
+import { admissionError } from '../../../src/serf/members/admission.ts';
 import { encodeTags } from '../../../src/serf/members/tags.ts';
 import { type SerfSettings, serfConfig } from '../../support/machines/serf-node.ts';
 import { facts } from '../../support/machines/serf-parts.ts';
 
 const ADDRESS = { ip: '10.0.0.1', port: 7946 };
 const faults = (settings: SerfSettings, name = 'n1') =>
-  serfConfigFaults(serfConfig(name, ADDRESS, settings)).map(({ message }) => message);
+  serfConfigErrors(serfConfig(name, ADDRESS, settings)).map(({ message }) => message);
 
 describe('settings that cannot work', () => {
   it.each([
@@ -28,7 +28,7 @@ describe('settings that cannot work', () => {
     expect(faults({}, 'x'.repeat(1_025))).toEqual([expect.stringContaining('Node name is 1025 characters')]);
     const config = serfConfig('n1', ADDRESS, {});
     const cidrsAllowed = [{ addr: Uint8Array.of(192, 168, 0, 0), bits: 16 }];
-    const [fault] = serfConfigFaults({ ...config, swim: { ...config.swim, cidrsAllowed } });
+    const [fault] = serfConfigErrors({ ...config, swim: { ...config.swim, cidrsAllowed } });
     expect(fault?.message).toBe(
       'the address of this node itself, 10.0.0.1, is in none of the ranges of cidrs_allowed',
     );
@@ -38,10 +38,10 @@ describe('settings that cannot work', () => {
     ['x'.repeat(128), undefined],
     ['x'.repeat(129), 'Node name is 129 characters. Valid length is between 1 and 128 characters'],
     ['', 'Node name is 0 characters. Valid length is between 1 and 128 characters'],
-  ])('name %#: %s', (name, fault) => expect(nodeNameFault(name)).toBe(fault));
+  ])('name %#: %s', (name, fault) => expect(nodeNameError(name)).toBe(fault));
 
   it('characters are judged before length', () => {
-    expect(nodeNameFault('_'.repeat(200))).toMatch(/^Node name contains invalid characters/);
+    expect(nodeNameError('_'.repeat(200))).toMatch(/^Node name contains invalid characters/);
   });
 
   it('tags count with their magic byte', () => {
@@ -56,7 +56,7 @@ describe('the merge hook', () => {
   const odd = { ...facts('bad name'), addr: new Uint8Array(5) };
 
   it('without one nothing is checked', () => {
-    expect(admissionFault({ admit: undefined, validateNodeNames: true }, [odd], true)).toBeUndefined();
+    expect(admissionError({ admit: undefined, validateNodeNames: true }, [odd], true)).toBeUndefined();
   });
 
   it.each([
@@ -69,7 +69,7 @@ describe('the merge hook', () => {
     ],
     [false, facts('x', 1, { a: 'b' }), 'x has a=b, merging false'],
   ])('names validated %s: case %#', (validateNodeNames, member, reason) => {
-    const fault = admissionFault(
+    const fault = admissionError(
       {
         validateNodeNames,
         admit: ([one], merging) => `${one?.name} has a=${one?.tags.get('a')}, merging ${merging}`,

@@ -13,7 +13,7 @@ import {
   queryCodec,
   userEventCodec,
 } from '../../../src/serf/messages.ts';
-import { WAITING_JOINS_LIMIT } from '../../../src/serf/search/joins.ts';
+import { MAX_WAITING_JOINS } from '../../../src/serf/search/joins.ts';
 import { Serf } from '../../../src/serf/serf.ts';
 import { Packer } from '../../../src/swim/broadcasts/packer.ts';
 import type { SwimDelegate, SwimMember } from '../../../src/swim/delegate.ts';
@@ -46,9 +46,9 @@ function node(settings: SerfSettings = {}) {
     undeliverable() {},
     tick() {},
     lagged() {},
-    attend() {},
-    hurry() {},
-    knock() {},
+    afterInput() {},
+    expedite() {},
+    probeTcp() {},
     preload() {},
     loads: () => [],
     nextDeadline: () => Number.POSITIVE_INFINITY,
@@ -56,7 +56,7 @@ function node(settings: SerfSettings = {}) {
       void asked.push(`join ${operation} ${targets.map((t) => t.label).join()}`),
     leave: (_now, operation) => void asked.push(`leave ${operation}`),
     update: (_now, operation) => void asked.push(`update ${operation}`),
-    bury() {},
+    addTombstone() {},
     contact() {},
     sendUser: (to, payload, peer) => void sent.push({ to, payload, peer }),
     shutdown: () => void asked.push('shutdown'),
@@ -92,7 +92,7 @@ function node(settings: SerfSettings = {}) {
   const texts = () => seen.log.map((record) => record.text ?? record.message);
   const gossip = (): Uint8Array[] => {
     const packer = new Packer(1_400, 100);
-    if (delegate!.newBytes() > 0) delegate!.contributeNews(packer, 1);
+    if (delegate!.newBytes() > 0) delegate!.contributeEager(packer, 1);
     else delegate!.contribute(packer);
     return packer.parts.map((part) => part.subarray(1));
   };
@@ -420,7 +420,7 @@ describe('operations', () => {
 
   it('too many waiting joins are refused', () => {
     const { serf } = node();
-    for (let i = 0; i <= WAITING_JOINS_LIMIT; i += 1) serf.join(0, i, [], { ignoreOld: false });
+    for (let i = 0; i <= MAX_WAITING_JOINS; i += 1) serf.join(0, i, [], { ignoreOld: false });
     expect(() => serf.join(0, 9999, [], { ignoreOld: false })).toThrow('joins are waiting already');
   });
 

@@ -40,9 +40,9 @@ describe('whom gossip goes to', () => {
   it('the living, the suspects and the recently dead; never us, never who left', () => {
     const node = loneSwim({ ...GOSSIPING, probeIntervalMs: 1e9, gossipToTheDeadTimeMs: 5000 });
     node.meet('b', 'c', 'd', 'e');
-    node.hear(encodeSuspect({ node: 'c', incarnation: 1, from: 'x' }));
-    node.hear(encodeDead({ node: 'd', incarnation: 1, from: 'x' }));
-    node.hear(encodeDead({ node: 'e', incarnation: 1, from: 'e' }));
+    node.receive(encodeSuspect({ node: 'c', incarnation: 1, from: 'x' }));
+    node.receive(encodeDead({ node: 'd', incarnation: 1, from: 'x' }));
+    node.receive(encodeDead({ node: 'e', incarnation: 1, from: 'e' }));
     expect(hearers(node, 4900)).toEqual(new Set(['10.0.0.2', '10.0.0.3', '10.0.0.4']));
     node.pass(200);
     expect(hearers(node, 5000)).toEqual(new Set(['10.0.0.2', '10.0.0.3']));
@@ -68,7 +68,7 @@ describe('whom gossip goes to', () => {
     node.sent.length = 0;
     node.pass(12_345);
     node.outbox.push(Buffer.from('news'));
-    node.swim.attend(node.now);
+    node.swim.afterInput(node.now);
     const due = node.swim.nextDeadline();
     expect(due).toBeGreaterThan(node.now);
     expect(due - node.now).toBeLessThanOrEqual(100);
@@ -78,7 +78,7 @@ describe('whom gossip goes to', () => {
     expect(node.swim.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
     // The beat of before: whole intervals lie between a round then and the round now.
     node.outbox.push(Buffer.from('more'));
-    node.swim.attend(node.now);
+    node.swim.afterInput(node.now);
     const offset = (node.swim.nextDeadline() - due) / 100;
     expect(offset).toBeCloseTo(Math.round(offset), 6);
   });
@@ -123,7 +123,7 @@ describe('what a datagram holds', () => {
     node.pass(100);
     expect(messagesOf(node.sent[0]!.bytes)).toHaveLength(127);
     node.sent.length = 0;
-    node.hear(ping(1));
+    node.receive(ping(1));
     expect(partsOf(node.sent[0]!.bytes)).toBe(127);
     expect(messagesOf(node.sent[0]!.bytes)[0]![0]).toBe(MessageType.ack);
   });
@@ -155,7 +155,7 @@ describe('checksums', () => {
       [4, MessageType.compound],
     ] as const) {
       const node = loneSwim({ ...GOSSIPING, gossipNodes: 1 });
-      node.hear(aliveOf('b', 2, { vsn: Uint8Array.of(1, max, 2, 2, 5, 5) }));
+      node.receive(aliveOf('b', 2, { vsn: Uint8Array.of(1, max, 2, 2, 5, 5) }));
       node.pass(100);
       expect(node.sent[0]!.bytes[0]).toBe(type);
     }
@@ -163,9 +163,9 @@ describe('checksums', () => {
 
   it('acks have one only for a member named by its address', () => {
     const node = loneSwim(STILL);
-    node.hear(ping(1));
-    node.hear(aliveOf('10.0.0.99', 99));
-    node.hear(ping(2));
+    node.receive(ping(1));
+    node.receive(aliveOf('10.0.0.99', 99));
+    node.receive(ping(2));
     expect(node.sent.map(({ bytes }) => bytes[0] === MessageType.crc)).toEqual([false, true]);
   });
 
@@ -186,8 +186,8 @@ describe('anti-entropy', () => {
   it('goes to the living only, after a random start and one interval, then an interval after the end of the last', () => {
     const node = loneSwim(SYNCING);
     node.meet('b', 'c', 'd');
-    node.hear(encodeDead({ node: 'c', incarnation: 1, from: 'x' }));
-    node.hear(encodeDead({ node: 'd', incarnation: 1, from: 'd' }));
+    node.receive(encodeDead({ node: 'c', incarnation: 1, from: 'x' }));
+    node.receive(encodeDead({ node: 'd', incarnation: 1, from: 'd' }));
     node.pass(9_999);
     expect(node.streams.size).toBe(0);
     while (node.streams.size === 0 && node.now < 20_000) node.pass(1);

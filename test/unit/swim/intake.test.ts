@@ -37,7 +37,7 @@ const ping = (node: string, seqNo = 42): Uint8Array => encodePing({ seqNo, node,
 /** What was sent of one type. */
 function heard(node: LoneSwim, type: number): { ip: string; body: Uint8Array }[] {
   return node
-    .said()
+    .takeSent()
     .filter(({ message }) => message[0] === type)
     .map(({ to, message }) => ({ ip: to.ip, body: message.subarray(1) }));
 }
@@ -45,11 +45,11 @@ function heard(node: LoneSwim, type: number): { ip: string; body: Uint8Array }[]
 describe('old accusations of us', () => {
   it('many in one datagram get one answer, wherever its source may lead', () => {
     const node = loneSwim({ ...STILL, retransmitMult: 1 });
-    node.hear(ping('a'));
-    node.said();
+    node.receive(ping('a'));
+    node.takeSent();
     const accusation = encodeSuspect({ incarnation: 0, node: 'a', from: 'x' });
     for (let datagram = 0; datagram < 2; datagram += 1) {
-      node.hear(encodeCompound(Array.from({ length: 50 }, () => accusation)));
+      node.receive(encodeCompound(Array.from({ length: 50 }, () => accusation)));
       expect(heard(node, MessageType.alive)).toHaveLength(1);
     }
   });
@@ -60,29 +60,29 @@ describe('answers to pings', () => {
     const node = loneSwim(STILL);
     const one = ping('a');
     const lengths = [one.length >> 8, one.length & 255];
-    node.hear(Buffer.concat([Buffer.from([7, 3, ...lengths, ...lengths, ...lengths]), one, one, one]));
+    node.receive(Buffer.concat([Buffer.from([7, 3, ...lengths, ...lengths, ...lengths]), one, one, one]));
     expect(heard(node, MessageType.ack).map(({ body }) => decodeAck(body).seqNo)).toEqual([42, 42, 42]);
   });
 
   it('an empty part of a compound is dropped alone', () => {
     const node = loneSwim(STILL);
-    node.hear(encodeCompound([NOTHING, ping('a')]));
+    node.receive(encodeCompound([NOTHING, ping('a')]));
     expect(heard(node, MessageType.ack)).toHaveLength(1);
     expect(node.swim.counters.get('drop:message-empty')).toBe(1);
   });
 
   it('an ack takes waiting broadcasts along, itself first', () => {
     const node = loneSwim(STILL);
-    node.hear(ping('a'));
+    node.receive(ping('a'));
     const [datagram] = node.sent;
     expect(partsOf(datagram!.bytes)).toBe(2);
-    expect(node.said().map(({ message }) => message[0])).toEqual([MessageType.ack, MessageType.alive]);
+    expect(node.takeSent().map(({ message }) => message[0])).toEqual([MessageType.ack, MessageType.alive]);
   });
 
   it('without anything waiting it goes bare', () => {
     const node = loneSwim({ ...STILL, retransmitMult: 1 });
-    node.hear(ping('a', 1));
-    node.hear(ping('a', 2));
+    node.receive(ping('a', 1));
+    node.receive(ping('a', 2));
     expect(node.sent[1]!.bytes[0]).toBe(MessageType.ack);
   });
 
@@ -95,7 +95,7 @@ describe('answers to pings', () => {
     ['IPv6 address', [0x20, 1, 0xd, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7], 7946, '2001:db8::7'],
   ])('a source with %s', (_case, addr, sourcePort, ip) => {
     const node = loneSwim(STILL);
-    node.hear(
+    node.receive(
       encodePing({ seqNo: 1, node: 'a', sourceAddr: Uint8Array.from(addr), sourcePort, sourceNode: 'x' }),
     );
     expect(heard(node, MessageType.ack).map((answer) => answer.ip)).toEqual([ip]);
@@ -117,8 +117,8 @@ describe('pings on another’s behalf', () => {
 
   function relaying(changes: Parameters<typeof request>[0] = {}) {
     const node = loneSwim({ ...STILL, probeTimeoutMs: 200 });
-    node.hear(request(changes));
-    const [sent] = node.said();
+    node.receive(request(changes));
+    const [sent] = node.takeSent();
     if (sent === undefined) throw new Error('nothing relayed');
     return { node, to: sent.to, relayed: decodePing(sent.message.subarray(1)) };
   }
@@ -135,31 +135,31 @@ describe('pings on another’s behalf', () => {
 
   it('the ack goes back under the asked number, without payload, and suppresses the nack', () => {
     const { node, relayed } = relaying();
-    node.hear(encodeAck({ seqNo: relayed.seqNo, payload: Buffer.from('mine') }));
+    node.receive(encodeAck({ seqNo: relayed.seqNo, payload: Buffer.from('mine') }));
     const [answer] = heard(node, MessageType.ack);
     expect(answer!.ip).toBe(THERE.ip);
     expect(decodeAck(answer!.body)).toEqual({ seqNo: 100, payload: null });
     node.pass(1000);
-    expect(node.said()).toEqual([]);
+    expect(node.takeSent()).toEqual([]);
   });
 
   it('without an ack the asker gets a nack when our ping timeout is over', () => {
     const { node, relayed } = relaying();
-    node.hear(encodeNack({ seqNo: relayed.seqNo }));
+    node.receive(encodeNack({ seqNo: relayed.seqNo }));
     node.pass(199);
-    expect(node.said()).toEqual([]);
+    expect(node.takeSent()).toEqual([]);
     node.pass(1);
     expect(heard(node, MessageType.nack).map(({ ip, body }) => [ip, decodeNack(body).seqNo])).toEqual([
       [THERE.ip, 100],
     ]);
-    node.hear(encodeAck({ seqNo: relayed.seqNo, payload: null }));
-    expect(node.said()).toEqual([]);
+    node.receive(encodeAck({ seqNo: relayed.seqNo, payload: null }));
+    expect(node.takeSent()).toEqual([]);
   });
 
   it('no nack for who wants none', () => {
     const { node } = relaying({ nack: false });
     node.pass(1000);
-    expect(node.said()).toEqual([]);
+    expect(node.takeSent()).toEqual([]);
   });
 
   it('the answer goes to the address the request names', () => {
@@ -168,24 +168,24 @@ describe('pings on another’s behalf', () => {
       sourcePort: 8,
       sourceNode: 's',
     });
-    node.hear(encodeAck({ seqNo: relayed.seqNo, payload: null }));
+    node.receive(encodeAck({ seqNo: relayed.seqNo, payload: null }));
     expect(node.sent.slice(1).map(({ to }) => to)).toEqual([{ ip: '10.0.0.8', port: 8 }]);
   });
 
   it('a target that is no address is dropped and counted', () => {
     const node = loneSwim(STILL);
-    node.hear(request({ target: Uint8Array.of(1, 2, 3) }));
+    node.receive(request({ target: Uint8Array.of(1, 2, 3) }));
     expect(node.sent).toEqual([]);
     expect(node.swim.counters.get('drop:indirect-ping-address')).toBe(1);
   });
 
   it('more than a bounded number at a time are dropped and counted', () => {
     const node = loneSwim({ ...STILL, probeTimeoutMs: 200 });
-    for (let i = 0; i < 5000; i += 1) node.hear(request());
+    for (let i = 0; i < 5000; i += 1) node.receive(request());
     expect(node.sent).toHaveLength(4096);
     expect(node.swim.counters.get('drop:relay-overflow')).toBe(5000 - 4096);
     node.pass(300);
-    node.hear(request());
+    node.receive(request());
     expect(node.swim.counters.get('drop:relay-overflow')).toBe(5000 - 4096);
   });
 });
@@ -219,7 +219,7 @@ describe('streams we accept', () => {
 
   it('a push/pull is answered with what we knew before it, and the join flag it had', () => {
     const node = loneSwim(STILL);
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     for (const join of [true, false]) {
       const stream = node.accept(exchange([state(join ? 'c' : 'd', 0, 1)], join));
       const reply = decodePushPull(stream.written[0]!.subarray(1));
@@ -241,7 +241,7 @@ describe('streams we accept', () => {
 
   it('every status has its number, the dead and the left included', () => {
     const node = loneSwim(STILL);
-    for (const [i, name] of ['b', 'c', 'd', 'e'].entries()) node.hear(aliveOf(name, i + 2));
+    for (const [i, name] of ['b', 'c', 'd', 'e'].entries()) node.receive(aliveOf(name, i + 2));
     node.accept(exchange([state('c', 1, 1), state('d', 3, 1), state('ghost', 2, 1)], false));
     const reply = decodePushPull(node.accept(exchange([])).written[0]!.subarray(1));
     const states = Object.fromEntries(reply.nodes.map((entry) => [entry.name, entry.state]));
@@ -314,7 +314,7 @@ describe('streams we accept', () => {
 
   it('an empty user message in a datagram is delivered', () => {
     const node = loneSwim(STILL);
-    node.hear(Uint8Array.of(MessageType.user));
+    node.receive(Uint8Array.of(MessageType.user));
     expect(node.received).toEqual(['']);
   });
 
@@ -323,7 +323,7 @@ describe('streams we accept', () => {
     const user = (text: string): Uint8Array =>
       Buffer.concat([Uint8Array.of(MessageType.user), Buffer.from(text)]);
     const suspect = encodeSuspect({ node: 'b', incarnation: 1, from: 'x' });
-    node.hear(encodeCompound([user('3'), suspect, user('2'), ping('a'), aliveOf('b', 9), user('1')]));
+    node.receive(encodeCompound([user('3'), suspect, user('2'), ping('a'), aliveOf('b', 9), user('1')]));
     expect(node.received).toEqual(['1', '2', '3']);
     expect(node.swim.members.get('b')?.status).toBe('suspect');
     expect(heard(node, MessageType.ack)).toHaveLength(1);
@@ -332,7 +332,7 @@ describe('streams we accept', () => {
   it('of one datagram no more messages wait than memberlist lets wait', () => {
     const node = loneSwim(STILL);
     const many = encodeCompound(Array.from({ length: 127 }, () => Uint8Array.of(MessageType.user)));
-    node.hear(encodeCompound(Array.from({ length: 10 }, () => many)));
+    node.receive(encodeCompound(Array.from({ length: 10 }, () => many)));
     expect(node.received).toHaveLength(HANDOFF_DEPTH);
     expect(node.swim.counters.get('drop:handoff-full')).toBe(1270 - HANDOFF_DEPTH);
   });

@@ -37,8 +37,8 @@ describe('joining', () => {
     expect(b.view()).toEqual(['a:alive', 'b:alive']);
     expect(a.received).toContain('state of b');
     expect(b.received).toContain('state of a');
-    expect(a.story('b')).toEqual(['joined']);
-    expect(b.story('a')).toEqual(['joined']);
+    expect(a.noticeTypes('b')).toEqual(['joined']);
+    expect(b.noticeTypes('a')).toEqual(['joined']);
   });
 
   it('who is joined and met nobody before asks within a second what else there is', () => {
@@ -190,13 +190,13 @@ describe('failure detection', () => {
     const nodes = cluster(world, 6);
     world.kill(nodes[5]!.address);
     const took = world.runUntil(
-      () => nodes.slice(0, 5).every((n) => n.story('n6').includes('failed')),
+      () => nodes.slice(0, 5).every((n) => n.noticeTypes('n6').includes('failed')),
       60_000,
     );
     expect(took).toBeDefined();
     for (const node of nodes.slice(0, 5)) {
-      expect(node.story('n6')).toEqual(['joined', 'failed']);
-      for (const other of ['n1', 'n2', 'n3', 'n4', 'n5']) expect(node.story(other)).toEqual(['joined']);
+      expect(node.noticeTypes('n6')).toEqual(['joined', 'failed']);
+      for (const other of ['n1', 'n2', 'n3', 'n4', 'n5']) expect(node.noticeTypes(other)).toEqual(['joined']);
     }
   });
 
@@ -210,7 +210,7 @@ describe('failure detection', () => {
     world.run(20_000);
     for (const node of nodes) {
       expect(node.swim.members.get('n5')!.status).toBe('alive');
-      expect(node.story('n5')).toEqual(['joined']);
+      expect(node.noticeTypes('n5')).toEqual(['joined']);
     }
     expect(nodes[0]!.swim.members.get('n5')!.incarnation).toBeGreaterThan(1);
   });
@@ -218,7 +218,7 @@ describe('failure detection', () => {
   it('a quarter of all datagrams lost makes nobody fail', () => {
     const world = new World(12);
     const nodes = cluster(world, 8);
-    world.weather.loss = 0.25;
+    world.conditions.loss = 0.25;
     world.run(300_000);
     for (const node of nodes) {
       expect(node.notices.filter((n) => n.type === 'failed')).toEqual([]);
@@ -229,7 +229,7 @@ describe('failure detection', () => {
   it('with no datagram arriving at all, pings over streams keep members alive', () => {
     const world = new World(13);
     const nodes = cluster(world, 3);
-    world.weather.loss = 1;
+    world.conditions.loss = 1;
     world.run(60_000);
     for (const node of nodes) expect(node.swim.members.liveCount).toBe(3);
     for (const node of nodes) expect(node.notices.some((n) => n.type === 'failed')).toBe(false);
@@ -282,7 +282,7 @@ describe('leaving', () => {
     expect(leaver.outcomes.get(9001)).toEqual({ type: 'sent' });
     world.kill(leaver.address);
     world.run(60_000);
-    for (const node of nodes.slice(0, 3)) expect(node.story('n4')).toEqual(['joined', 'left']);
+    for (const node of nodes.slice(0, 3)) expect(node.noticeTypes('n4')).toEqual(['joined', 'left']);
   });
 
   it('alone it settles at once', () => {
@@ -302,8 +302,8 @@ describe('leaving', () => {
     const back = addSwim(world, 'n3', 3);
     back.join(nodes[0]!.address);
     world.run(5000);
-    expect(nodes[0]!.story('n3')).toEqual(['joined', 'left', 'joined']);
-    expect(nodes[1]!.story('n3')).toEqual(['joined', 'left', 'joined']);
+    expect(nodes[0]!.noticeTypes('n3')).toEqual(['joined', 'left', 'joined']);
+    expect(nodes[1]!.noticeTypes('n3')).toEqual(['joined', 'left', 'joined']);
   });
 
   it('a name that left may come back from another address', () => {
@@ -329,7 +329,7 @@ describe('metadata', () => {
     world.run(5000);
     expect(nodes[1]!.outcomes.get(9005)).toEqual({ type: 'sent' });
     for (const node of [nodes[0]!, nodes[2]!, nodes[3]!]) {
-      expect(node.story('n2')).toEqual(['joined', 'updated']);
+      expect(node.noticeTypes('n2')).toEqual(['joined', 'updated']);
       expect(Buffer.from(node.swim.members.get('n2')!.facts.meta).toString()).toBe('new');
     }
   });
@@ -393,7 +393,7 @@ describe('answering', () => {
   ])('a ping for %s gets %s answers', (_case, node, answers) => {
     const world = new World(40);
     const a = addSwim(world, 'a', 1, plain);
-    const { heard, send } = addProbe(world, probe);
+    const { received: heard, send } = addProbe(world, probe);
     send(a.address, ping(node));
     world.run(10);
     expect(heard).toHaveLength(answers);
@@ -408,13 +408,13 @@ describe('answering', () => {
   it('an ack goes to the address the ping names, not to where it came from', () => {
     const world = new World(41);
     const a = addSwim(world, 'a', 1, plain);
-    const { heard, send } = addProbe(world, probe);
+    const { received: heard, send } = addProbe(world, probe);
     const other = addProbe(world, { ip: '127.0.0.98', port: 998 });
     const named = { sourceAddr: Uint8Array.of(127, 0, 0, 98), sourcePort: 998, sourceNode: 'x' };
     send(a.address, encodePing({ seqNo: 7, node: 'a', ...named }));
     world.run(10);
     expect(heard).toHaveLength(0);
-    expect(other.heard).toHaveLength(1);
+    expect(other.received).toHaveLength(1);
   });
 
   it.each([
@@ -424,7 +424,7 @@ describe('answering', () => {
   ])('%s about us is refuted above it', (_case, message, incarnation) => {
     const world = new World(42);
     const a = addSwim(world, 'a', 1, plain);
-    const { heard, send } = addProbe(world, probe);
+    const { received: heard, send } = addProbe(world, probe);
     world.run(1000);
     send(a.address, message);
     send(a.address, ping('a'));
@@ -445,7 +445,7 @@ describe('answering', () => {
     );
     world.run(10);
     expect(a.view()).toEqual(['a:alive', 'ghost:dead']);
-    expect(a.story('ghost')).toEqual([]);
+    expect(a.noticeTypes('ghost')).toEqual([]);
   });
 
   it('a known name from another address is reported as a conflict and changes nothing', () => {
@@ -517,14 +517,14 @@ describe('a lone node', () => {
     world.kill(nodes[1]!.address);
     world.run(120_000);
     expect(nodes[0]!.view()).toEqual(['n1:alive']);
-    expect(nodes[0]!.story('n2')).toEqual(['joined', 'failed']);
+    expect(nodes[0]!.noticeTypes('n2')).toEqual(['joined', 'failed']);
   });
 
   it('the same seed gives the same history', () => {
     const run = (): string => {
       const world = new World(51);
       const nodes = cluster(world, 5);
-      world.weather.loss = 0.2;
+      world.conditions.loss = 0.2;
       world.kill(nodes[4]!.address);
       world.run(60_000);
       return JSON.stringify(nodes.slice(0, 4).map((n) => [n.view(), [...n.swim.counters]]));

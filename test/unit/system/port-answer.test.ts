@@ -1,18 +1,18 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { portAnswer } from '../../../src/system/port-answer.ts';
+import { probePort } from '../../../src/system/port-answer.ts';
 
 describe('what a port answers', () => {
   it('is told of one where somebody listens, and of one where nobody does any more', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const place = { ip: '127.0.0.1', port: (server.address() as AddressInfo).port };
-    expect(await portAnswer(place, 5_000)).toBe('accepts');
+    expect(await probePort(place, 5_000)).toBe('accepts');
     await new Promise((resolve) => server.close(resolve));
-    expect(await portAnswer(place, 5_000)).toBe('refused');
+    expect(await probePort(place, 5_000)).toBe('refused');
   });
 
   it('is silence where nothing can be reached', async () => {
-    expect(await portAnswer({ ip: '255.255.255.255', port: 7946 }, 5_000)).toBe('silent');
+    expect(await probePort({ ip: '255.255.255.255', port: 7946 }, 5_000)).toBe('silent');
   });
 });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { pause, repeat, startTimer, within } from '../../../src/system/timers.ts';
+import { repeat, sleep, startTimer, within } from '../../../src/system/timers.ts';
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
@@ -69,10 +69,10 @@ describe('repeat', () => {
 describe('pause and within', () => {
   it('leave no timer behind when they are cut short', async () => {
     const over = new AbortController();
-    const paused = pause(DAY_MS, { signal: over.signal });
+    const paused = sleep(DAY_MS, { signal: over.signal });
     over.abort();
     await paused;
-    await pause(DAY_MS, { signal: over.signal });
+    await sleep(DAY_MS, { signal: over.signal });
     expect(await within(DAY_MS, Promise.resolve(7))).toBe(7);
     expect(vi.getTimerCount()).toBe(0);
   });

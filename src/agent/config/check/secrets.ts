@@ -7,7 +7,7 @@ import type { MergedConfig } from '../read/merge.ts';
 import { CONFIG_KEYS, specOf } from '../table/table.ts';
 
 /** A key is a line; more is some other file named by mistake. */
-const LARGEST_SECRET_BYTES = 4096;
+const MAX_SECRET_BYTES = 4096;
 
 /** Read or write permission for users outside owner and group. */
 const OPEN_TO_ALL = 0o006;
@@ -25,10 +25,10 @@ export async function readSecretFile(key: string, path: string): Promise<string>
   let text: string;
   try {
     const stats = statSync(path);
-    if (stats.size > LARGEST_SECRET_BYTES) throw fail(`${path} is larger than ${LARGEST_SECRET_BYTES} bytes`);
-    const fault = stats.isFile() ? openToAll(path, stats) : undefined;
-    if (fault !== undefined) throw fail(fault);
-    text = (await readTextAsync(path, LARGEST_SECRET_BYTES)).trim();
+    if (stats.size > MAX_SECRET_BYTES) throw fail(`${path} is larger than ${MAX_SECRET_BYTES} bytes`);
+    const error = stats.isFile() ? openToAll(path, stats) : undefined;
+    if (error !== undefined) throw fail(error);
+    text = (await readTextAsync(path, MAX_SECRET_BYTES)).trim();
   } catch (error) {
     if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
     throw fail(fileErrorText(path, error), error);

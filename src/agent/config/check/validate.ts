@@ -5,12 +5,12 @@ import { PROFILES, type ProfileName } from '../../../swim/config.ts';
 import { mapSteps, runInSlices } from '../../../system/time-slices.ts';
 import { parseCidr } from '../address.ts';
 import type { ConfigHost } from '../host.ts';
-import type { Fault } from '../read/fault.ts';
+import type { Diagnostic } from '../read/fault.ts';
 import type { MergedConfig, Refusal } from '../read/merge.ts';
 import { programNotes } from '../read/writers.ts';
 import type { AgentSettings, CheckedConfig } from '../settings.ts';
 import { checkSpecs, checkTheirTags, tagsOfChecks } from '../table/check-specs.ts';
-import { checkDutyRoom, dutySpecs } from '../table/duty-specs.ts';
+import { checkDutyTagSize, dutySpecs } from '../table/duty-specs.ts';
 import { type SpecSources, supervisedSpecs } from '../table/handler-specs.ts';
 import { rendererSpecSteps } from '../table/renderer-specs.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
@@ -138,14 +138,14 @@ function checkedDuties(
   // A profile that is none is a mistake of its own.
   const { probeIntervalMs } = PROFILES[values.profile as ProfileName] ?? PROFILES.lan;
   const duties = dutySpecs(values.duties, { ...sources, probeIntervalMs });
-  checkDutyRoom(duties, tags, values.protocol);
+  checkDutyTagSize(duties, tags, values.protocol);
   return duties;
 }
 
 /** Runs checks one after another and keeps what each refuses. */
 class Checks {
   readonly #merged: MergedConfig;
-  readonly #faults: Fault[] = [];
+  readonly #diagnostics: Diagnostic[] = [];
   #first: CodedError | undefined;
 
   constructor(merged: MergedConfig) {
@@ -176,7 +176,7 @@ class Checks {
   }
 
   refusal(notes: readonly string[]): CheckResult | undefined {
-    return this.#first && { error: this.#first, faults: this.#faults, notes };
+    return this.#first && { error: this.#first, faults: this.#diagnostics, notes };
   }
 
   #refused(keys: readonly ConfigKey[], error: unknown): void {
@@ -186,6 +186,6 @@ class Checks {
     const origin = origins.find(({ source }) => source !== 'default');
     const place = origin?.place;
     const source = origin === undefined || place !== undefined ? undefined : origin.at;
-    this.#faults.push({ code: error.code, text: error.message, place, source });
+    this.#diagnostics.push({ code: error.code, text: error.message, place, source });
   }
 }

@@ -22,13 +22,13 @@ import { readSecretFile } from './secrets.ts';
 const LOG_FORMATS = ['text', 'json'] as const satisfies readonly LogFormat[];
 
 /** Serf's floor for `retry_interval` and `broadcast_timeout`. */
-const SHORTEST_INTERVAL_MS = 1_000;
+const MIN_INTERVAL_MS = 1_000;
 
 /** The snapshot in a state directory. */
 const SNAPSHOT_NAME = 'serf.snapshot';
 
 /** A label is announced with one length byte. */
-const LONGEST_LABEL_BYTES = 255;
+const MAX_LABEL_BYTES = 255;
 
 /** The one of `words` that a text is, or an error that says what is wrong with it. */
 function oneOf<T extends string>(words: readonly T[], text: string, code: string, wrong: string): T {
@@ -60,7 +60,7 @@ const POSITIVE: readonly ConfigKey[] = [
 const NOT_NEGATIVE: readonly ConfigKey[] = ['handler_timeout', 'dead_node_reclaim_time'];
 
 /** The file of a longer history would be too large for the next start to read. */
-const HIGHEST: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000 };
+const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000 };
 
 /**
  * Refuses a number that its key cannot have.
@@ -70,7 +70,7 @@ const HIGHEST: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 10
 export function badNumber(key: ConfigKey, { values, origins }: MergedConfig): undefined {
   const value = values[key];
   const lowest = POSITIVE.includes(key) ? Number.MIN_VALUE : NOT_NEGATIVE.includes(key) ? 0 : -Infinity;
-  const highest = HIGHEST[key] ?? Number.POSITIVE_INFINITY;
+  const highest = MAX_VALUES[key] ?? Number.POSITIVE_INFINITY;
   if (typeof value !== 'number' || (value >= lowest && value <= highest)) return undefined;
   const at = origins.get(key)?.at(-1)?.at ?? '';
   const rule = value < lowest ? 'must not be negative' : `must not be above ${highest}`;
@@ -87,9 +87,9 @@ export function tagsOf(values: ConfigValues, notes: string[]): ReadonlyMap<strin
 
 export function raiseIntervals(values: ConfigValues, notes: string[]): ConfigValues {
   const raise = (name: string, value: number): number => {
-    if (value >= SHORTEST_INTERVAL_MS) return value;
+    if (value >= MIN_INTERVAL_MS) return value;
     notes.push(`Warning: '${name}' is too low. Setting to 1s`);
-    return SHORTEST_INTERVAL_MS;
+    return MIN_INTERVAL_MS;
   };
   return {
     ...values,
@@ -222,10 +222,10 @@ export function parseLogFormat(text: string): LogFormat {
 
 export function parseLabel(text: string): string {
   const label = bytesOfText(text);
-  if (label.length <= LONGEST_LABEL_BYTES) return text;
+  if (label.length <= MAX_LABEL_BYTES) return text;
   throw new CodedError(
     'ERR_LABEL',
-    `Invalid label: ${label.length} bytes, at most ${LONGEST_LABEL_BYTES} are allowed`,
+    `Invalid label: ${label.length} bytes, at most ${MAX_LABEL_BYTES} are allowed`,
   );
 }
 

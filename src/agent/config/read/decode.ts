@@ -2,18 +2,25 @@ import { CodedError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { mapSteps, runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { CONFIG_KEYS, type ConfigKey, findKey, valueTypeOf } from '../table/table.ts';
-import { excerpt, type Fault, inOrder, type Place, placeFinder, placeText } from './fault.ts';
+import {
+  type Diagnostic,
+  excerpt,
+  inOrder,
+  placeFinder,
+  positionText,
+  type SourcePosition,
+} from './fault.ts';
 import { type JsonEntry, JsonError, type JsonNode } from './json.ts';
 import type { ConfigLayer, ConfigValue, LayerEntry, Refusal } from './merge.ts';
 import { JSON_SYNTAX, type Syntax } from './syntax.ts';
 import {
+  type DecodeError,
   decodeBlocks,
   decodeValue,
   entriesOf,
   goKind,
   isAbsent,
   MAX_MISTAKES,
-  type Mistake,
 } from './value.ts';
 
 /** What a syntax error most often comes from. */
@@ -81,18 +88,18 @@ class FileReader {
   readonly #path: string;
   readonly #text: string;
   readonly #syntax: Syntax;
-  readonly #place: (offset: number) => Place;
+  readonly #position: (offset: number) => SourcePosition;
   readonly #lines: Line[] = [];
   /** Serf reads durations when everything else is right, and stops at the first bad one. */
   #badDuration: string | undefined;
   readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
-  readonly #faults: Fault[] = [];
+  readonly #diagnostics: Diagnostic[] = [];
 
   constructor(path: string, text: string, syntax: Syntax) {
     this.#path = path;
     this.#text = text;
     this.#syntax = syntax;
-    this.#place = placeFinder(path, text);
+    this.#position = placeFinder(path, text);
   }
 
   /** The members of the file's object. */
@@ -102,11 +109,11 @@ class FileReader {
       root = yield* this.#syntax.parse(this.#text);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      return this.#refused(error.reason, this.#place(error.offset), { code: 'ERR_JSON', cause: error });
+      return this.#refused(error.reason, this.#position(error.offset), { code: 'ERR_JSON', cause: error });
     }
     if (root.kind === 'object') return { entries: root.entries };
     if (root.kind === 'null') return { entries: [] };
-    return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#place(root.at), {
+    return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#position(root.at), {
       code: 'ERR_CONFIG_DECODE',
       text: `a configuration is one object: ${this.#syntax.object}`,
     });
@@ -118,9 +125,9 @@ class FileReader {
       const group = entry.key.toLowerCase();
       if (!GROUPS.has(group)) return [entry];
       if (entry.value.kind === 'null') return [];
-      const mistakes: Mistake[] = [];
-      const inner = entriesOf(group, 'an object', entry.value, mistakes) ?? [];
-      this.#mistaken(group, mistakes);
+      const errors: DecodeError[] = [];
+      const inner = entriesOf(group, 'an object', entry.value, errors) ?? [];
+      this.#addErrors(group, errors);
       return inner.map((member) => ({ ...member, key: `${group}.${member.key}` }));
     });
   }
@@ -129,32 +136,32 @@ class FileReader {
   *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
     const spec = valueTypeOf(key);
     if (isAbsent(spec, node)) return undefined;
-    const mistakes: Mistake[] = [];
+    const errors: DecodeError[] = [];
     const value =
       spec.type === 'blocks'
-        ? yield* decodeBlocks(key, spec.blocks, node, mistakes)
-        : decodeValue(key, spec, node, mistakes);
+        ? yield* decodeBlocks(key, spec.blocks, node, errors)
+        : decodeValue(key, spec, node, errors);
     // Serf has no blocks, so there its words would only be harder to read.
-    this.#mistaken(key, spec.type === 'blocks' ? mistakes.map(({ go: _, ...plain }) => plain) : mistakes);
-    return mistakes.length === 0 ? value : undefined;
+    this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
+    return errors.length === 0 ? value : undefined;
   }
 
   origin(at: number): LayerEntry['origin'] {
-    const place = this.#place(at);
+    const place = this.#position(at);
     return { source: 'file', at: `${this.#path}:${place.line}`, place };
   }
 
   unknown(entry: JsonEntry): void {
-    if (!this.#hasRoom()) return;
+    if (!this.#hasCapacity()) return;
     const guess = nearest(entry.key.toLowerCase(), CONFIG_KEYS);
     const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
-    const place = this.#place(entry.at);
+    const place = this.#position(entry.at);
     const text = `unknown key '${entry.key}'`;
     this.#unknown.push({
       name: entry.key,
       hint: `\n    ${this.#path}:${place.line}: ${text}${hint === undefined ? '' : `, ${hint}`}`,
     });
-    this.#faults.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
+    this.#diagnostics.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
   }
 
   /** What was collected, in the form Serf prints it. */
@@ -167,35 +174,35 @@ class FileReader {
     }
     if (lines.length === 0) {
       const error = this.#badDuration === undefined ? undefined : this.#error(this.#badDuration);
-      return error && { error, faults: inOrder(this.#faults) };
+      return error && { error, faults: inOrder(this.#diagnostics) };
     }
     lines.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
     const text = `${lines.length} error(s) decoding:\n\n${lines.map((line) => `* ${line.text}`).join('\n')}`;
-    return { error: this.#error(text), faults: inOrder(this.#faults) };
+    return { error: this.#error(text), faults: inOrder(this.#diagnostics) };
   }
 
-  #mistaken(key: string, mistakes: readonly Mistake[]): void {
-    for (const { code, text, go, hint, at } of mistakes) {
-      if (!this.#hasRoom()) return;
-      const place = this.#place(at);
+  #addErrors(key: string, errors: readonly DecodeError[]): void {
+    for (const { code, text, go, hint, at } of errors) {
+      if (!this.#hasCapacity()) return;
+      const place = this.#position(at);
       const where = `${this.#path}:${place.line}`;
-      this.#faults.push({ code, text, hint, place });
+      this.#diagnostics.push({ code, text, hint, place });
       if (code === 'ERR_DURATION' && go !== undefined) this.#badDuration ??= `${go} ('${key}' at ${where})`;
       else this.#lines.push({ key, text: `${go ?? text} (${where})` });
     }
   }
 
-  #hasRoom(): boolean {
-    return this.#faults.length < MAX_MISTAKES;
+  #hasCapacity(): boolean {
+    return this.#diagnostics.length < MAX_MISTAKES;
   }
 
   #refused(
     reason: string,
-    place: Place,
+    place: SourcePosition,
     { code, text, cause }: { readonly code: string; readonly text?: string; readonly cause?: unknown },
   ): Refusal {
     const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
-    const message = [`${reason} (${placeText(place)})`, ...shown].join('\n');
+    const message = [`${reason} (${positionText(place)})`, ...shown].join('\n');
     const line = this.#text.split('\n', place.line).at(-1) ?? '';
     const hint = line.includes('\u00a0')
       ? NO_BREAK_SPACE_HINT

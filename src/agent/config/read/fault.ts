@@ -4,7 +4,7 @@ import { isYaml } from './syntax.ts';
 /** What is wrong with a configuration, and where, so that it can be shown to whoever wrote it. */
 
 /** A place in a file; lines and columns count from 1, columns and `length` in characters. */
-export interface Place {
+export interface SourcePosition {
   readonly path: string;
   readonly line: number;
   readonly column: number;
@@ -13,7 +13,7 @@ export interface Place {
 }
 
 /** One thing that is wrong. */
-export interface Fault {
+export interface Diagnostic {
   /** As documented in docs/errors.md. */
   readonly code: string;
   /** What is wrong, in plain words and without the place. */
@@ -21,27 +21,27 @@ export interface Fault {
   /** What was probably meant: `did you mean 'bind'?`. */
   readonly hint?: string | undefined;
   /** Where, when a file states it. */
-  readonly place?: Place | undefined;
+  readonly place?: SourcePosition | undefined;
   /** Where, when it is no file: `-bind`, `REEVE_RPC_AUTH`. */
   readonly source?: string | undefined;
 }
 
 /** Faults by line and column; those without a place first. */
-export function inOrder(faults: readonly Fault[]): readonly Fault[] {
-  const at = ({ place }: Fault): number => (place === undefined ? 0 : place.line * 1e6 + place.column);
-  return [...faults].sort((a, b) => at(a) - at(b));
+export function inOrder(diagnostics: readonly Diagnostic[]): readonly Diagnostic[] {
+  const at = ({ place }: Diagnostic): number => (place === undefined ? 0 : place.line * 1e6 + place.column);
+  return [...diagnostics].sort((a, b) => at(a) - at(b));
 }
 
 /** A string, or a run of characters that ends where JSON's punctuation or a blank begins. */
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^\s,:[\]{}]+|[\s\S]|$/uy;
 
 /** The place of the token at `offset` in the text of a file. */
-export function placeAt(path: string, text: string, offset: number): Place {
+export function positionAt(path: string, text: string, offset: number): SourcePosition {
   return placeFinder(path, text)(offset);
 }
 
-/** Like `placeAt`, for many offsets in one file. */
-export function placeFinder(path: string, text: string): (offset: number) => Place {
+/** Like `positionAt`, for many offsets in one file. */
+export function placeFinder(path: string, text: string): (offset: number) => SourcePosition {
   const lineAt = lineFinder(text);
   return (offset) => {
     const at = Math.min(offset, text.length);
@@ -63,7 +63,7 @@ function codePoints(text: string): number {
 }
 
 /** `serf.json:3:5`. */
-export function placeText({ path, line, column }: Place): string {
+export function positionText({ path, line, column }: SourcePosition): string {
   return `${path}:${line}:${column}`;
 }
 
@@ -83,7 +83,7 @@ const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
 
 /** A few lines of a file with a pointer under what is meant, each line with its number. */
-export function excerpt(text: string, place: Place, width = LINE_CHARS): readonly string[] {
+export function excerpt(text: string, place: SourcePosition, width = LINE_CHARS): readonly string[] {
   const lines = masked(text, isYaml(place.path)).split(/\r?\n/, place.line);
   const first = Math.max(1, place.line - LINES_BEFORE);
   const digits = String(place.line).length;
@@ -91,13 +91,13 @@ export function excerpt(text: string, place: Place, width = LINE_CHARS): readonl
   const shown = lines.slice(first - 1, place.line).map((line, index) => {
     return `${String(first + index).padStart(digits)} | ${cut(line, shift, width)}`.trimEnd();
   });
-  const room = Math.max(1, width - (place.column - 1 - shift));
-  const pointer = `${' '.repeat(place.column - 1 - shift)}${'^'.repeat(Math.min(place.length, room))}`;
+  const available = Math.max(1, width - (place.column - 1 - shift));
+  const pointer = `${' '.repeat(place.column - 1 - shift)}${'^'.repeat(Math.min(place.length, available))}`;
   return [...shown, `${' '.repeat(digits)} | ${pointer}`];
 }
 
 /** How many characters are left out at the start of each line, so that the place is seen. */
-function shiftFor(place: Place, width: number): number {
+function shiftFor(place: SourcePosition, width: number): number {
   const end = place.column - 1 + Math.min(place.length, width / 2);
   return end <= width ? 0 : place.column - 1 - Math.floor(width / 3);
 }

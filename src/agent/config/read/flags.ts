@@ -5,7 +5,7 @@ import type { ConfigType } from '../table/spec.ts';
 import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
 import type { JsonNode } from './json.ts';
 import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
-import { decodeValue, isAbsent, type Mistake } from './value.ts';
+import { type DecodeError, decodeValue, isAbsent } from './value.ts';
 
 /** What the command line and the environment of `reeve run` state. */
 
@@ -77,9 +77,9 @@ function entryFromText(key: ConfigKey, texts: readonly string[], origin: Origin)
   const spec = valueTypeOf(key);
   const node = nodeFromText(spec.type, texts, origin.at);
   if (isAbsent(spec, node)) return [];
-  const mistakes: Mistake[] = [];
-  const value = decodeValue(key, spec, node, mistakes);
-  const [wrong] = mistakes;
+  const errors: DecodeError[] = [];
+  const value = decodeValue(key, spec, node, errors);
+  const [wrong] = errors;
   if (wrong !== undefined) throw new CodedError(wrong.code, `Error: ${wrong.go ?? wrong.text}`);
   return value === undefined ? [] : [{ key, value, origin }];
 }

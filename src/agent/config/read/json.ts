@@ -18,7 +18,7 @@ export interface JsonEntry {
 }
 
 /** No configuration nests deeper than three; the bound keeps a hostile file from exhausting the stack. */
-export const DEPTH_LIMIT = 32;
+export const MAX_DEPTH = 32;
 
 /** The text is no JSON: why, and at which character. */
 export class JsonError extends CodedError {
@@ -32,13 +32,13 @@ export class JsonError extends CodedError {
   }
 }
 
-const BLANK = /[ \t\r\n]*/y;
+const WHITESPACE = /[ \t\r\n]*/y;
 /** Blanks with comments: from two slashes to the end of the line, or between C's two signs. */
 const COMMENTS = /(?:[ \t\r\n]+|\/\/[^\n]*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 /** Where a string ends; whether it is a good one is left to JSON.parse. */
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
-const WORDS = Object.entries({ true: true, false: false, null: null });
+const LITERALS = Object.entries({ true: true, false: false, null: null });
 /** A string whose value is the text between its quotes. */
 const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
 
@@ -59,13 +59,13 @@ export function parseJsonSteps(text: string): Steps<JsonNode> {
 }
 
 /** Something in a text that a reader passes over without a word. */
-export interface Overlooked {
+export interface IgnoredInput {
   readonly offset: number;
   readonly text: string;
 }
 
 /** What `parseJson` passes over, as Serf does: keys that stand twice in an object, and whatever follows the value. */
-export function overlookedIn(text: string): readonly Overlooked[] {
+export function ignoredInputIn(text: string): readonly IgnoredInput[] {
   const reader = new JsonReader(text, true);
   const found = [...repeatedKeys(runAtOnce(reader.root()))];
   const { rest } = reader;
@@ -73,7 +73,7 @@ export function overlookedIn(text: string): readonly Overlooked[] {
   return found;
 }
 
-function* repeatedKeys(node: JsonNode): Generator<Overlooked> {
+function* repeatedKeys(node: JsonNode): Generator<IgnoredInput> {
   if (node.kind === 'array') for (const item of node.items) yield* repeatedKeys(item);
   if (node.kind !== 'object') return;
   const keys = new Set<string>();
@@ -134,11 +134,11 @@ class JsonReader {
     const char = this.#text[at];
     if (char === '"') return { kind: 'string', at, value: this.#string() };
     if (char === '{' || char === '[') {
-      if (depth >= DEPTH_LIMIT) throw this.#wrong('exceeded max depth');
+      if (depth >= MAX_DEPTH) throw this.#syntaxError('exceeded max depth');
       this.#at += 1;
       return yield* char === '{' ? this.#object(at, depth) : this.#array(at, depth);
     }
-    for (const [word, value] of WORDS) {
+    for (const [word, value] of LITERALS) {
       if (!this.#text.startsWith(word, at)) continue;
       this.#at += word.length;
       return value === null ? { kind: 'null', at } : { kind: 'bool', at, value };
@@ -197,7 +197,7 @@ class JsonReader {
       return JSON.parse(raw) as string;
     } catch {
       this.#at -= raw.length;
-      throw this.#wrong('invalid or unfinished string');
+      throw this.#syntaxError('invalid or unfinished string');
     }
   }
 
@@ -212,7 +212,7 @@ class JsonReader {
   #skip(): void {
     const char = this.#text.charAt(this.#at);
     if (char > ' ' && char !== '/') return;
-    this.#match(this.#isLoose ? COMMENTS : BLANK);
+    this.#match(this.#isLoose ? COMMENTS : WHITESPACE);
   }
 
   #match(pattern: RegExp): string {
@@ -224,11 +224,11 @@ class JsonReader {
 
   #unexpected(expectation: string): JsonError {
     const char = String.fromCodePoint(this.#text.codePointAt(this.#at) ?? 0);
-    if (this.#at >= this.#text.length) return this.#wrong('unexpected EOF');
-    return this.#wrong(`invalid character ${char === "'" ? `'\\''` : `'${char}'`} ${expectation}`);
+    if (this.#at >= this.#text.length) return this.#syntaxError('unexpected EOF');
+    return this.#syntaxError(`invalid character ${char === "'" ? `'\\''` : `'${char}'`} ${expectation}`);
   }
 
-  #wrong(text: string): JsonError {
+  #syntaxError(text: string): JsonError {
     const line = lineAt(this.#text, this.#at);
     const column = this.#at - this.#text.lastIndexOf('\n', this.#at - 1);
     return new JsonError(text, this.#at, ` (line ${line}, column ${column})`);

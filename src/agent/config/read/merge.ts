@@ -2,7 +2,7 @@ import { assert, unreachable } from '../../../base/assert.ts';
 import type { CodedError } from '../../../base/errors.ts';
 import type { BlockValue, MergeRule } from '../table/spec.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../table/table.ts';
-import type { Fault, Place } from './fault.ts';
+import type { Diagnostic, SourcePosition } from './fault.ts';
 
 /** All sources put together, and for each key the sources its value is made of. */
 export interface MergedConfig {
@@ -86,7 +86,7 @@ export interface Origin {
   /** `serf.json:3`, `-bind`, `REEVE_RPC_AUTH`; empty for a default. */
   readonly at: string;
   /** The key in its file. */
-  readonly place?: Place | undefined;
+  readonly place?: SourcePosition | undefined;
 }
 
 /** The value of any key. */
@@ -105,7 +105,7 @@ export type ConfigLayer = readonly LayerEntry[];
 /** A source that is refused: what is wrong with it, and the error with Serf's text for that. */
 export interface Refusal {
   readonly error: CodedError;
-  readonly faults: readonly Fault[];
+  readonly faults: readonly Diagnostic[];
   /** What could be read all the same, so that a look at the whole can go on. */
   readonly partial?: ConfigLayer;
 }

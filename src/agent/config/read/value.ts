@@ -18,7 +18,7 @@ import type { JsonEntry, JsonNode } from './json.ts';
 /** The one decoder of configuration values, whether a file, a flag or the environment states them. */
 
 /** A value that is not what its key or field takes. */
-export interface Mistake {
+export interface DecodeError {
   readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';
   /** Offset in the file. */
   readonly at: number;
@@ -32,7 +32,7 @@ export interface Mistake {
 /** Errors that are reported for one file. Decoding stops there, because an error costs far more than a value. */
 export const MAX_MISTAKES = 50;
 
-function mistake(at: number, text: string): Mistake {
+function decodeError(at: number, text: string): DecodeError {
   return { code: 'ERR_CONFIG_DECODE', at, text };
 }
 
@@ -44,20 +44,20 @@ export function isAbsent({ type }: Pick<ValueType, 'type'>, node: JsonNode): boo
 }
 
 /**
- * The value `node` states for the key or field called `where`. Undefined when it is wrong: `mistakes` say why then,
+ * The value `node` states for the key or field called `where`. Undefined when it is wrong: `errors` say why then,
  * each with its place.
  */
 export function decodeValue(
   where: string,
   spec: ValueType,
   node: JsonNode,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): BlockValue | undefined {
   const refuse = (text: string): undefined => {
-    mistakes.push(mistake(node.at, `'${where}' ${text}`));
+    errors.push(decodeError(node.at, `'${where}' ${text}`));
   };
   const mistyped = (goType: string, wanted: string): undefined => {
-    mistakes.push(wrongType(where, goType, wanted, node));
+    errors.push(wrongType(where, goType, wanted, node));
   };
   switch (spec.type) {
     case 'string':
@@ -77,19 +77,19 @@ export function decodeValue(
     }
     case 'duration':
       if (node.kind !== 'string') return mistyped('string', "a duration such as '30s'");
-      return decodeDuration(where, node, spec.min ?? 0, mistakes);
+      return decodeDuration(where, node, spec.min ?? 0, errors);
     case 'amount': {
       const text = node.kind === 'number' || node.kind === 'string' ? String(node.value) : '';
       return AMOUNT.test(text) ? text : mistyped('string', "a count or a percentage, such as 3 or '25%'");
     }
     case 'strings':
-      return decodeTexts(where, node, mistakes);
+      return decodeStrings(where, node, errors);
     case 'map':
-      return decodeMap(where, node, mistakes);
+      return decodeMap(where, node, errors);
     case 'block':
-      return decodeBlock(where, spec.fields, node, mistakes);
+      return decodeBlock(where, spec.fields, node, errors);
     case 'blocks':
-      return runAtOnce(decodeBlocks(where, spec.blocks, node, mistakes));
+      return runAtOnce(decodeBlocks(where, spec.blocks, node, errors));
     default:
       return unreachable(spec);
   }
@@ -105,15 +105,15 @@ function decodeDuration(
   where: string,
   { at, value: text }: JsonNode & { readonly kind: 'string' },
   min: number,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): number | undefined {
   try {
     const ms = parseDuration(text);
     if (ms >= min) return ms;
-    mistakes.push(mistake(at, `'${where}' is ${text}, but must be at least ${formatDuration(min)}`));
+    errors.push(decodeError(at, `'${where}' is ${text}, but must be at least ${formatDuration(min)}`));
   } catch (error) {
     const go = messageOf(error);
-    mistakes.push({
+    errors.push({
       code: 'ERR_DURATION',
       at,
       text: `'${where}' is no duration: ${go.replace(/^time: /, '')}`,
@@ -124,31 +124,31 @@ function decodeDuration(
   return undefined;
 }
 
-function decodeTexts(where: string, node: JsonNode, mistakes: Mistake[]): readonly string[] | undefined {
+function decodeStrings(where: string, node: JsonNode, errors: DecodeError[]): readonly string[] | undefined {
   if (node.kind !== 'array') {
     const go = `'${where}': source data must be an array or slice, got ${goKind(node)}`;
-    mistakes.push({ ...wrongType(where, '', 'a list of texts', node), go });
+    errors.push({ ...wrongType(where, '', 'a list of texts', node), go });
     return undefined;
   }
-  return node.items.map((item, index) => textOf(`${where}[${index}]`, item, mistakes));
+  return node.items.map((item, index) => textOf(`${where}[${index}]`, item, errors));
 }
 
 function decodeMap(
   where: string,
   node: JsonNode,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): ReadonlyMap<string, string> | undefined {
-  const entries = entriesOf(where, 'an object of texts', node, mistakes);
+  const entries = entriesOf(where, 'an object of texts', node, errors);
   return (
-    entries && new Map(entries.map(({ key, value }) => [key, textOf(`${where}[${key}]`, value, mistakes)]))
+    entries && new Map(entries.map(({ key, value }) => [key, textOf(`${where}[${key}]`, value, errors)]))
   );
 }
 
 /** Inside a list or an object of texts `null` is an empty one, as in Go. */
-function textOf(where: string, node: JsonNode, mistakes: Mistake[]): string {
+function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
   if (node.kind === 'string') return node.value;
-  if (node.kind !== 'null' && mistakes.length < MAX_MISTAKES)
-    mistakes.push(wrongType(where, 'string', 'a text', node));
+  if (node.kind !== 'null' && errors.length < MAX_MISTAKES)
+    errors.push(wrongType(where, 'string', 'a text', node));
   return '';
 }
 
@@ -157,19 +157,19 @@ export function* decodeBlocks(
   where: string,
   { noun, fields, check }: BlocksFacts,
   node: JsonNode,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): Steps<ReadonlyMap<string, Block> | undefined> {
-  const entries = entriesOf(where, 'an object', node, mistakes);
+  const entries = entriesOf(where, 'an object', node, errors);
   if (entries === undefined) return undefined;
   const blocks = new Map<string, Block>();
   for (const { at, key, value } of entries) {
-    if (mistakes.length >= MAX_MISTAKES) break;
+    if (errors.length >= MAX_MISTAKES) break;
     const name = `${where}.${key}`;
-    if (!NAME.test(key)) mistakes.push(mistake(at, badName(name, noun)));
-    const before = mistakes.length;
-    const block = decodeBlock(name, fields, value, mistakes) ?? new Map<string, BlockValue>();
-    const fault = mistakes.length === before ? check?.(block) : undefined;
-    if (fault !== undefined) mistakes.push(mistake(at, `'${name}': ${fault}`));
+    if (!NAME.test(key)) errors.push(decodeError(at, badName(name, noun)));
+    const before = errors.length;
+    const block = decodeBlock(name, fields, value, errors) ?? new Map<string, BlockValue>();
+    const problem = errors.length === before ? check?.(block) : undefined;
+    if (problem !== undefined) errors.push(decodeError(at, `'${name}': ${problem}`));
     blocks.set(key, block);
     yield;
   }
@@ -185,19 +185,19 @@ function decodeBlock(
   where: string,
   fields: BlockFields,
   node: JsonNode,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): Block | undefined {
-  const entries = entriesOf(where, 'an object', node, mistakes);
+  const entries = entriesOf(where, 'an object', node, errors);
   if (entries === undefined) return undefined;
   const block = new Map<string, BlockValue>();
   for (const entry of entries) {
-    if (mistakes.length >= MAX_MISTAKES) break;
+    if (errors.length >= MAX_MISTAKES) break;
     const name = entry.key.toLowerCase();
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
     if (field === undefined) {
-      mistakes.push(mistake(entry.at, unknownField(where, entry.key, Object.keys(fields))));
+      errors.push(decodeError(entry.at, unknownField(where, entry.key, Object.keys(fields))));
     } else if (!isAbsent(field, entry.value)) {
-      const value = decodeValue(`${where}.${name}`, field, entry.value, mistakes);
+      const value = decodeValue(`${where}.${name}`, field, entry.value, errors);
       if (value !== undefined) block.set(name, value);
     }
   }
@@ -215,17 +215,17 @@ export function entriesOf(
   where: string,
   wanted: string,
   node: JsonNode,
-  mistakes: Mistake[],
+  errors: DecodeError[],
 ): readonly JsonEntry[] | undefined {
   if (node.kind === 'object') return node.entries;
-  mistakes.push({
+  errors.push({
     ...wrongType(where, '', wanted, node),
     go: `'${where}' expected a map, got '${goKind(node)}'`,
   });
   return undefined;
 }
 
-const WORDS: Readonly<Record<JsonNode['kind'], string>> = {
+const KIND_LABELS: Readonly<Record<JsonNode['kind'], string>> = {
   object: 'an object',
   array: 'a list',
   string: 'a text',
@@ -234,9 +234,9 @@ const WORDS: Readonly<Record<JsonNode['kind'], string>> = {
   null: 'null',
 };
 
-function wrongType(where: string, goType: string, wanted: string, node: JsonNode): Mistake {
+function wrongType(where: string, goType: string, wanted: string, node: JsonNode): DecodeError {
   const value = goValue(where, node);
-  const got = node.kind === 'number' ? `the number ${value}` : WORDS[node.kind];
+  const got = node.kind === 'number' ? `the number ${value}` : KIND_LABELS[node.kind];
   return {
     code: 'ERR_CONFIG_DECODE',
     at: node.at,

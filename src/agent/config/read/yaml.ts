@@ -12,7 +12,7 @@ import {
   Parser,
 } from 'yaml';
 import type { Steps } from '../../../system/time-slices.ts';
-import { DEPTH_LIMIT, type JsonEntry, JsonError, type JsonNode } from './json.ts';
+import { type JsonEntry, JsonError, type JsonNode, MAX_DEPTH } from './json.ts';
 
 /** Limits on a document with its aliases expanded: a few lines could otherwise stand for gigabytes. */
 const MAX_EXPANDED_NODES = 100_000;
@@ -22,7 +22,7 @@ const MAX_EXPANDED_CHARS = 4 << 20;
 const MAX_CHARS = 128 * 1024;
 
 /** What the library says in words that only its own users know, by how that begins. */
-const PLAIN: readonly (readonly [begins: string, text: string])[] = [
+const ERROR_REWRITES: readonly (readonly [begins: string, text: string])[] = [
   ['Nested mappings', "this stands too far to the right, or it is a text with ': ' and needs quotes"],
   ['Implicit keys', "a line has no ': ' between key and value"],
   ['All mapping items', 'this does not begin below the lines that it belongs to'],
@@ -56,7 +56,7 @@ function* tokensOf(text: string): Steps<readonly CST.Token[]> {
   for (const lexeme of new Lexer().lex(text)) {
     tokens.push(...parser.next(lexeme));
     if (tokens.at(-1)?.type === 'error') break;
-    if (parser.stack.length > DEPTH_LIMIT * 2) throw yamlError('exceeded max depth', at);
+    if (parser.stack.length > MAX_DEPTH * 2) throw yamlError('exceeded max depth', at);
     at += lexeme.length;
     yield;
   }
@@ -79,7 +79,7 @@ function compose(tokens: readonly CST.Token[], length: number): readonly (Docume
 }
 
 function yamlError(message: string, offset: number): JsonError {
-  const plain = PLAIN.find(([begins]) => message.startsWith(begins))?.[1];
+  const plain = ERROR_REWRITES.find(([begins]) => message.startsWith(begins))?.[1];
   return new JsonError(plain ?? message.charAt(0).toLowerCase() + message.slice(1), offset, '');
 }
 
@@ -100,7 +100,7 @@ class YamlReader {
   node(node: ParsedNode | null, at: number, depth: number): JsonNode {
     if (node === null) return { kind: 'null', at };
     const start = node.range[0];
-    if (depth > DEPTH_LIMIT) throw yamlError('exceeded max depth', start);
+    if (depth > MAX_DEPTH) throw yamlError('exceeded max depth', start);
     if (isAlias(node)) return this.#alias(node.source, start);
     if (node.anchor === undefined) return this.#value(node, depth);
     const [nodes, chars] = [this.#nodes, this.#chars];

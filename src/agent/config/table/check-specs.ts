@@ -80,7 +80,7 @@ export function checkSpecs(
   sources: SpecSources,
 ): readonly CheckSettings[] {
   if (blocks.size > MAX_CHECKS) {
-    throw wrong(
+    throw invalid(
       `There are ${blocks.size} checks, but the limit is ${MAX_CHECKS}. Remove some, or combine them in a script.`,
     );
   }
@@ -92,7 +92,9 @@ export function checkSpecs(
   for (const [index, { spec }] of checks.entries()) {
     const other = checks.slice(0, index).find((one) => one.spec.tag.name === spec.tag.name)?.spec;
     if (other === undefined || other.tag.word === spec.tag.word) continue;
-    throw wrong(`Checks '${other.name}' and '${spec.name}' give the tag '${spec.tag.name}' different values`);
+    throw invalid(
+      `Checks '${other.name}' and '${spec.name}' give the tag '${spec.tag.name}' different values`,
+    );
   }
   return checks;
 }
@@ -111,7 +113,7 @@ export function checkTheirTags(
   const clash = checks.find(({ spec }) => tags.has(spec.tag.name))?.spec;
   if (clash !== undefined) {
     const text = `The tag '${clash.tag.name}' is set by 'tags' and by check '${clash.name}': take it out of 'tags', or give the check another 'tag'`;
-    throw wrong(text);
+    throw invalid(text);
   }
   try {
     encodeTags(new Map([...tags, ...tagsOfChecks(checks)]), protocol);
@@ -127,13 +129,13 @@ export function tagsOfChecks(checks: readonly CheckSettings[]): ReadonlyMap<stri
 }
 
 function specOf(name: string, check: Check, block: Block): CheckSpec {
-  const { http, tcp, unit, run: line, command: words = [] } = check;
+  const { http, tcp, unit, run: line, command: argv = [] } = check;
   const kind = kindOf(check);
   const { interval, timeout, failures, passes, warning } = check;
   return {
     name,
     kind,
-    target: http === undefined ? (tcp ?? unit ?? line ?? words.join(' ')) : maskedUrl(http),
+    target: http === undefined ? (tcp ?? unit ?? line ?? argv.join(' ')) : maskedUrl(http),
     ...(http !== undefined && { http: httpOptions(http, check) }),
     intervalMs: interval,
     timeoutMs: timeout,
@@ -169,7 +171,7 @@ function programOf(
   return supervisedSpecs(new Map([[name, new Map([...fields, ['timeout', timeoutMs]])]]), sources)[0];
 }
 
-function wrong(text: string): CodedError {
+function invalid(text: string): CodedError {
   return new CodedError('ERR_CHECK', text);
 }
 
@@ -191,25 +193,25 @@ function checkCheck(block: Block): string | undefined {
     return `'warning' is a status, and 'tcp' and 'unit' have none`;
   return (
     (http === undefined ? undefined : httpError(http, check)) ??
-    (tcp === undefined ? undefined : addressFault(tcp)) ??
+    (tcp === undefined ? undefined : addressError(tcp)) ??
     (unit === undefined || /^[\w:.@\\-]{1,255}$/.test(unit)
       ? undefined
       : `'unit' is '${unit}', which is no name of a unit`) ??
-    tagFault(tag)
+    tagError(tag)
   );
 }
 
-function addressFault(text: string): string | undefined {
-  const fault = `'tcp' is '${text}': write it like 127.0.0.1:5432`;
+function addressError(text: string): string | undefined {
+  const problem = `'tcp' is '${text}': write it like 127.0.0.1:5432`;
   try {
     const { host, port } = splitHostPort(text);
-    return host === '' || readPort(port) === 0 ? fault : undefined;
+    return host === '' || readPort(port) === 0 ? problem : undefined;
   } catch {
-    return fault;
+    return problem;
   }
 }
 
-function tagFault(text: string): string | undefined {
+function tagError(text: string): string | undefined {
   if (!/^[\w.-]{1,64}(?:=[^\p{C}\p{Z}]{1,64})?$/u.test(text)) {
     return `'tag' is '${text}': write a name, or name=value, without blanks`;
   }

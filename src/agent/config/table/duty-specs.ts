@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { LOOK_EVERY_MS } from '../../../duties/duties.ts';
+import { POLL_INTERVAL_MS } from '../../../duties/duties.ts';
 import type { DutyRule } from '../../../duties/outlook.ts';
-import { dutyTags, LARGEST_WEIGHT, LONGEST_EPOCH } from '../../../events/duties.ts';
+import { dutyTags, MAX_EPOCH_LENGTH, MAX_WEIGHT } from '../../../events/duties.ts';
 import type { SupervisedSpec } from '../../../handlers/supervised.ts';
 import { encodeTags } from '../../../serf/members/tags.ts';
 import { type SpecSources, supervisedSpecs } from './handler-specs.ts';
@@ -30,7 +30,7 @@ const DUTY_FIELDS = {
   weight: {
     type: 'int',
     min: 1,
-    max: LARGEST_WEIGHT,
+    max: MAX_WEIGHT,
     default: 1,
     doc: 'How likely this node is chosen, beside the others.',
   },
@@ -47,7 +47,7 @@ const DUTY_FIELDS = {
   grace: {
     type: 'duration',
     // Between two looks at the cluster an agent may have slept: with less it would give up what it has each time.
-    min: 2 * LOOK_EVERY_MS,
+    min: 2 * POLL_INTERVAL_MS,
     defaultText: '10 probe intervals: `10s`, with profile wan `50s`',
     doc: 'How long it rests when its owner failed, which may be cut off and needs time to see that; the same on all.',
   },
@@ -83,14 +83,14 @@ export function dutySpecs(blocks: ReadonlyMap<string, Block>, sources: DutySourc
  *
  * @throws CodedError `ERR_TAGS_SIZE`
  */
-export function checkDutyRoom(
+export function checkDutyTagSize(
   duties: readonly DutySpec[],
   tags: ReadonlyMap<string, string>,
   protocol: number,
 ): void {
   if (duties.length === 0) return;
   const offers = new Map(duties.map(({ rule }) => [rule.name, rule.weight]));
-  const owned = new Map(duties.map(({ rule }) => [rule.name, LONGEST_EPOCH]));
+  const owned = new Map(duties.map(({ rule }) => [rule.name, MAX_EPOCH_LENGTH]));
   try {
     encodeTags(new Map([...tags, ...dutyTags(offers, owned)]), protocol);
   } catch (error) {
@@ -101,8 +101,8 @@ export function checkDutyRoom(
 
 type DutyFields = Stated<typeof DUTY_FIELDS>;
 
-function hasProgram({ run: text, command: words }: DutyFields): boolean {
-  return text !== undefined || words !== undefined;
+function hasProgram({ run: text, command: argv }: DutyFields): boolean {
+  return text !== undefined || argv !== undefined;
 }
 
 /** The program is one of a handler, and on record under `duty.NAME`. */

@@ -91,7 +91,7 @@ export const POLICY_FIELDS = {
 } as const satisfies BlockFields;
 
 /** Long enough for a burst of joins to be one change, short enough for a dead backend to go soon. */
-const LONGEST_WAIT_MS = 10_000;
+const MAX_WAIT_MS = 10_000;
 
 /**
  * What these fields say.
@@ -100,7 +100,7 @@ const LONGEST_WAIT_MS = 10_000;
  */
 export function policyOf({ guards, wait, splay, resync }: Stated<typeof POLICY_FIELDS>): ActingRules {
   const { flap, max_removed: removed, require_quorum: quorum } = guards;
-  const { min: minMs, max: maxMs = Math.max(minMs, LONGEST_WAIT_MS) } = wait;
+  const { min: minMs, max: maxMs = Math.max(minMs, MAX_WAIT_MS) } = wait;
   if (maxMs < minMs) throw new CodedError('ERR_CONFIG_RANGE', "'wait.max' is shorter than 'wait.min'");
   return {
     guards: {

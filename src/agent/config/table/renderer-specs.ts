@@ -2,8 +2,8 @@ import { isAbsolute } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { DEFAULT_RETRY } from '../../../policy/config.ts';
 import { viewFilter } from '../../../policy/view.ts';
-import { commandFault, type ManagedBlock, type RendererSpec, type Step } from '../../../render/spec.ts';
-import { fieldRules, misfit } from '../../../render/template/grammar.ts';
+import { commandError, type ManagedBlock, type RendererSpec, type Step } from '../../../render/spec.ts';
+import { exclusionReason, fieldRules } from '../../../render/template/grammar.ts';
 import { mapSteps, runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { RENDERER_FIELDS } from './keys-renderers.ts';
 import { policyOf } from './policy-fields.ts';
@@ -56,7 +56,7 @@ function rendererSpec(name: string, block: Block): RendererSpec {
     leaveOutRejected: renderer.leave_out_rejected,
     timeoutMs: renderer.timeout,
     policy: {
-      filter: { ...viewFilter(renderer.members), refuse: (member) => misfit(fields, member) },
+      filter: { ...viewFilter(renderer.members), refuse: (member) => exclusionReason(fields, member) },
       ...policyOf(renderer),
       retry: DEFAULT_RETRY,
     },
@@ -66,14 +66,14 @@ function rendererSpec(name: string, block: Block): RendererSpec {
 
 function absolute(renderer: Renderer, field: 'template' | 'target'): string {
   const path = renderer[field] ?? '';
-  if (path === '') throw wrong(`it has no '${field}'`);
-  if (!isAbsolute(path)) throw wrong(`'${field}' is '${path}': write an absolute path`);
+  if (path === '') throw invalid(`it has no '${field}'`);
+  if (!isAbsolute(path)) throw invalid(`'${field}' is '${path}': write an absolute path`);
   return path;
 }
 
 function modeOf(text: string): number {
   if (/^0?[0-7]{3,4}$/.test(text)) return Number.parseInt(text, 8);
-  throw wrong(`'mode' is '${text}': write it in octal, such as 0644`);
+  throw invalid(`'mode' is '${text}': write it in octal, such as 0644`);
 }
 
 function managedBlock(name: string, block: NonNullable<Renderer['block']>): ManagedBlock {
@@ -82,17 +82,18 @@ function managedBlock(name: string, block: NonNullable<Renderer['block']>): Mana
   const begin = (block.begin ?? `${lead}BEGIN reeve ${name}`).trimEnd();
   const end = (block.end ?? `${lead}END reeve ${name}`).trimEnd();
   for (const line of [begin, end]) {
-    if (line === '' || /[\r\n\0]/.test(line)) throw wrong("'block.begin' and 'block.end' are one line each");
+    if (line === '' || /[\r\n\0]/.test(line))
+      throw invalid("'block.begin' and 'block.end' are one line each");
   }
-  if (begin === end) throw wrong("'block.begin' and 'block.end' must differ");
+  if (begin === end) throw invalid("'block.begin' and 'block.end' must differ");
   return { begin, end, comment, unique, domain };
 }
 
 function commandOf(renderer: Renderer, step: Step): readonly string[] | undefined {
   const argv = renderer[step];
-  const fault = argv === undefined ? undefined : commandFault(step, argv);
-  if (fault === undefined) return argv;
-  throw wrong(`'${step}' ${fault}`);
+  const problem = argv === undefined ? undefined : commandError(step, argv);
+  if (problem === undefined) return argv;
+  throw invalid(`'${step}' ${problem}`);
 }
 
 /** Two renderers of one file would undo each other; blocks of their own may share it. */
@@ -107,7 +108,7 @@ function refuseSharedTargets(specs: readonly RendererSpec[]): void {
     const other = isWholeFile ? first : markers.map((marker) => byMarker.get(marker)).find(Boolean);
     for (const marker of markers) byMarker.set(marker, spec);
     if (other === undefined || other === spec) continue;
-    throw wrong(
+    throw invalid(
       `Renderers '${other.name}' and '${spec.name}' both keep ${spec.target}: give each a 'block' with markers of its own`,
     );
   }
@@ -118,7 +119,7 @@ function mapsAsLists(_key: string, value: unknown): unknown {
   return value instanceof Map ? [...value] : value;
 }
 
-function wrong(text: string): CodedError {
+function invalid(text: string): CodedError {
   return new CodedError('ERR_RENDERER', text);
 }
 

@@ -60,7 +60,7 @@ export class Mdns {
   }
 
   /** Addresses of this cluster's agents that were heard and tried, for a later search. */
-  get heard(): readonly string[] {
+  get discovered(): readonly string[] {
     return this.#joiner.tried;
   }
 

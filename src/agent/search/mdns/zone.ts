@@ -53,7 +53,7 @@ export function serviceName(cluster: string): string {
     const size = bytesOfText(label).length;
     return size > 0 && size <= MAX_LABEL_BYTES;
   });
-  if (!fits) throw noRoom(`cluster name '${cluster}'`);
+  if (!fits) throw tooLongError(`cluster name '${cluster}'`);
   return service;
 }
 
@@ -68,7 +68,7 @@ export function createZone({ cluster, nodeName, hostName, address }: Announcemen
   const instance = `${nodeLabels}.${service}`;
   const host = labels(hostName) || 'localhost';
   if (nodeLabels === '' || nameSize(instance) > MAX_NAME_BYTES)
-    throw noRoom(`node name '${nodeName}' in cluster '${cluster}'`);
+    throw tooLongError(`node name '${nodeName}' in cluster '${cluster}'`);
   const pointer = { type: 'ptr', name: service, target: instance } as const;
   const location = { type: 'srv', name: instance, target: host, port: address.port } as const;
   const ip = { type: 'address', name: host, ip: address.ip } as const;
@@ -89,7 +89,7 @@ export function createZone({ cluster, nodeName, hostName, address }: Announcemen
   };
 }
 
-function noRoom(what: string): CodedError {
+function tooLongError(what: string): CodedError {
   return new CodedError(
     'ERR_MDNS_NAME',
     `${what} does not fit DNS: parts between dots have 1 to ${MAX_LABEL_BYTES} bytes, all together ${MAX_NAME_BYTES}`,

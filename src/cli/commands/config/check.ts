@@ -5,7 +5,7 @@ import { plural } from '../../../base/text.ts';
 import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
-import { configArguments, configFlags, faultRecord, JSON_FLAG, showFaults } from './report.ts';
+import { configArguments, configFlags, diagnosticRecord, JSON_FLAG, showDiagnostics } from './report.ts';
 
 /** `config check`: whether an agent would start with this configuration, and everything that is wrong if not. */
 export const command = defineCommand({
@@ -34,27 +34,27 @@ export const command = defineCommand({
   },
 });
 
-function showRecord({ faults, notes, files }: Inspection, { out }: CommandContext): void {
+function showRecord({ faults: diagnostics, notes, files }: Inspection, { out }: CommandContext): void {
   const record = {
-    ok: faults.length === 0,
+    ok: diagnostics.length === 0,
     files: files.map(({ path }) => path),
-    mistakes: faults.map(faultRecord),
+    mistakes: diagnostics.map(diagnosticRecord),
     warnings: notes,
   };
   out.line(JSON.stringify(record, null, 2));
 }
 
 function show(inspection: Inspection, context: CommandContext): void {
-  const { faults, notes, files, merged } = inspection;
+  const { faults: diagnostics, notes, files, merged } = inspection;
   const { out, env } = context;
-  const paint = palette(wantsColours(env, faults.length === 0 ? process.stdout : process.stderr));
-  showFaults(inspection, context);
+  const paint = palette(wantsColours(env, diagnostics.length === 0 ? process.stdout : process.stderr));
+  showDiagnostics(inspection, context);
   for (const note of notes) out.error(`${paint.yellow('warning')}: ${note.replace(/^Warning: /, '')}`);
-  if (faults.length === 0) {
+  if (diagnostics.length === 0) {
     out.line(`${paint.green('ok')}: an agent would start with ${sourcesText(merged, files.length)}`);
     return;
   }
-  out.error(`${plural(faults.length, 'mistake')}: an agent would not start with this configuration.`);
+  out.error(`${plural(diagnostics.length, 'mistake')}: an agent would not start with this configuration.`);
 }
 
 function sourcesText({ origins }: MergedConfig, files: number): string {

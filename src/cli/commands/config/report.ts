@@ -1,4 +1,4 @@
-import { excerpt, type Fault, placeText } from '../../../agent/config/read/fault.ts';
+import { type Diagnostic, excerpt, positionText } from '../../../agent/config/read/fault.ts';
 import type { SourceFile } from '../../../agent/config/read/file.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import type { Inspection } from '../../../agent/inspect/inspect.ts';
@@ -18,30 +18,36 @@ interface Terminal {
 
 const NARROW_COLUMNS = 80;
 /** Lines of a file are shown at most this wide, however wide the terminal. */
-const WIDEST_COLUMNS = 160;
+const MAX_COLUMNS = 160;
 
 /** How many columns there are for a report. */
 function columnsOf(stream: Terminal): number {
-  return Math.min(Math.max(stream.columns ?? NARROW_COLUMNS, NARROW_COLUMNS / 2), WIDEST_COLUMNS);
+  return Math.min(Math.max(stream.columns ?? NARROW_COLUMNS, NARROW_COLUMNS / 2), MAX_COLUMNS);
 }
 
 /** Prints every mistake on stderr. */
-export function showFaults(
-  { faults, files }: Pick<Inspection, 'faults' | 'files'>,
+export function showDiagnostics(
+  { faults: diagnostics, files }: Pick<Inspection, 'faults' | 'files'>,
   { out, env }: CommandContext,
 ): void {
   const paint = palette(wantsColours(env, process.stderr));
   const width = columnsOf(process.stderr);
-  for (const fault of faults) out.error(`${faultLines(fault, files, paint, width).join('\n')}\n`);
+  for (const diagnostic of diagnostics)
+    out.error(`${diagnosticLines(diagnostic, files, paint, width).join('\n')}\n`);
 }
 
 /** One mistake: where, what, and the lines of the file with a pointer. */
-function faultLines(fault: Fault, files: readonly SourceFile[], paint: Palette, width: number): string[] {
-  const where = fault.place === undefined ? fault.source : placeText(fault.place);
+function diagnosticLines(
+  diagnostic: Diagnostic,
+  files: readonly SourceFile[],
+  paint: Palette,
+  width: number,
+): string[] {
+  const where = diagnostic.place === undefined ? diagnostic.source : positionText(diagnostic.place);
   const head = where === undefined ? '' : `${paint.bold(where)}: `;
-  const hint = fault.hint === undefined ? '' : `, ${fault.hint}`;
-  const lines = [`${head}${paint.red(fault.text)}${hint}`];
-  const { place } = fault;
+  const hint = diagnostic.hint === undefined ? '' : `, ${diagnostic.hint}`;
+  const lines = [`${head}${paint.red(diagnostic.text)}${hint}`];
+  const { place } = diagnostic;
   const file = files.find(({ path }) => path === place?.path);
   if (place === undefined || file === undefined || file.text.trim() === '') return lines;
   const gutter = String(place.line).length + 5;
@@ -53,13 +59,13 @@ function faultLines(fault: Fault, files: readonly SourceFile[], paint: Palette, 
 }
 
 /** A fault for programs. */
-export function faultRecord({
+export function diagnosticRecord({
   code,
   text,
   hint,
   place,
   source,
-}: Fault): Readonly<Record<string, string | number>> {
+}: Diagnostic): Readonly<Record<string, string | number>> {
   return {
     code,
     text,

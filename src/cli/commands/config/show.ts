@@ -8,7 +8,7 @@ import type { FlagTable } from '../../flags.ts';
 import { characters } from '../../format.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
-import { configArguments, configFlags, JSON_FLAG, showFaults } from './report.ts';
+import { configArguments, configFlags, JSON_FLAG, showDiagnostics } from './report.ts';
 
 const FLAGS = {
   ...JSON_FLAG,
@@ -46,7 +46,7 @@ export const command = defineCommand({
     const run = configArguments(given, paths, FLAGS, context);
     const inspection = await inspectSources(run, context.env, systemHost);
     if (inspection.faults.length > 0) {
-      showFaults(inspection, context);
+      showDiagnostics(inspection, context);
       return EXIT.error;
     }
     const rows = effective(inspection).filter(({ stated }) => stated || flags['changed'] !== true);

@@ -7,7 +7,7 @@ import {
   rerunHandler,
   testHandler,
 } from '../../../rpc/client/handler-client.ts';
-import { pause } from '../../../system/timers.ts';
+import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -124,7 +124,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
         if (text !== printed) context.out.line(text);
         printed = text;
       } else if (quietPolls >= QUIET_POLLS || settlePolls > MAX_SETTLE_POLLS) return EXIT.ok;
-      await pause(POLL_MS);
+      await sleep(POLL_MS);
     }
   },
   approve: async ({ client, context, name }) => {

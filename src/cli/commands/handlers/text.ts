@@ -7,7 +7,7 @@ import { cells, clip, fill, type Paint, type Palette, printable } from '../../st
 
 const GAP = '  ';
 /** Commands are cut to this on a narrow terminal. The JSON has them whole. */
-const SHORTEST_COMMAND = 20;
+const MIN_COMMAND_WIDTH = 20;
 const SECOND = 1_000;
 
 /** How a text for people is made. */
@@ -38,12 +38,12 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
   ]);
   const widths = head.map((word, i) => Math.max(...[word, ...rows.map((row) => row[i] ?? '')].map(cells)));
   const before = widths.slice(0, -1).reduce((sum, one) => sum + one + GAP.length, 0);
-  const room = Math.max(SHORTEST_COMMAND, width - before);
+  const available = Math.max(MIN_COMMAND_WIDTH, width - before);
   const line = (row: readonly string[], paints: readonly (Paint | undefined)[]): string =>
     row
       .map((cell, i) => {
         const last = i === row.length - 1;
-        const text = last ? clip(cell, room) : fill(cell, widths[i] ?? 0);
+        const text = last ? clip(cell, available) : fill(cell, widths[i] ?? 0);
         return (paints[i] ?? same)(text);
       })
       .join(GAP)

@@ -1,7 +1,7 @@
 import { nearest } from '../../../base/nearest.ts';
 import { HISTORY_TYPES, type HistoryPage } from '../../../events/history.ts';
 import { type HistoryRequest, readHistory } from '../../../rpc/client/history-client.ts';
-import { pause } from '../../../system/timers.ts';
+import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -14,7 +14,7 @@ import {
 import { COUNT, FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { compactJson, goJson, type Json } from '../../format.ts';
 import { palette } from '../../style.ts';
-import { MOMENT_FORMS, momentOf } from './moment.ts';
+import { parseTime, TIME_FORMATS } from './moment.ts';
 import { HistoryText } from './text.ts';
 
 /** Entries shown where no time is given. */
@@ -41,7 +41,7 @@ export const command = defineCommand({
     since: {
       type: 'string',
       value: 'time',
-      describe: `Only what happened since then: ${MOMENT_FORMS}.`,
+      describe: `Only what happened since then: ${TIME_FORMATS}.`,
     },
     until: { type: 'string', value: 'time', describe: 'Only what happened before that.' },
     node: {
@@ -98,9 +98,9 @@ function typesOf(text: string): readonly string[] {
 function spanOf(since: string, until: string): Pick<HistoryRequest, 'since' | 'until'> {
   const now = new Date();
   const momentIn = (flag: string, text: string, after?: Date): Date | undefined => {
-    const found = text === '' ? undefined : momentOf(text, now, after);
+    const found = text === '' ? undefined : parseTime(text, now, after);
     if (found === undefined && text !== '')
-      throw usageError(`-${flag}=${text} is no time: write ${MOMENT_FORMS}`);
+      throw usageError(`-${flag}=${text} is no time: write ${TIME_FORMATS}`);
     return found;
   };
   const from = momentIn('since', since);
@@ -116,12 +116,12 @@ function printer(
   isStream: boolean,
 ): (page: HistoryPage) => void {
   const text = new HistoryText(palette(screen.colours));
-  const told = new Set<string>();
+  const printed = new Set<string>();
   let isFirst = true;
   return (page) => {
-    for (const warning of page.warnings) if (!told.has(warning)) out.error(`Warning: ${warning}`);
-    told.clear();
-    for (const warning of page.warnings) told.add(warning);
+    for (const warning of page.warnings) if (!printed.has(warning)) out.error(`Warning: ${warning}`);
+    printed.clear();
+    for (const warning of page.warnings) printed.add(warning);
     if (format === 'json' && isStream) {
       for (const entry of page.entries) out.line(compactJson(entry as unknown as Json));
     } else if (format === 'json') {
@@ -147,7 +147,7 @@ async function follow({ client, request, last, show }: Following, context: Comma
   const over = AbortSignal.any([context.interrupted(), context.out.broken]);
   let after = last;
   while (!over.aborted) {
-    await pause(FOLLOW_MS, { signal: over });
+    await sleep(FOLLOW_MS, { signal: over });
     if (over.aborted) return;
     const page = await explained(
       'Error reading the history',

@@ -2,7 +2,7 @@ import { parseDuration } from '../../../base/duration.ts';
 
 /** Times as people write them on a command line, of this host's time zone. */
 
-export const MOMENT_FORMS = '2h, 3d, 22:00, yesterday, 2026-12-22 or "2026-12-22 22:00"';
+export const TIME_FORMATS = '2h, 3d, 22:00, yesterday, 2026-12-22 or "2026-12-22 22:00"';
 
 const DAY_MS = 24 * 60 * 60_000;
 const DATE = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?$/;
@@ -12,7 +12,7 @@ const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d))?$/;
  * The moment that a text names, or undefined for none. A duration counts back from `now`. A time without a day is the last one
  * before `now`, or the first one after `after`.
  */
-export function momentOf(text: string, now: Date, after?: Date): Date | undefined {
+export function parseTime(text: string, now: Date, after?: Date): Date | undefined {
   const ago = agoMs(text);
   if (ago !== undefined) return new Date(now.getTime() - ago);
   const clock = CLOCK.exec(text);

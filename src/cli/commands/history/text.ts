@@ -5,7 +5,7 @@ import { fill, type Paint, type Palette, printable } from '../../style.ts';
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 const TYPE_WIDTH = 10;
-const MOST_NAME_WIDTH = 30;
+const MAX_NAME_WIDTH = 30;
 
 /** Lays out entries one after another; it remembers the day and how wide names are. */
 export class HistoryText {
@@ -20,7 +20,7 @@ export class HistoryText {
   /** Room for the names of these entries. */
   measure(entries: readonly HistoryEntry[]): void {
     for (const entry of entries) this.#width = Math.max(this.#width, subjectOf(entry).length);
-    this.#width = Math.min(this.#width, MOST_NAME_WIDTH);
+    this.#width = Math.min(this.#width, MAX_NAME_WIDTH);
   }
 
   /** The line of an entry, and before the first one of a day that day. */
@@ -47,11 +47,11 @@ function subjectOf({ type, node, name }: HistoryEntry): string {
 }
 
 const BAD: readonly HistoryType[] = ['failed', 'network', 'conflict'];
-const DOUBTFUL: readonly HistoryType[] = ['suspect', 'confirm', 'accused', 'speaks', 'hold'];
+const SUSPICION_TYPES: readonly HistoryType[] = ['suspect', 'confirm', 'accused', 'speaks', 'hold'];
 const GOOD: readonly HistoryType[] = ['join', 'refute', 'release', 'network-ok'];
 
 function paintOf({ type, ok }: HistoryEntry, paint: Palette): Paint {
   if (BAD.includes(type) || ok === false) return paint.red;
-  if (DOUBTFUL.includes(type)) return paint.yellow;
+  if (SUSPICION_TYPES.includes(type)) return paint.yellow;
   return GOOD.includes(type) ? paint.green : paint.dim;
 }

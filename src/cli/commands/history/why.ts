@@ -6,7 +6,7 @@ import { goJson, type Json } from '../../format.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 
 /** Failed members that are explained at once. */
-const MOST_ANSWERS = 10;
+const MAX_ANSWERS = 10;
 
 /** `why`: the history of one member in plain words. */
 export const command = defineCommand({
@@ -29,7 +29,7 @@ export const command = defineCommand({
     return withAgent(context, flags, async (client) => {
       if (name === undefined) {
         const members = await explained('Error asking for the members', client.members());
-        const failed = members.filter(({ status }) => status === 'failed').slice(0, MOST_ANSWERS);
+        const failed = members.filter(({ status }) => status === 'failed').slice(0, MAX_ANSWERS);
         const answers: WhyAnswer[] = [];
         for (const one of failed) {
           answers.push(await explained('Error asking why', explainMember(client, one.name)));

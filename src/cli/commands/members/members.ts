@@ -14,7 +14,7 @@ import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { palette, printable } from '../../style.ts';
 import { knownRenderers } from '../render/known.ts';
-import { membersJson, membersSummary, membersTable, membersText, standingNotes } from './table.ts';
+import { membersJson, membersSummary, membersTable, membersText, statusNotes } from './table.ts';
 
 /** `members` (agent.md 15.3): the output scripts parse most; a terminal gets a table instead. */
 export const command = defineCommand({
@@ -108,7 +108,7 @@ function show(members: readonly MemberInfo[], detailed: boolean, { out, screen }
   const paint = palette(screen.colours);
   const { columns } = screen.size();
   if (members.length > 0) {
-    const notes = standingNotes(members, new Date());
+    const notes = statusNotes(members, new Date());
     const options = { paint, width: columns, detailed, clip: false, notes };
     for (const line of membersTable(members, options)) out.line(line);
     out.line('');

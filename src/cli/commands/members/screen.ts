@@ -79,8 +79,9 @@ export function drawMembers(state: WatchState, detailed: boolean, size: Size, co
   const paint = palette(colours);
   const { members, lost, since } = state;
   const now = performance.now();
-  const room = Math.max(size.rows - FRAME_ROWS, 1);
-  const shown = members.length <= room ? members : urgentFirst(members).slice(0, Math.max(room - 1, 1));
+  const available = Math.max(size.rows - FRAME_ROWS, 1);
+  const shown =
+    members.length <= available ? members : urgentFirst(members).slice(0, Math.max(available - 1, 1));
   const notes = [{ title: 'FOR', cell: (member: MemberInfo) => ago(since.get(member.name), now) }];
   const table = membersTable(shown, { paint, width: size.columns, detailed, clip: true, notes });
   const hidden = members.length - shown.length;

@@ -71,7 +71,7 @@ export interface TableOptions {
 }
 
 /** Since when members have their status, and who reported those that are gone, as far as the agent knows. */
-export function standingNotes(members: readonly MemberInfo[], now: Date): readonly Note[] {
+export function statusNotes(members: readonly MemberInfo[], now: Date): readonly Note[] {
   const since: Note = { title: 'SINCE', cell: (member) => sinceText(member.since, now) };
   const by: Note = { title: 'REPORTED BY', cell: ({ reportedBy = '' }) => printable(reportedBy) };
   if (members.every((member) => member.since === undefined)) return [];
@@ -88,7 +88,7 @@ function sinceText(since: string | undefined, now: Date): string {
 
 const GAP = '  ';
 /** Below this much room tags have lines of their own, indented. */
-const NARROWEST_TAGS = 20;
+const MIN_TAGS_WIDTH = 20;
 const BELOW = '    ';
 
 /** A person's table: a heading and, for each member, one line or as many as its tags need. */
@@ -138,13 +138,13 @@ export function membersTable(members: readonly MemberInfo[], options: TableOptio
 /** The cells of one member, `used` wide, and its tags beside them, or below where there is no room beside. */
 function withTags(start: string, words: readonly string[], used: number, options: TableOptions): string[] {
   const { paint, width } = options;
-  const room = width - used;
+  const available = width - used;
   if (options.clip) {
-    const shown = clip(words.join(' '), Math.max(room, 0));
+    const shown = clip(words.join(' '), Math.max(available, 0));
     return [shown === '' ? start : start + GAP + paint.dim(shown)];
   }
-  const beside = room >= NARROWEST_TAGS;
-  const lines = wrapWords(words, beside ? room : width - BELOW.length).map((line) =>
+  const beside = available >= MIN_TAGS_WIDTH;
+  const lines = wrapWords(words, beside ? available : width - BELOW.length).map((line) =>
     line.map((word) => paintTag(word, paint)).join(' '),
   );
   if (!beside) return [start, ...lines.map((line) => BELOW + line)];

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import type { MemberFilter } from '../../../rpc/protocol.ts';
-import { pause } from '../../../system/timers.ts';
+import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, EXIT, failure } from '../../command.ts';
 import type { FlagValues, OutputFormat, RPC_FLAGS } from '../../flags.ts';
 import { compactJson, type Json } from '../../format.ts';
@@ -63,7 +63,7 @@ export async function watchMembers(request: WatchRequest, context: CommandContex
       }
       await client?.close();
       client = undefined;
-      if (!over.aborted) await pause(RETRY_MS, { signal: over });
+      if (!over.aborted) await sleep(RETRY_MS, { signal: over });
     }
     return EXIT.ok;
   } finally {
@@ -91,8 +91,8 @@ async function follow(
   })();
   while (!over.aborted) {
     learn(await client.membersFiltered(filter));
-    await pause(QUIET_MS, { signal: over });
-    await pause(REFRESH_MS, { signal: AbortSignal.any([over, wake.signal]) });
+    await sleep(QUIET_MS, { signal: over });
+    await sleep(REFRESH_MS, { signal: AbortSignal.any([over, wake.signal]) });
     wake = new AbortController();
   }
   await ended;

@@ -81,13 +81,13 @@ async function follow(
   const over = AbortSignal.any([unwanted, remoteEnd.signal]);
   const show = async <T>(source: Subscription<T> | undefined, what: string, print: (item: T) => void) => {
     if (source === undefined) return;
-    let told = 0;
+    let reported = 0;
     try {
       for await (const item of untilAborted(source, over)) {
         print(item);
         // Lost in this process: stdout is read more slowly than the agent sends.
-        if (source.dropped > told) out.line(lossText(what, source.dropped - told, format));
-        told = source.dropped;
+        if (source.dropped > reported) out.line(lossText(what, source.dropped - reported, format));
+        reported = source.dropped;
         await out.ready();
       }
     } catch {

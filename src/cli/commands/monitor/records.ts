@@ -40,7 +40,7 @@ interface Values {
   members(members: readonly MemberInfo[]): string;
 }
 
-const FOR_PEOPLE: Values = {
+const HUMAN_READABLE: Values = {
   text: JSON.stringify,
   number: String,
   payload: (payload) => (payload === null ? '<nil>' : JSON.stringify(textOfBytes(payload))),
@@ -56,7 +56,7 @@ const AS_SERF: Values = {
 
 /** One event as a block of lines, as Serf lays it out. */
 export function eventText(event: StreamedEvent, forPeople: boolean): string {
-  const lines = fields(event, forPeople ? FOR_PEOPLE : AS_SERF);
+  const lines = fields(event, forPeople ? HUMAN_READABLE : AS_SERF);
   return ['Event Info:', ...lines.map(([key, value]) => `\t${key}: ${value}`)].join('\n');
 }
 

@@ -50,8 +50,8 @@ export class QueryTally {
 
   /** @param asked who was asked, as far as the list of members tells */
   outcome(asked: ReadonlySet<string>, acksSuffice: boolean): QueryOutcome {
-    const heard = new Set(acksSuffice ? this.#acks : this.#answers.keys());
-    const missing = [...new Set([...asked, ...this.#silent])].filter((name) => !heard.has(name));
+    const responded = new Set(acksSuffice ? this.#acks : this.#answers.keys());
+    const missing = [...new Set([...asked, ...this.#silent])].filter((name) => !responded.has(name));
     return {
       acks: this.#acks,
       answers: this.#answers,
@@ -63,7 +63,7 @@ export class QueryTally {
 }
 
 /** Longer answers are not status reports, and not worth parsing as JSON. */
-const LONGEST_REPORT_BYTES = 64 * 1024;
+const MAX_REPORT_BYTES = 64 * 1024;
 
 const FAILURE_WORDS = /^\s*(?:error|fail|failed|failure|critical)(?::|\s+-\s|\s*$)/i;
 
@@ -74,7 +74,7 @@ const FAILURE_WORDS = /^\s*(?:error|fail|failed|failure|critical)(?::|\s+-\s|\s*
  * that is not empty.
  */
 export function reportsFailure(payload: Uint8Array): boolean {
-  if (payload.length > LONGEST_REPORT_BYTES) return false;
+  if (payload.length > MAX_REPORT_BYTES) return false;
   const text = textOfBytes(payload);
   if (FAILURE_WORDS.test(text.split('\n', 1)[0] ?? '')) return true;
   if (!text.trimStart().startsWith('{')) return false;
@@ -94,7 +94,7 @@ export function reportsFailure(payload: Uint8Array): boolean {
  *
  * @throws CodedError `ERR_COMMAND` for an invalid expression
  */
-export function whoIsAsked(
+export function queryTargets(
   members: readonly MemberInfo[],
   request: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
 ): ReadonlySet<string> {
@@ -128,7 +128,7 @@ function tagTest(tags: ReadonlyMap<string, string>): (member: MemberInfo) => boo
 const GRACE_MS = 10_000;
 
 /** Only the agent knows its default deadline. It is never longer than this. */
-const LONGEST_DEFAULT_MS = 120_000;
+const MAX_DEFAULT_MS = 120_000;
 
 const PREFIX = 'Error sending query';
 
@@ -165,7 +165,7 @@ async function* bounded(
   timeoutMs: number,
   interrupted: AbortSignal,
 ): AsyncGenerator<ClientQueryRecord> {
-  const longestMs = timeoutMs === 0 ? LONGEST_DEFAULT_MS : Math.max(timeoutMs, 0) + GRACE_MS;
+  const longestMs = timeoutMs === 0 ? MAX_DEFAULT_MS : Math.max(timeoutMs, 0) + GRACE_MS;
   const late = new AbortController();
   const timer = startTimer(() => late.abort(), longestMs);
   try {

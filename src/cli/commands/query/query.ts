@@ -15,11 +15,11 @@ import {
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import type { Output } from '../../output.ts';
 import { nameText } from '../../style.ts';
-import { type QueryOutcome, QueryTally, startQuery, whoIsAsked } from './outcome.ts';
+import { type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
 
 /** The wire has one byte for it. */
-const RELAY_FACTOR_MAX = 255;
+const MAX_RELAY_FACTOR = 255;
 
 /** `query` (agent.md 15.4): text as answers come in, JSON once at the end. */
 export const command = defineCommand({
@@ -89,7 +89,7 @@ export const command = defineCommand({
       throw usageError('Too many command line arguments. Only a name and payload must be specified.');
     }
     const relayFactor = flags['relay-factor'];
-    if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
+    if (relayFactor < 0 || relayFactor > MAX_RELAY_FACTOR) {
       throw failure('Relay factor must be between 0 and 255');
     }
     const payload = text === undefined ? null : bytesOfText(text);
@@ -109,7 +109,7 @@ export const command = defineCommand({
       until,
     };
     return withAgent(context, flags, async (client) => {
-      const asked = whoIsAsked(await explained('Error sending query', client.members()), request);
+      const asked = queryTargets(await explained('Error sending query', client.members()), request);
       const interrupted = context.interrupted();
       const records = await startQuery(client, request, interrupted);
       report.started();
@@ -120,14 +120,14 @@ export const command = defineCommand({
       if (interrupted.aborted) return EXIT.error;
       const outcome = tally.outcome(asked, acksSuffice);
       report.finished(outcome);
-      if (flags.strict || tellsPeople(flags, context)) tellMissing(outcome, context);
+      if (flags.strict || isHumanOutput(flags, context)) reportMissing(outcome, context);
       return flags.strict ? strictExit(outcome, context.out) : EXIT.ok;
     });
   },
 });
 
 /** Whether a person reads stderr, and not a program that finds it among the JSON of the same terminal. */
-function tellsPeople({ format, json }: ReportFlags, { screen }: CommandContext): boolean {
+function isHumanOutput({ format, json }: ReportFlags, { screen }: CommandContext): boolean {
   const isText = !json && format === 'text';
   return screen.showsErrors && (isText || !screen.interactive);
 }
@@ -172,7 +172,7 @@ function reportFor(
 const NAMES_SHOWN = 20;
 
 /** Who did not answer, on stderr: data on stdout stays as scripts know it. */
-function tellMissing({ missing, acks }: QueryOutcome, { out, screen }: CommandContext): void {
+function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: CommandContext): void {
   if (missing.length === 0) return;
   const names = missing
     .slice(0, NAMES_SHOWN)

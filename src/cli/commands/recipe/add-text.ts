@@ -7,7 +7,7 @@ import type { NextStep } from './agents.ts';
 
 /** What `recipe add` tells people and programs. */
 
-const WORDS = {
+const STATE_LABELS = {
   new: 'new',
   same: 'as it was',
   ours: 'changed',
@@ -38,7 +38,7 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   const width = Math.max(...written.map(({ path }) => path.length));
   const rows = written.map(({ path, what, standing }) => {
     const kept = standing === 'edited' || standing === 'foreign' ? `; the old one is ${path}.old` : '';
-    return `  ${path.padEnd(width)}  ${what}, ${WORDS[standing]}${kept}`;
+    return `  ${path.padEnd(width)}  ${what}, ${STATE_LABELS[standing]}${kept}`;
   });
   const lists = recipe.lists.statuses.join(', ');
   const keeps =

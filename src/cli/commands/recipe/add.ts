@@ -121,7 +121,7 @@ export const command = defineCommand({
     else if (flags['dry-run']) out.line(planText(plan));
     else out.line([addText(report), ...(isCarriedOut ? [] : nextLines(report, context.program))].join('\n'));
     if (isCarriedOut) {
-      carryOut(report.next);
+      execute(report.next);
       if (format !== 'json') out.line(doneText(report, context.program));
       if (report.missing.length > 0)
         throw failure(`${name} does not work yet: ${report.missing.join('; ')}.`);
@@ -131,7 +131,7 @@ export const command = defineCommand({
 });
 
 /** Runs the command that is left to do. An agent without a service would stay in the foreground. */
-function carryOut({ command, isReload }: NextStep): void {
+function execute({ command, isReload }: NextStep): void {
   if (!isReload && !command.startsWith('systemctl ')) {
     throw failure(
       `-now starts the service, and there is none on this host. Start an agent yourself: ${command}`,

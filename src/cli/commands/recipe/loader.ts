@@ -63,11 +63,11 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   const present = existsSync(directory) ? filesOf(directory) : [];
   const others = present.filter((path) => path !== fragmentPath);
   const before = await inspectSources(flagsForPaths(others), env, systemHost);
-  const [fault] = before.faults;
-  if (fault !== undefined) {
+  const [diagnostic] = before.faults;
+  if (diagnostic !== undefined) {
     throw new CodedError(
       'ERR_RECIPE_CONFIG',
-      `nothing was written: what ${directory} holds already is wrong: ${fault.text}. See 'config check ${directory}'`,
+      `nothing was written: what ${directory} holds already is wrong: ${diagnostic.text}. See 'config check ${directory}'`,
     );
   }
   for (const key of KEYS) {
@@ -86,8 +86,8 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   const sources = [...others, fragmentPath]
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((path) => (path === fragmentPath ? draft : path));
-  const { faults } = await inspectSources(flagsForPaths(sources), env, systemHost);
-  const texts = faults.map(({ text }) => text);
+  const { faults: diagnostics } = await inspectSources(flagsForPaths(sources), env, systemHost);
+  const texts = diagnostics.map(({ text }) => text);
   if (texts.length === 0) return;
   throw new CodedError('ERR_RECIPE_CONFIG', `nothing was written: ${texts.join('; ')}`);
 }

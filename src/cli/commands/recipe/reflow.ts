@@ -1,11 +1,11 @@
 import { cells } from '../../style.ts';
 
 /** Lines longer than this are tiring to read, however wide the terminal is. */
-const WIDEST = 100;
+const MAX_WIDTH = 100;
 
 /** Wraps a page of Markdown for a terminal. Code, tables and headings stay as they are. */
 export function reflowed(page: string, columns: number): string {
-  const width = Math.min(columns, WIDEST);
+  const width = Math.min(columns, MAX_WIDTH);
   const lines: string[] = [];
   let open: { readonly indent: string; text: string } | undefined;
   const close = (): void => {

@@ -20,7 +20,7 @@ export interface OfflineRequest {
 
 /** @throws CodedError with what is wrong with a file */
 export async function previewOffline(request: OfflineRequest): Promise<PreviewRecord> {
-  const [{ prepareRenderer }, { preview }, { withSiblings }, { nobody, readMembers }, { select }] =
+  const [{ prepareRenderer }, { preview }, { withSiblings }, { placeholderMember, readMembers }, { select }] =
     await Promise.all([
       import('../../../render/runner.ts'),
       import('../../../render/preview.ts'),
@@ -38,7 +38,7 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
   const prepared = await prepareRenderer(withSiblings(spec, settings.renderers));
   const all = readMembers(request.members);
   const selfName = request.self === '' ? settings.nodeName : request.self;
-  const self = all.find(({ name }) => name === selfName) ?? nobody(selfName);
+  const self = all.find(({ name }) => name === selfName) ?? placeholderMember(selfName);
   const { members, leftOut } = select(all, spec.policy.filter, selfName);
   return { ...(await preview({ ...prepared, self, members, leftOut })), holds: [] };
 }

@@ -24,7 +24,7 @@ export function renderersText(renderers: readonly RendererRecord[]): string {
     renderer.target,
     lastText(renderer),
   ]);
-  const details = renderers.flatMap(troubles);
+  const details = renderers.flatMap(problems);
   const table = columns([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]);
   return details.length === 0 ? table : `${table}\n\n${details.join('\n')}`;
 }
@@ -36,7 +36,7 @@ function lastText({ attempts }: RendererRecord): string {
     : `${last.outcome} ${clock(last.at, new Date())} (${last.reason})`;
 }
 
-function troubles({ name, holds, leftOut, damped, attempts }: RendererRecord): readonly string[] {
+function problems({ name, holds, leftOut, damped, attempts }: RendererRecord): readonly string[] {
   const last = attempts.at(-1);
   return [
     ...holds.map(({ guard, text }) => `${name}: HELD by ${guard}: ${text}`),

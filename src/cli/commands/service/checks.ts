@@ -69,7 +69,7 @@ function checksText(
       const isShown = outputLines === Number.POSITIVE_INFINITY || last?.verdict !== 'passing';
       const output = isShown ? all.slice(-outputLines) : [];
       return [
-        `${paint.bold(fill(name, width))}  ${state}${age}: ${result}${doubtText(check)}`,
+        `${paint.bold(fill(name, width))}  ${state}${age}: ${result}${pendingChangeText(check)}`,
         paint.dim(`  ${kind === 'command' ? '$' : kind} ${printable(target)}  (tag ${printable(tag)})`),
         ...output.map((line) => `  ${paint.dim('|')} ${printable(line)}`),
       ];
@@ -77,6 +77,6 @@ function checksText(
     .join('\n');
 }
 
-function doubtText({ against, needed, last }: CheckRecord): string {
+function pendingChangeText({ against, needed, last }: CheckRecord): string {
   return against === 0 ? '' : `; ${last?.verdict} ${against} of ${needed} times`;
 }

@@ -1,7 +1,7 @@
 import { jsonIn } from '../../../base/text.ts';
 import { DUTY_QUERY, type DutyList, type DutyRecord } from '../../../events/duties.ts';
 import { wireText } from '../../../rpc/wire/codec.ts';
-import { pause } from '../../../system/timers.ts';
+import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -19,7 +19,7 @@ import { askMember } from '../query/outcome.ts';
 
 /** How long `move` watches, and how often it looks. The old owner's program may take a while. */
 const MOVE_MS = 60_000;
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 /** `duty`: who does what only one of many should do. */
 export const command = defineCommand({
@@ -96,7 +96,7 @@ async function move(
     if (mine >= 0 && owners.length <= Math.max(1, duty.owners.length) && isOwned) {
       return { node: now.node, duties: found };
     }
-    await pause(LOOK_MS, { signal });
+    await sleep(POLL_INTERVAL_MS, { signal });
   }
   const others = owners.map((one) => one.node).filter((one) => one !== member);
   throw failure(

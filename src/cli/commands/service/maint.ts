@@ -9,7 +9,7 @@ import {
   type MaintAnswer,
   type MaintRecord,
   type MaintRequest,
-  plainReason,
+  sanitizeReason,
 } from '../../../events/maint.ts';
 import { MAINT_TAG, outOfService } from '../../../events/service.ts';
 import { clock } from '../../../history/words.ts';
@@ -72,7 +72,7 @@ export const command = defineCommand({
     }
     const request = requestOf(action, words, flags.for, context);
     return withAgent(context, flags, async (client) => {
-      const record = await carryOut(client, request, flags.node, context);
+      const record = await execute(client, request, flags.node, context);
       if (format === 'json') context.out.line(goJson(record as unknown as Json));
       else context.out.line(recordText(record, paint));
       return EXIT.ok;
@@ -96,7 +96,7 @@ function requestOf(
   const by = env['SUDO_USER'] || env['LOGNAME'] || env['USER'] || userName();
   return {
     on: action === 'on',
-    reason: plainReason(words.join(' ')),
+    reason: sanitizeReason(words.join(' ')),
     by,
     forMs: time === '' ? 0 : durationOf(time),
   };
@@ -122,7 +122,7 @@ function durationOf(text: string): number {
   throw usageError('-for takes a time above 0');
 }
 
-async function carryOut(
+async function execute(
   client: AgentClient,
   request: MaintRequest,
   node: string,

@@ -33,8 +33,8 @@ export const command = defineCommand({
     ...RPC_FLAGS,
   },
   handler: async ({ _: args, ...flags }, context) => {
-    const [name, dashes, ...words] = args;
-    if (name === undefined || dashes !== '--' || words.length === 0)
+    const [name, dashes, ...argv] = args;
+    if (name === undefined || dashes !== '--' || argv.length === 0)
       throw usageError("write the name of a duty, '--', and the command");
     let epoch: number | undefined;
     try {
@@ -48,16 +48,16 @@ export const command = defineCommand({
       context.out.error(`Nobody can say who owns '${name}', so nothing is run: ${messageOf(error)}`);
       return EXIT.noOwnerKnown;
     }
-    return epoch === undefined ? flags.else : await carryOut(words, { name, epoch }, context);
+    return epoch === undefined ? flags.else : await execute(argv, { name, epoch }, context);
   },
 });
 
-async function carryOut(
-  words: readonly string[],
+async function execute(
+  argv: readonly string[],
   { name, epoch }: { readonly name: string; readonly epoch: number },
   { env, out, interrupted }: CommandContext,
 ): Promise<number> {
-  const [program = '', ...args] = words;
+  const [program = '', ...args] = argv;
   const signal = interrupted();
   const child = spawn(program, args, {
     stdio: 'inherit',

@@ -16,22 +16,22 @@ export interface SimState {
 export class SimProgress {
   readonly #context: CommandContext;
   readonly #isTerminal: boolean;
-  readonly #isWanted: boolean;
+  readonly #isEnabled: boolean;
   readonly #from = performance.now();
   #last = performance.now();
   #hasLine = false;
 
-  /** `isWanted`: also where stderr is no terminal. */
-  constructor(isWanted: boolean, context: CommandContext) {
+  /** `isEnabled`: also where stderr is no terminal. */
+  constructor(isEnabled: boolean, context: CommandContext) {
     this.#context = context;
     this.#isTerminal = isInteractive(context.env, process.stderr);
-    this.#isWanted = isWanted || this.#isTerminal;
+    this.#isEnabled = isEnabled || this.#isTerminal;
   }
 
   /** To be called often. */
   show(state: SimState): void {
     const now = performance.now();
-    if (!this.#isWanted || now - this.#last < (this.#isTerminal ? REDRAW_MS : LINE_EVERY_MS)) return;
+    if (!this.#isEnabled || now - this.#last < (this.#isTerminal ? REDRAW_MS : LINE_EVERY_MS)) return;
     this.#last = now;
     const line = progressLine(state, now - this.#from);
     if (!this.#isTerminal) {
@@ -50,7 +50,7 @@ export class SimProgress {
 }
 
 const BAR = 16;
-const DOING: Readonly<Record<string, string>> = {
+const PHASE_LABELS: Readonly<Record<string, string>> = {
   forming: 'the cluster forms',
   quiet: 'the cluster has formed',
   rehearsal: 'faults',
@@ -65,5 +65,5 @@ export function progressLine({ now, expectedEnd, phase }: SimState, tookMs: numb
   const speed = now / Math.max(tookMs, 1);
   const rate = speed >= 10 ? speed.toFixed(0) : speed.toFixed(1);
   const times = `${Math.round(now / 1000)} of about ${Math.round(Math.max(now, expectedEnd) / 1000)} s`;
-  return `${bar} ${times}: ${DOING[phase] ?? phase}, ${rate} × real time`;
+  return `${bar} ${times}: ${PHASE_LABELS[phase] ?? phase}, ${rate} × real time`;
 }

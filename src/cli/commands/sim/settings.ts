@@ -11,13 +11,13 @@ import { failure } from '../../command.ts';
 /** What a rehearsal takes from files: a scenario, and the operator's own configuration. */
 
 /** A scenario is a few pages at most; more is some other file named by mistake. */
-const LARGEST_FILE_BYTES = 1 << 20;
+const MAX_FILE_BYTES = 1 << 20;
 
 /** The JSON value in a file. Throws a failure that says where it is no JSON. */
 export function readJsonFile(path: string): unknown {
   let text: string;
   try {
-    text = readText(path, LARGEST_FILE_BYTES);
+    text = readText(path, MAX_FILE_BYTES);
   } catch (error) {
     const why = messageOf(error).startsWith('EISDIR')
       ? 'it is a directory; name a JSON file'

@@ -95,18 +95,18 @@ export const command = defineCommand({
   handler: async (input, context, given) => {
     const format = outputFormat(input);
     const { report, progress } = input;
-    const { Rehearsal, resultsOf, resultsText, resultsPage, resultsPicture } = await import(
+    const { Simulation, resultsOf, resultsText, resultsPage, resultsPicture } = await import(
       '../../../sim/rehearsal/load.ts'
     );
-    const rehearsal = new Rehearsal(await planOf(input, context, given));
+    const simulation = new Simulation(await planOf(input, context, given));
     if (report !== '') writeReport(report, '');
-    const isComplete = await rehearse(rehearsal, progress, context);
-    const results = resultsOf(rehearsal, isComplete);
+    const isComplete = await simulate(simulation, progress, context);
+    const results = resultsOf(simulation, isComplete);
     if (format === 'json') context.out.line(goJson(results as Json));
     else for (const line of resultsText(results, palette(context.screen.colours))) context.out.line(line);
     if (report !== '') {
       const draw = /\.svg$/i.test(report) ? resultsPicture : resultsPage;
-      writeReport(report, draw(rehearsal, results, commandLine(given, context)));
+      writeReport(report, draw(simulation, results, commandLine(given, context)));
     }
     return results.converged && isComplete ? EXIT.ok : EXIT.error;
   },
@@ -147,14 +147,14 @@ interface Running {
 }
 
 /** Runs to the end; false when it was interrupted. What happens does not depend on how fast the machine is. */
-async function rehearse(rehearsal: Running, isWanted: boolean, context: CommandContext): Promise<boolean> {
+async function simulate(simulation: Running, isWanted: boolean, context: CommandContext): Promise<boolean> {
   const interrupted = context.interrupted();
   const progress = new SimProgress(isWanted, context);
   try {
     for (;;) {
       const until = performance.now() + SLICE_MS;
-      while (performance.now() < until) if (!rehearsal.advance()) return true;
-      progress.show(rehearsal);
+      while (performance.now() < until) if (!simulation.advance()) return true;
+      progress.show(simulation);
       await new Promise((resolve) => setImmediate(resolve));
       if (interrupted.aborted || context.out.broken.aborted) return false;
     }

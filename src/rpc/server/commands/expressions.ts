@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
 import { messageOf } from '../../../base/errors.ts';
-import { COSTLY_CLASSES_LIMIT, costlyClasses } from '../../../base/expression-cost.ts';
+import { costlyClasses, MAX_COSTLY_CLASSES } from '../../../base/expression-cost.ts';
 import { refusal } from './command.ts';
 
 /** Compiling takes time and memory in proportion; room for a list of some hundred names. */
@@ -43,8 +43,8 @@ export class Expressions {
       throw refusal(`Filter of ${this.#length} characters; use at most ${MAX_LENGTH}`);
     }
     this.#costly += costlyClasses(text);
-    if (this.#costly > COSTLY_CLASSES_LIMIT) {
-      throw refusal(`Filter with more than ${COSTLY_CLASSES_LIMIT} Unicode classes or ranges; use fewer`);
+    if (this.#costly > MAX_COSTLY_CLASSES) {
+      throw refusal(`Filter with more than ${MAX_COSTLY_CLASSES} Unicode classes or ranges; use fewer`);
     }
     try {
       return RE2JS.compile(`^${text}$`);

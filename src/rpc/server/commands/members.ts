@@ -1,5 +1,5 @@
 import type { MemberInfo } from '../../../events/event.ts';
-import { type Standing, standingOf } from '../../../events/history.ts';
+import { type StatusOrigin, statusOriginOf } from '../../../events/history.ts';
 import type { RpcBackend } from '../../backend.ts';
 import type { WireStruct } from '../../protocol.ts';
 import { wireListStruct, wireText } from '../../wire/codec.ts';
@@ -49,11 +49,11 @@ function entryFor(
   return (member) => ({
     ...(asked.agent && member.agent !== undefined && { Agent: member.agent }),
     ...memberBody(member),
-    ...(asked.since && standingBody(standingOf(history, member))),
+    ...(asked.since && statusOriginBody(statusOriginOf(history, member))),
   });
 }
 
-function standingBody({ since, reportedBy }: Standing): WireStruct {
+function statusOriginBody({ since, reportedBy }: StatusOrigin): WireStruct {
   return {
     ...(reportedBy !== undefined && { ReportedBy: wireText(reportedBy) }),
     ...(since !== undefined && { Since: since }),

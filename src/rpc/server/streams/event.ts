@@ -32,7 +32,7 @@ export async function pumpEvents(
       if (signal.aborted) return;
       host.record(seq, eventBody(event, pending));
     }
-    const dropped = gaps.tell();
+    const dropped = gaps.takeGap();
     if (dropped > 0) host.record(seq, { Dropped: dropped, Event: GAP_EVENT });
   }
 }
@@ -98,7 +98,7 @@ export class Gaps {
   }
 
   /** How many items were lost right behind those taken so far; told once. */
-  tell(): number {
+  takeGap(): number {
     const [next] = this.#gaps;
     if (next === undefined || next.behind > this.#taken) return 0;
     this.#gaps.shift();

@@ -4,12 +4,12 @@ import { type Random, seededRandom } from '../../../base/random.ts';
 import type { FaultName } from '../faults.ts';
 import type { Hosts, WorldContext } from '../hosts.ts';
 import type { Site } from '../sites.ts';
-import { CALM, type Cut, type Weather } from './weather.ts';
+import { type Cut, IDEAL_CONDITIONS, type NetworkConditions } from './weather.ts';
 
 /** Most bytes flipped in one corrupted datagram. */
-const FLIPS_MAX = 4;
+const MAX_FLIPS = 4;
 /** More sites than a world can hold; two site numbers then make one exact number. */
-const SITES_MAX = 67_108_864;
+const MAX_SITES = 67_108_864;
 
 interface Clog {
   readonly until: Millis;
@@ -21,7 +21,7 @@ interface Clog {
  * where it is possible, so that adding one does not reshuffle the others.
  */
 export class Network {
-  readonly weather: Weather = { ...CALM };
+  readonly conditions: NetworkConditions = { ...IDEAL_CONDITIONS };
   readonly #world: WorldContext;
   readonly #hosts: Pick<Hosts, 'datagram'>;
   /** Datagrams a clogged link holds; more vanish. */
@@ -30,7 +30,7 @@ export class Network {
   readonly #delay: Random;
   readonly #duplicate: Random;
   readonly #corrupt: Random;
-  readonly #links = new Map<number, Partial<Weather>>();
+  readonly #links = new Map<number, Partial<NetworkConditions>>();
   readonly #cuts = new Map<string, Cut>();
   readonly #clogs = new Map<number, Clog>();
   /** When the latest datagram of a link that has varying delay arrives. */
@@ -48,9 +48,9 @@ export class Network {
   }
 
   /** Gives one direction of one link weather of its own; undefined takes it back. */
-  link(from: Site, to: Site, weather: Partial<Weather> | undefined): void {
-    if (weather === undefined) this.#links.delete(linkOf(from, to));
-    else this.#links.set(linkOf(from, to), weather);
+  link(from: Site, to: Site, conditions: Partial<NetworkConditions> | undefined): void {
+    if (conditions === undefined) this.#links.delete(linkOf(from, to));
+    else this.#links.set(linkOf(from, to), conditions);
   }
 
   /** Adds a partition, in place of any of the same name. */
@@ -59,7 +59,7 @@ export class Network {
   }
 
   /** Ends one partition, or all of them. */
-  mend(name?: string): void {
+  heal(name?: string): void {
     if (name === undefined) this.#cuts.clear();
     else this.#cuts.delete(name);
   }
@@ -77,17 +77,17 @@ export class Network {
   }
 
   /** The weather of one direction of one link. */
-  weatherOf(from: Site, to: Site): Readonly<Weather> {
-    if (this.#links.size === 0) return this.weather;
+  conditionsOf(from: Site, to: Site): Readonly<NetworkConditions> {
+    if (this.#links.size === 0) return this.conditions;
     const own = this.#links.get(linkOf(from, to));
-    return own === undefined ? this.weather : { ...this.weather, ...own };
+    return own === undefined ? this.conditions : { ...this.conditions, ...own };
   }
 
   /** Milliseconds one thing takes one way, the wait in a clogged link included. */
   delay(now: Millis, from: Site, to: Site): Millis {
     const clog = this.#clogs.size === 0 ? undefined : this.#clogs.get(linkOf(from, to));
     const wait = clog === undefined ? 0 : Math.max(0, clog.until - now);
-    return wait + this.#drawDelay(this.weatherOf(from, to), from, to);
+    return wait + this.#drawDelay(this.conditionsOf(from, to), from, to);
   }
 
   /** A datagram sets out. */
@@ -96,9 +96,9 @@ export class Network {
       this.#fault(this.isCut(to.address, from.address) ? 'partition' : 'one-way', from, to);
       return;
     }
-    const weather = this.weatherOf(from, to);
-    const isLarge = bytes.length > weather.mtuBytes;
-    if (isLarge || (weather.loss > 0 && this.#loss.float() < weather.loss)) {
+    const conditions = this.conditionsOf(from, to);
+    const isLarge = bytes.length > conditions.mtuBytes;
+    if (isLarge || (conditions.loss > 0 && this.#loss.float() < conditions.loss)) {
       this.#fault(isLarge ? 'mtu' : 'loss', from, to);
       return;
     }
@@ -108,23 +108,29 @@ export class Network {
       if (held === undefined) return;
       leaves = held;
     }
-    this.#carry(leaves, weather, from, to, bytes);
-    if (weather.duplicate > 0 && this.#duplicate.float() < weather.duplicate) {
+    this.#carry(leaves, conditions, from, to, bytes);
+    if (conditions.duplicate > 0 && this.#duplicate.float() < conditions.duplicate) {
       this.#fault('duplicate', from, to);
-      this.#carry(leaves, weather, from, to, bytes);
+      this.#carry(leaves, conditions, from, to, bytes);
     }
   }
 
-  #carry(leaves: Millis, weather: Readonly<Weather>, from: Site, to: Site, bytes: Uint8Array): void {
-    const at = leaves + this.#drawDelay(weather, from, to);
-    if (weather.jitterMs > 0 || weather.tailMs > 0) {
+  #carry(
+    leaves: Millis,
+    conditions: Readonly<NetworkConditions>,
+    from: Site,
+    to: Site,
+    bytes: Uint8Array,
+  ): void {
+    const at = leaves + this.#drawDelay(conditions, from, to);
+    if (conditions.jitterMs > 0 || conditions.tailMs > 0) {
       const link = linkOf(from, to);
       const latest = this.#latest.get(link) ?? 0;
       if (at < latest) this.#fault('reorder', from, to);
       else this.#latest.set(link, at);
     }
     const damaged =
-      weather.corrupt > 0 && bytes.length > 0 && this.#corrupt.float() < weather.corrupt
+      conditions.corrupt > 0 && bytes.length > 0 && this.#corrupt.float() < conditions.corrupt
         ? this.#flip(bytes, from, to)
         : bytes;
     this.#world.timeline.push(at, () => {
@@ -132,7 +138,7 @@ export class Network {
     });
   }
 
-  #drawDelay({ latencyMs, jitterMs, tailMs }: Readonly<Weather>, from: Site, to: Site): Millis {
+  #drawDelay({ latencyMs, jitterMs, tailMs }: Readonly<NetworkConditions>, from: Site, to: Site): Millis {
     let delay = latencyMs;
     if (jitterMs > 0) delay += jitterMs * this.#delay.float();
     if (tailMs > 0) {
@@ -163,7 +169,7 @@ export class Network {
 
   #flip(bytes: Uint8Array, from: Site, to: Site): Uint8Array {
     const damaged = Uint8Array.from(bytes);
-    for (let flips = 1 + this.#corrupt.below(FLIPS_MAX); flips > 0; flips -= 1) {
+    for (let flips = 1 + this.#corrupt.below(MAX_FLIPS); flips > 0; flips -= 1) {
       const at = this.#corrupt.below(damaged.length);
       damaged[at] = (damaged[at] as number) ^ (1 + this.#corrupt.below(255));
     }
@@ -182,5 +188,5 @@ export function exponential(mean: number, random: Random): number {
 }
 
 function linkOf(from: Site, to: Site): number {
-  return from.id * SITES_MAX + to.id;
+  return from.id * MAX_SITES + to.id;
 }

@@ -9,7 +9,7 @@ import { exponential, type Network } from './network.ts';
 const CONNECT_RETRY_MS = 1_000;
 const SEND_RETRY_MS = 200;
 /** Longest wait between two tries. */
-const RETRY_MAX_MS = 30_000;
+const MAX_RETRY_MS = 30_000;
 /** A stream that is to be cut is cut within so many bytes: a push/pull has at least this many. */
 const CUT_WITHIN_BYTES = 2_000;
 
@@ -52,7 +52,7 @@ export class Connections {
   }
 
   /** Somebody on the way resets every connection of a host, as a firewall does that starts anew. */
-  sever(host: Host): void {
+  resetAll(host: Host): void {
     for (const end of [...host.ends.values()]) {
       this.#reset(end);
       this.#arrive(end, { type: 'failed', why: 'reset' });
@@ -65,14 +65,14 @@ export class Connections {
     if (to.isDark || this.#isBlocked(from.site, to)) {
       this.#fault('stream-stall', from.site, to);
       this.#later(retryMs, () => {
-        if (isOpen(near)) this.#connect(near, to, Math.min(2 * retryMs, RETRY_MAX_MS));
+        if (isOpen(near)) this.#connect(near, to, Math.min(2 * retryMs, MAX_RETRY_MS));
       });
       return;
     }
     this.#later(this.#delay(from.site, to), () => {
       if (!isOpen(near)) return;
       const { host } = to;
-      const isRefused = this.#chance(this.#network.weatherOf(from.site, to).streamRefuse);
+      const isRefused = this.#chance(this.#network.conditionsOf(from.site, to).streamRefuse);
       if (isRefused) this.#fault('stream-refused', from.site, to);
       if (host === undefined || isRefused) this.#fail(near, to, 'refused');
       else this.#accept(near, host);
@@ -84,11 +84,11 @@ export class Connections {
     const far = newEnd(host);
     near.far = far;
     far.far = near;
-    const weather = this.#network.weatherOf(from, host.site);
-    if (this.#chance(weather.streamCut)) {
+    const conditions = this.#network.conditionsOf(from, host.site);
+    if (this.#chance(conditions.streamCut)) {
       near.budget = { left: this.#random.below(CUT_WITHIN_BYTES) };
       far.budget = near.budget;
-    } else if (this.#chance(weather.streamHalfOpen)) {
+    } else if (this.#chance(conditions.streamHalfOpen)) {
       (this.#random.below(2) === 0 ? near : far).isDeaf = true;
       this.#fault('stream-half-open', from, host.site);
     }
@@ -126,7 +126,7 @@ export class Connections {
       end.isRetrying = false;
       if (isOpen(far) || isOpen(end)) this.#flush(end);
     });
-    end.retryMs = Math.min(2 * end.retryMs, RETRY_MAX_MS);
+    end.retryMs = Math.min(2 * end.retryMs, MAX_RETRY_MS);
   }
 
   #transmit(end: StreamEnd, far: StreamEnd, input: StreamInput): void {
@@ -177,7 +177,7 @@ export class Connections {
 
   /** Streams may have a latency of their own beside the network's: retransmissions, a slow start. */
   #delay(from: Site, to: Site): Millis {
-    const { streamLatencyMs } = this.#network.weatherOf(from, to);
+    const { streamLatencyMs } = this.#network.conditionsOf(from, to);
     let delay = this.#network.delay(this.#world.timeline.now, from, to);
     if (streamLatencyMs > 0) {
       delay += exponential(streamLatencyMs, this.#random);

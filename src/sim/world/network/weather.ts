@@ -1,7 +1,7 @@
 import type { Address, Millis } from '../../../base/machine.ts';
 
 /** What the network does to traffic; may be changed while a world runs. Probabilities are 0..1. */
-export interface Weather {
+export interface NetworkConditions {
   /** Least delay one way, milliseconds. */
   latencyMs: Millis;
   /** Up to so much more, uniformly; lets datagrams overtake each other. */
@@ -27,7 +27,7 @@ export interface Weather {
 }
 
 /** A good network: a millisecond one way, nothing lost. */
-export const CALM: Readonly<Weather> = {
+export const IDEAL_CONDITIONS: Readonly<NetworkConditions> = {
   latencyMs: 1,
   jitterMs: 0,
   tailMs: 0,
@@ -56,13 +56,13 @@ export function separate(addresses: readonly Address[]): Cut {
 }
 
 /** Everybody still hears these, and they hear nobody else. */
-export function deafen(addresses: readonly Address[]): Cut {
+export function blockInbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(to.ip) && !side.has(from.ip);
 }
 
 /** These still hear everybody, and nobody else hears them. */
-export function mute(addresses: readonly Address[]): Cut {
+export function blockOutbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(from.ip) && !side.has(to.ip);
 }

@@ -3,7 +3,7 @@ import type { Millis } from '../../../base/machine.ts';
 
 /** Virtual time and everything that is to come, in one order: by instant, then by being caused. */
 export class Timeline {
-  readonly #agenda = new Deadlines();
+  readonly #deadlines = new Deadlines();
   #now: Millis = 0;
 
   get now(): Millis {
@@ -12,17 +12,17 @@ export class Timeline {
 
   /** The next instant at which something happens; `Infinity` for never. */
   get nextAt(): Millis {
-    return this.#agenda.next();
+    return this.#deadlines.next();
   }
 
   /** Has something happen once. */
   push(at: Millis, action: () => void): void {
-    this.#agenda.once(at, action);
+    this.#deadlines.once(at, action);
   }
 
   /** For what happens again and again: the function returned sets or moves the next time; `Infinity` takes it away. */
   wake(action: () => void): (at: Millis) => void {
-    const slot = this.#agenda.slot(action);
+    const slot = this.#deadlines.slot(action);
     return (at) => {
       if (at === Number.POSITIVE_INFINITY) slot.cancel();
       else slot.set(Math.max(at, this.#now));
@@ -32,7 +32,7 @@ export class Timeline {
   /** Does whatever happens at `nextAt`, once; there must be something. */
   step(): void {
     this.#now = Math.max(this.#now, this.nextAt);
-    this.#agenda.take(this.#now)?.(this.#now);
+    this.#deadlines.take(this.#now)?.(this.#now);
   }
 
   /** Lets everything happen up to an instant, which becomes the present. */

@@ -1,9 +1,9 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import { Duties, type DutyMemory, LOOK_EVERY_MS } from '../../../../src/duties/duties.ts';
-import type { DutyNews } from '../../../../src/duties/duty.ts';
+import { Duties, type DutyState, POLL_INTERVAL_MS } from '../../../../src/duties/duties.ts';
+import type { DutyTransition } from '../../../../src/duties/duty.ts';
 import type { DutyRule } from '../../../../src/duties/outlook.ts';
-import { RollCall } from '../../../../src/policy/roll-call.ts';
+import { ReachabilitySweep } from '../../../../src/policy/roll-call.ts';
 import type { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { EXCHANGES } from '../../../../src/swim/exchange/push-pull.ts';
@@ -22,13 +22,13 @@ export class HostedDuty {
   readonly #cluster: SimCluster;
   readonly #rule: DutyRule;
   readonly #onChange: () => void;
-  readonly #rollCall = new RollCall(
+  readonly #rollCall = new ReachabilitySweep(
     (name, answered) => this.node.run((now) => this.node.serf.ping(now, name, answered)),
     () => this.node.serf.peerHealth().detours,
   );
   #duties: Duties | undefined;
   /** What the state directory holds. */
-  #memory: DutyMemory | undefined;
+  #memory: DutyState | undefined;
   #announced = '';
   /** Counts the agent's lives: what an earlier one began is not finished. */
   #life = 0;
@@ -92,7 +92,7 @@ export class HostedDuty {
     const now = this.#now;
     const { probeIntervalMs } = node.config.swim;
     const isCutOff = now - (heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_INTERVALS * probeIntervalMs;
-    this.#duties.look(now, {
+    this.#duties.evaluate(now, {
       self: node.name,
       wall: this.#cluster.world.now + 1e12,
       members,
@@ -100,7 +100,7 @@ export class HostedDuty {
       silent: members.filter(({ status }) => status === 'alive').length > 1 && isCutOff,
       exchanges: node.serf.counters.get(EXCHANGES) ?? 0,
       nobodyToJoin: false,
-      rollCall: this.#rollCall,
+      reachability: this.#rollCall,
     });
     this.#tell();
     this.#announce();
@@ -111,7 +111,7 @@ export class HostedDuty {
   }
 
   #lookAgain(life: number): void {
-    this.#cluster.world.after(LOOK_EVERY_MS, () => {
+    this.#cluster.world.after(POLL_INTERVAL_MS, () => {
       if (life !== this.#life) return;
       this.look();
       this.#lookAgain(life);
@@ -120,19 +120,19 @@ export class HostedDuty {
 
   #tell(): void {
     for (const duty of this.#duties?.all ?? []) {
-      const { news } = duty;
+      const { pendingTransition: news } = duty;
       if (news === undefined) continue;
-      duty.telling();
+      duty.beginNotify();
       if (news === 'acquired') this.#work(true);
       this.#afterwards(PROGRAM_MS, () => {
         // Meanwhile it may have been told something else.
-        if (duty.news === news || news === 'lost') this.#heard(duty, news);
+        if (duty.pendingTransition === news || news === 'lost') this.#heard(duty, news);
       });
     }
   }
 
-  #heard(duty: Duties['all'][number], news: DutyNews): void {
-    duty.heard(news);
+  #heard(duty: Duties['all'][number], news: DutyTransition): void {
+    duty.endNotify(news);
     if (news === 'lost') this.#work(false);
     this.#tell();
     this.#announce();
@@ -140,7 +140,7 @@ export class HostedDuty {
 
   #announce(): void {
     if (this.#duties === undefined) return;
-    this.#memory = this.#duties.memory(this.#now);
+    this.#memory = this.#duties.savedState(this.#now);
     const tags = Object.fromEntries(this.#duties.tags);
     const text = JSON.stringify(tags);
     if (text === this.#announced) return;

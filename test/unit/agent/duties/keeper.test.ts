@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { AgentSettings } from '../../../../src/agent/config/settings.ts';
 import type { AgentContext } from '../../../../src/agent/context.ts';
-import { DutyKeeper } from '../../../../src/agent/duties/keeper.ts';
+import { DutyManager } from '../../../../src/agent/duties/keeper.ts';
 import { AgentTags } from '../../../../src/agent/parts/agent-tags.ts';
-import { rollCall } from '../../../support/member.ts';
+import { reachabilitySweep } from '../../../support/member.ts';
 import { host, rule } from '../../duties/samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -37,9 +37,9 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
       counters: () => new Map([['exchanges', 1]]),
       remembered: () => [],
     },
-    rollCall: rollCall(),
+    reachability: reachabilitySweep(),
   } as unknown as AgentContext;
-  const keeper = new DutyKeeper(settings, context, tags);
+  const keeper = new DutyManager(settings, context, tags);
   keeper.begin({ context, handlers: { begin: () => expect.unreachable('there is no program') } });
   return { keeper, tags, log, settings };
 }

@@ -1,13 +1,13 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { DutyMemoryFile } from '../../../../src/agent/duties/memory-file.ts';
+import { DutyStateFile } from '../../../../src/agent/duties/memory-file.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 
 function rig(directory = folderOfTest()) {
   const clock = { now: 1_000_000 };
   const warnings: string[] = [];
-  const file = new DutyMemoryFile(
+  const file = new DutyStateFile(
     directory,
     () => new Date(clock.now),
     (text) => warnings.push(text),

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { AgentContext } from '../../../../src/agent/context.ts';
-import { DutyTeller } from '../../../../src/agent/duties/teller.ts';
+import { DutyNotifier } from '../../../../src/agent/duties/teller.ts';
 import { Duty } from '../../../../src/duties/duty.ts';
 import { plainOutcome, type RunOutcome } from '../../../../src/handlers/context.ts';
 import type { SupervisedWork } from '../../../../src/handlers/process/program.ts';
@@ -15,7 +15,7 @@ afterEach(() => void vi.useRealTimers());
 function rig(duty = new Duty(rule(), 0)) {
   const runs: { work: SupervisedWork; end: (ok: boolean) => Promise<void>; stopped: number[] }[] = [];
   const log: string[] = [];
-  const teller = new DutyTeller({
+  const teller = new DutyNotifier({
     duty,
     context: {
       cluster: { localMember: () => host('me', {}, { addr: Uint8Array.of(127, 0, 0, 1) }) },
@@ -34,7 +34,7 @@ function rig(duty = new Duty(rule(), 0)) {
       },
     },
     program: () => ({ stopGraceMs: 5_000 }) as SupervisedSpec,
-    onHeard: () => teller.look(),
+    onNotified: () => teller.wake(),
   });
   const said = () => runs.map(({ work }) => work.subject);
   return { duty, teller, runs, log, said };
@@ -53,7 +53,7 @@ function owned(): Duty {
 describe('the program of a duty', () => {
   it('is told at the start that it has nothing, with what it needs to know', async () => {
     const { duty, teller, runs } = rig();
-    teller.look();
+    teller.wake();
     expect(Object.fromEntries(runs[0]?.work.about ?? [])).toEqual({
       SERF_EVENT: 'duty-lost',
       REEVE_DUTY: 'vip',
@@ -62,14 +62,14 @@ describe('the program of a duty', () => {
     });
     expect(Buffer.from(runs[0]?.work.input ?? []).toString()).toBe('me\t127.0.0.1\t\tduties=vip\n');
     await runs[0]?.end(true);
-    expect(duty.news).toBeUndefined();
-    teller.look();
+    expect(duty.pendingTransition).toBeUndefined();
+    teller.wake();
     expect(runs).toHaveLength(1);
   });
 
   it('that fails to acquire is started again after a pause, for as long as the duty is ours', async () => {
     const { duty, teller, runs, said } = rig(owned());
-    teller.look();
+    teller.wake();
     await runs[0]?.end(false);
     expect(runs).toHaveLength(1);
     await vi.advanceTimersByTimeAsync(1_000);
@@ -79,23 +79,23 @@ describe('the program of a duty', () => {
     await vi.advanceTimersByTimeAsync(1);
     await runs[2]?.end(true);
     expect(said()).toEqual(['duty-acquired', 'duty-acquired', 'duty-acquired']);
-    expect(duty.news).toBeUndefined();
+    expect(duty.pendingTransition).toBeUndefined();
   });
 
   it('hears of the loss at once where it was still acquiring, or waited to try again', async () => {
     const first = rig(owned());
-    first.teller.look();
+    first.teller.wake();
     first.duty.retire('the agent ends');
-    first.teller.look();
+    first.teller.wake();
     expect(first.runs[0]?.stopped).toEqual([5_000]);
     await first.runs[0]?.end(false);
     expect(first.said()).toEqual(['duty-acquired', 'duty-lost']);
 
     const second = rig(owned());
-    second.teller.look();
+    second.teller.wake();
     await second.runs[0]?.end(false);
     second.duty.retire('the agent ends');
-    second.teller.look();
+    second.teller.wake();
     await vi.advanceTimersByTimeAsync(0);
     expect(second.said()).toEqual(['duty-acquired', 'duty-lost']);
   });
@@ -103,7 +103,7 @@ describe('the program of a duty', () => {
   it('that cannot hear of a loss does not hold the duty for ever, and that is an error', async () => {
     const { duty, teller, runs, log } = rig(owned());
     duty.retire('the agent ends');
-    teller.look();
+    teller.wake();
     for (const run of [0, 1, 2]) {
       expect(duty.phase).toBe('releasing');
       await runs[run]?.end(false);
@@ -117,7 +117,7 @@ describe('the program of a duty', () => {
 
   it('is not waited for by an agent that must end', async () => {
     const { teller, runs } = rig();
-    teller.look();
+    teller.wake();
     teller.abandon();
     expect(runs[0]?.stopped).toEqual([500]);
     await runs[0]?.end(false);

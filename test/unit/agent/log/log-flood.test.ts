@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LogFlood } from '../../../../src/agent/log/log-flood.ts';
+import { LogRateLimiter } from '../../../../src/agent/log/log-flood.ts';
 import type { TraceRecord } from '../../../../src/base/trace.ts';
 
 const complaint = (text: string): TraceRecord => ({
@@ -9,9 +9,9 @@ const complaint = (text: string): TraceRecord => ({
   text,
 });
 
-describe('LogFlood', () => {
+describe('LogRateLimiter', () => {
   it('writes twenty complaints of a kind per window and counts the rest', () => {
-    const flood = new LogFlood();
+    const flood = new LogRateLimiter();
     const written = Array.from({ length: 100 }, (_, i) => flood.admits(i, complaint(`nr ${i}`))).filter(
       Boolean,
     );
@@ -23,19 +23,19 @@ describe('LogFlood', () => {
   });
 
   it('kinds do not silence each other', () => {
-    const flood = new LogFlood();
+    const flood = new LogRateLimiter();
     for (let i = 0; i < 100; i += 1) flood.admits(0, complaint('x'));
     expect(flood.admits(0, { level: 'ERR', source: 'serf', message: 'Another', text: 'y' })).toBe(true);
     expect(flood.admits(0, { level: 'ERR', source: 'agent.ipc', message: 'bad request' })).toBe(true);
   });
 
   it('a slow trickle is always written', () => {
-    const flood = new LogFlood();
+    const flood = new LogRateLimiter();
     for (let i = 0; i < 200; i += 1) expect(flood.admits(i * 1000, complaint('x'))).toBe(true);
   });
 
   it('clients that come and go do not fill the disk', () => {
-    const flood = new LogFlood();
+    const flood = new LogRateLimiter();
     const visit = (port: number): TraceRecord => {
       return { level: 'INFO', source: 'agent.ipc', message: `Accepted client: 127.0.0.1:${port}` };
     };
@@ -48,7 +48,7 @@ describe('LogFlood', () => {
   });
 
   it('what members do is written in full, until it goes on for too long', () => {
-    const flood = new LogFlood();
+    const flood = new LogRateLimiter();
     const told = { level: 'INFO', source: 'serf', message: 'EventMemberJoin' } as const;
     const join: TraceRecord = { ...told, text: 'EventMemberJoin: a' };
     const written = (now: number, count: number): number =>

@@ -27,9 +27,9 @@ const start = (program: string, onTrouble: (text: string) => void = () => undefi
     facility: 'local0',
     command: program,
     socket: path('socket'),
-    onTrouble,
+    onError: onTrouble,
     firstPauseMs: 10,
-    complaintWaitMs: 200,
+    stderrWaitMs: 200,
   });
 };
 
@@ -99,8 +99,8 @@ describe('syslog', () => {
       facility: 'local0',
       command: command('echo "send message failed: no" >&2; echo again >&2'),
       socket: path('socket'),
-      onTrouble: (text) => told.push(text),
-      complaintWaitMs: 10,
+      onError: (text) => told.push(text),
+      stderrWaitMs: 10,
     });
     await vi.waitFor(() => expect(told).not.toEqual([]), 5_000);
     await syslog.close();

@@ -109,7 +109,7 @@ describe('statsd', () => {
     server.bind(0, '127.0.0.1');
     await once(server, 'listening');
     const target = { host: '127.0.0.1', port: server.address().port };
-    const sink = new MetricsSender('statsd', { target, lookup, onTrouble: () => undefined });
+    const sink = new MetricsSender('statsd', { target, lookup, onError: () => undefined });
     await Promise.resolve();
     const lines = Array.from({ length: 100 }, (_, i) => `serf-agent.some.counter.${i}:1.000000|c\n`);
     for (const line of lines) sink.line(line);
@@ -126,7 +126,7 @@ describe('statsd', () => {
     const sink = new MetricsSender('statsd', {
       target: { host: 'nowhere', port: 8125 },
       lookup: () => Promise.reject(new Error('no such host')),
-      onTrouble: (text) => told.push(text),
+      onError: (text) => told.push(text),
     });
     for (let i = 0; i < 100; i += 1) sink.line(`key.${i}:1.000000|c\n`);
     await sink.close();
@@ -152,7 +152,7 @@ describe('statsite', () => {
     const told: string[] = [];
     const target = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
     const onTrouble = (text: string): void => void told.push(text);
-    const sink = new MetricsSender('statsite', { target, lookup, onTrouble, firstPauseMs: 10 });
+    const sink = new MetricsSender('statsite', { target, lookup, onError: onTrouble, firstPauseMs: 10 });
     sink.line('a:1.000000|c\n');
     await vi.waitFor(() => expect(received).toBe('a:1.000000|c\n'), 5_000);
     sockets[0]?.destroy();
@@ -167,7 +167,7 @@ describe('statsite', () => {
 
   it('that is away costs a bounded memory, and what does not fit is counted', async () => {
     const target = { host: '127.0.0.1', port: 1 };
-    const sink = new MetricsSender('statsite', { target, lookup, onTrouble: () => undefined });
+    const sink = new MetricsSender('statsite', { target, lookup, onError: () => undefined });
     const line = `${'k'.repeat(1_000)}:1.000000|c\n`;
     for (let i = 0; i < 1_000; i += 1) sink.line(line);
     expect(sink.dropped).toBeGreaterThan(700);

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { GuardMemory } from '../../../../src/agent/parts/guard-memory.ts';
+import { GuardStateFile } from '../../../../src/agent/parts/guard-memory.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 
 let folder = '';
@@ -13,13 +13,13 @@ beforeEach(() => {
   warnings = [];
 });
 
-const store = (stateDir = folder): GuardMemory =>
-  new GuardMemory(
+const store = (stateDir = folder): GuardStateFile =>
+  new GuardStateFile(
     {
       world: { now: () => new Date(now) },
       log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
       settings: () => ({ config: { values: { state_dir: stateDir } } }),
-    } as unknown as ConstructorParameters<typeof GuardMemory>[0],
+    } as unknown as ConstructorParameters<typeof GuardStateFile>[0],
     'renderer',
   );
 
@@ -29,7 +29,7 @@ describe('the memory of guards', () => {
     store().keep('lb', { applied: ['a', 'b'], seen: [['a', 5]], agoMs: 0, foreign });
     now += 1_000;
     const older = { applied: ['a', 'b'], seen: [['a', 1_005]], agoMs: 1_000, foreign };
-    expect(store().recall('lb')).toEqual(older);
+    expect(store().restore('lb')).toEqual(older);
     const path = join(folder, 'guards/renderer-lb.json');
     expect(statSync(path).mode & 0o777).toBe(0o600);
     expect(readdirSync(join(folder, 'guards'))).toEqual(['renderer-lb.json']);
@@ -38,20 +38,20 @@ describe('the memory of guards', () => {
   it('grows no younger when the clock is set back', () => {
     store().keep('lb', { applied: ['a'], seen: [['a', 5]], agoMs: 0 });
     now -= 500_000;
-    expect(store().recall('lb')).toEqual({ applied: ['a'], seen: [['a', 5]], agoMs: 0 });
+    expect(store().restore('lb')).toEqual({ applied: ['a'], seen: [['a', 5]], agoMs: 0 });
   });
 
   it('is nothing without a state directory, before the first success, and where nothing was kept', () => {
     store('').keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
     store().keep('lb', undefined);
-    expect([store('').recall('lb'), store().recall('lb'), warnings]).toEqual([undefined, undefined, []]);
+    expect([store('').restore('lb'), store().restore('lb'), warnings]).toEqual([undefined, undefined, []]);
     expect(readdirSync(folder)).toEqual([]);
   });
 
   it('keeps names of any spelling apart, in files of this directory', () => {
     store().keep('../x', { applied: ['a'], seen: [], agoMs: 0 });
     expect(readdirSync(join(folder, 'guards'))).toEqual(['renderer-..%2Fx.json']);
-    expect(store().recall('../x')?.applied).toEqual(['a']);
+    expect(store().restore('../x')?.applied).toEqual(['a']);
   });
 
   it.each(['', 'null', '[]', '{"at":"x"}', '{"at":1,"applied":[1],"seen":'])(
@@ -59,7 +59,7 @@ describe('the memory of guards', () => {
     (text) => {
       store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
       writeFileSync(join(folder, 'guards/renderer-lb.json'), text);
-      expect(store().recall('lb')).toBeUndefined();
+      expect(store().restore('lb')).toBeUndefined();
       expect(warnings[0]).toContain('guards begin without what the run before saw');
     },
   );
@@ -70,7 +70,7 @@ describe('the memory of guards', () => {
       join(folder, 'guards/renderer-lb.json'),
       '{"at":0,"applied":["a",1],"seen":[["a"],["b",2],3]}',
     );
-    expect(store().recall('lb')).toMatchObject({ applied: ['a'], seen: [['b', now + 2]] });
+    expect(store().restore('lb')).toMatchObject({ applied: ['a'], seen: [['b', now + 2]] });
   });
 
   it('that cannot be written is told once', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { OwnNetwork } from '../../../../src/agent/parts/own-network.ts';
+import { NetworkMonitor } from '../../../../src/agent/parts/own-network.ts';
 import { ipBytes } from '../../../../src/base/address.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { InterfaceAddress } from '../../../../src/runtime/network/interfaces.ts';
@@ -33,15 +33,15 @@ function node(bind = '10.0.0.5') {
     settings: () => ({ profile: 'lan' }),
     world: { now: () => new Date(2026, 10, 20, 14, 3) },
   };
-  const network = new OwnNetwork(
-    context as unknown as ConstructorParameters<typeof OwnNetwork>[0],
+  const network = new NetworkMonitor(
+    context as unknown as ConstructorParameters<typeof NetworkMonitor>[0],
     () => {
       if (world.refusal !== undefined) throw world.refusal;
       return world.addresses;
     },
     () => 1_000_000,
   );
-  network.look();
+  network.check();
   return { world, logged, recorded, network, said: () => [...network.problems().values()] };
 }
 
@@ -57,11 +57,11 @@ describe("a node's own network", () => {
     world.addresses = [];
     const text = "this node has lost its address 10.0.0.5: eth0 is down or has no address; see 'ip address'";
     expect(said()).toEqual([text]);
-    network.look();
-    network.look();
+    network.check();
+    network.check();
     expect(logged).toEqual([`WARN ${text}`]);
     world.addresses = addresses;
-    network.look();
+    network.check();
     expect(logged.slice(1)).toEqual(['INFO this node has its address again']);
   });
 
@@ -73,11 +73,11 @@ describe("a node's own network", () => {
     const addresses = world.addresses.splice(0);
     world.silentMs = silentMs;
     for (let glance = 1; glance <= glances; glance += 1) {
-      network.glance();
+      network.poll();
       expect(logged).toHaveLength(glance < glances ? 0 : 1);
     }
     Object.assign(world, { addresses, silentMs: 0 });
-    network.glance();
+    network.poll();
     expect(logged.at(-1)).toBe('INFO this node has its address again');
   });
 
@@ -90,7 +90,7 @@ describe("a node's own network", () => {
   it('is taken to be as it was while the system does not tell, as without a free descriptor', () => {
     const { world, said, logged, network } = node();
     world.refusal = new Error('uv_interface_addresses returned EMFILE (too many open files)');
-    network.look();
+    network.check();
     expect([said(), logged]).toEqual([[], []]);
     world.refusal = undefined;
     world.addresses = [];
@@ -120,7 +120,7 @@ describe("a node's own network", () => {
     const { world, said, network, logged } = node();
     world.silentMs = 65_000;
     world.state = 'leaving';
-    network.look();
+    network.check();
     expect(logged).toEqual([]);
     world.members = [member('self'), member('other', { status: 'left' })];
     expect(said()).toEqual([]);

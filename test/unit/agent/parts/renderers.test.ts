@@ -63,7 +63,7 @@ describe('an attempt of a renderer', () => {
     const { runner, cluster } = await start(history, { commands: commands({ reload }) });
     await until(() => attempts(history)[0]?.state === 'ok');
     cluster.members = [host('b', 3)];
-    runner.poke();
+    runner.wake();
     await until(() => attempts(history).length === 2 && attempts(history)[0]?.state === 'ok');
     await history.close();
     const [second, first] = attempts(open());

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { ANCHOR_INTERVAL_MS, backoffMs, IDLE_CHECK_MS, seek } from '../../../../src/agent/search/seek.ts';
+import {
+  ANCHOR_INTERVAL_MS,
+  backoffMs,
+  IDLE_CHECK_MS,
+  rejoinLoop,
+} from '../../../../src/agent/search/seek.ts';
 import type { ReachReport } from '../../../../src/runtime/network/join-failures.ts';
 
 interface Script {
@@ -16,7 +21,7 @@ async function run({ looks, wanted, firstMs = 1_000 }: Script) {
   const log: string[] = [];
   const wants = [...(wanted ?? [])];
   const left = [...looks];
-  await seek({
+  await rejoinLoop({
     what: 'anchors',
     wanted: () => wants.shift() ?? true,
     firstMs,

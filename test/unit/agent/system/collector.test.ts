@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Collector } from '../../../../src/agent/system/collector.ts';
+import { IdleGc } from '../../../../src/agent/system/collector.ts';
 
 /** Looks after so much processor time each; says at which of them garbage was collected. The last number of members stays. */
 function collectedAt(spent: readonly number[], costMs = 0, members = [1000]): readonly number[] {
   const collected: number[] = [];
   let cpuMs = 130;
   let look = 0;
-  const collector = new Collector(
+  const collector = new IdleGc(
     () => {
       collected.push(look);
       cpuMs += costMs;
@@ -17,7 +17,7 @@ function collectedAt(spent: readonly number[], costMs = 0, members = [1000]): re
   for (const more of spent) {
     look += 1;
     cpuMs += more;
-    collector.look();
+    collector.poll();
   }
   return collected;
 }

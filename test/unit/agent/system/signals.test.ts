@@ -136,7 +136,7 @@ describe('signals', () => {
 
   it('USR1 shows the figures and changes nothing', async () => {
     const run = harness();
-    run.signals.askForFigures();
+    run.signals.requestMetrics();
     expect(run.calls).toEqual(['metrics']);
     expect(run.ui.lines).toEqual([]);
   });
@@ -144,7 +144,7 @@ describe('signals', () => {
   it('USR1 during a graceful leave shows the figures and does not cut the leave short', async () => {
     const run = harness();
     await run.send('SIGINT');
-    run.signals.askForFigures();
+    run.signals.requestMetrics();
     await settled();
     expect(run.calls).toEqual(['leave', 'metrics']);
     expect(run.code()).toBeUndefined();

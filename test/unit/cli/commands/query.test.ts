@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { reportsFailure, whoIsAsked } from '../../../../src/cli/commands/query/outcome.ts';
+import { queryTargets, reportsFailure } from '../../../../src/cli/commands/query/outcome.ts';
 import type { ClientQueryRecord } from '../../../../src/rpc/wire/records.ts';
 import { ack, type FakeWorld, member, response, run, streamOf } from '../fake-context.ts';
 
@@ -179,7 +179,7 @@ describe('an answer reports failure', () => {
 
 describe('whom a query asks', () => {
   const asked = (nodes: string[], tags: Record<string, string>) => [
-    ...whoIsAsked(MEMBERS, { filterNodes: nodes, filterTags: new Map(Object.entries(tags)) }),
+    ...queryTargets(MEMBERS, { filterNodes: nodes, filterTags: new Map(Object.entries(tags)) }),
   ];
 
   it.each([

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { type Look, Settling } from '../../../../src/render/file/settling.ts';
+import { type FileSample, QuietPeriod } from '../../../../src/render/file/settling.ts';
 
 const SECOND = 1_000;
 
 /** The first second at which the file may be written. Each entry of `changes` is the file from that second on. */
-function writtenAfter(known: number, changes: Readonly<Record<number, Partial<Look>>>): number {
-  const settling = new Settling(known);
-  let look: Look = { identity: '', ageMs: 0, lines: known, isOpen: false, isNew: false };
+function writtenAfter(known: number, changes: Readonly<Record<number, Partial<FileSample>>>): number {
+  const settling = new QuietPeriod(known);
+  let look: FileSample = { identity: '', ageMs: 0, lines: known, isOpen: false, isNew: false };
   let since = 0;
   for (let at = 0; at < 3_600; at += 1) {
     const change = changes[at];
@@ -15,7 +15,7 @@ function writtenAfter(known: number, changes: Readonly<Record<number, Partial<Lo
       look = { ...look, identity: `${since}`, ...change };
     }
     const ageMs = (at - since) * SECOND;
-    if (settling.look(at * SECOND, { ...look, ageMs }) === undefined) return at;
+    if (settling.observe(at * SECOND, { ...look, ageMs }) === undefined) return at;
   }
   return Number.POSITIVE_INFINITY;
 }
@@ -57,6 +57,6 @@ describe('a file that others have changed is written', () => {
 
   it('at once when its last change is old, whoever has it open', () => {
     const look = { identity: 'x', ageMs: 400 * SECOND, lines: 2, isOpen: true, isNew: false };
-    expect(new Settling(2).look(0, look)).toBeUndefined();
+    expect(new QuietPeriod(2).observe(0, look)).toBeUndefined();
   });
 });

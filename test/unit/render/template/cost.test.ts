@@ -4,7 +4,7 @@ import { MAX_NESTING, parse } from '../../../../src/render/template/parse.ts';
 import {
   compileInSteps,
   compileTemplate,
-  LONGEST_TEMPLATE,
+  MAX_TEMPLATE_LENGTH,
 } from '../../../../src/render/template/template.ts';
 import { templateValues } from '../../../../src/render/template/values.ts';
 import { runAtOnce, runInSlices, type Steps } from '../../../../src/system/time-slices.ts';
@@ -50,8 +50,8 @@ describe('a long template', () => {
   });
 
   it('is accepted at exactly the limit when it has lines with only a tag', () => {
-    const text = '{% assign x = 1 %}\n'.padEnd(LONGEST_TEMPLATE, 'x');
-    expect(compileTemplate('t', text).render(VALUES)).toHaveLength(LONGEST_TEMPLATE - 19);
+    const text = '{% assign x = 1 %}\n'.padEnd(MAX_TEMPLATE_LENGTH, 'x');
+    expect(compileTemplate('t', text).render(VALUES)).toHaveLength(MAX_TEMPLATE_LENGTH - 19);
   });
 
   it('may nest blocks up to the limit', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fieldRules, GRAMMARS, misfit } from '../../../../src/render/template/grammar.ts';
+import { exclusionReason, fieldRules, GRAMMARS } from '../../../../src/render/template/grammar.ts';
 import { member } from '../../policy/samples.ts';
 
 type Row = readonly [grammar: keyof typeof GRAMMARS, good: readonly string[], bad: readonly string[]];
@@ -57,8 +57,8 @@ describe('the rules of fields', () => {
 
   it('keep out whoever could add a line to a file, where there are none', () => {
     const none = rules({});
-    expect(misfit(none, member('a b', 'alive', { note: 'x\ty' }))).toBeUndefined();
-    expect(misfit(none, member('a\nb'))).toBe(
+    expect(exclusionReason(none, member('a b', 'alive', { note: 'x\ty' }))).toBeUndefined();
+    expect(exclusionReason(none, member('a\nb'))).toBe(
       `"name" is "a\\nb", which has control characters, and 'fields' says nothing`,
     );
     for (const tags of [
@@ -67,24 +67,24 @@ describe('the rules of fields', () => {
       { note: '\u001b[2J' },
       { note: '\0' },
     ]) {
-      expect(misfit(none, member('a', 'alive', tags))).toContain('control characters');
+      expect(exclusionReason(none, member('a', 'alive', tags))).toContain('control characters');
     }
-    expect(misfit(rules({ name: 'word' }), member('a', 'alive', { note: 'x\ny' }))).toBeUndefined();
+    expect(exclusionReason(rules({ name: 'word' }), member('a', 'alive', { note: 'x\ny' }))).toBeUndefined();
   });
 
   it('say why a member stays out', () => {
     const subject = rules({ name: 'hostname', 'tags.port': 'port', 'tags.zone?': '/[a-z]+/' });
-    expect(misfit(subject, member('a', 'alive', { port: '80' }))).toBeUndefined();
-    expect(misfit(subject, member('a', 'alive', { port: '80', zone: 'eu' }))).toBeUndefined();
-    expect(misfit(subject, member('a'))).toBe('it has no tags.port');
-    expect(misfit(subject, member('a b', 'alive', { port: '80' }))).toContain('name is "a b"');
-    expect(misfit(subject, member('a', 'alive', { port: '80', zone: 'eu\n' }))).toBe(
+    expect(exclusionReason(subject, member('a', 'alive', { port: '80' }))).toBeUndefined();
+    expect(exclusionReason(subject, member('a', 'alive', { port: '80', zone: 'eu' }))).toBeUndefined();
+    expect(exclusionReason(subject, member('a'))).toBe('it has no tags.port');
+    expect(exclusionReason(subject, member('a b', 'alive', { port: '80' }))).toContain('name is "a b"');
+    expect(exclusionReason(subject, member('a', 'alive', { port: '80', zone: 'eu\n' }))).toBe(
       'tags.zone is "eu\\n", which is not what matches /[a-z]+/',
     );
   });
 
   it('hold for addresses that a member does not have', () => {
-    expect(misfit(rules({ addr: 'ip' }), { ...member('a'), addr: new Uint8Array(0) })).toContain(
+    expect(exclusionReason(rules({ addr: 'ip' }), { ...member('a'), addr: new Uint8Array(0) })).toContain(
       'addr is ""',
     );
   });

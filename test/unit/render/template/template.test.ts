@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { compileTemplate, LONGEST_TEMPLATE } from '../../../../src/render/template/template.ts';
+import { compileTemplate, MAX_TEMPLATE_LENGTH } from '../../../../src/render/template/template.ts';
 import { templateValues } from '../../../../src/render/template/values.ts';
 import { member } from '../../policy/samples.ts';
 import { host } from '../samples.ts';
@@ -128,6 +128,6 @@ describe('a template', () => {
   });
 
   it('refuses one that is longer than any template', () => {
-    expect(() => compileTemplate('test', 'x'.repeat(LONGEST_TEMPLATE + 1))).toThrow('longer than');
+    expect(() => compileTemplate('test', 'x'.repeat(MAX_TEMPLATE_LENGTH + 1))).toThrow('longer than');
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Turns } from '../../../../src/rpc/server/turns.ts';
+import { UnprivilegedThrottle } from '../../../../src/rpc/server/turns.ts';
 import { encodeFrame } from '../../../../src/rpc/wire/codec.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { rig } from '../harness.ts';
@@ -12,7 +12,7 @@ it('after a costly request strangers wait as long as it took, and root does not'
     clock.mockRestore();
     vi.useRealTimers();
   });
-  const turns = new Turns();
+  const turns = new UnprivilegedThrottle();
   const order: string[] = [];
   const ask = async (who: string, costMs: number): Promise<void> => {
     await turns.serve(

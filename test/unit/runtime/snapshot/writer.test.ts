@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Counters } from '../../../../src/base/counters.ts';
 import type { LineStore } from '../../../../src/runtime/snapshot/disk.ts';
-import { SNAPSHOT_QUEUE_LIMIT, SnapshotWriter } from '../../../../src/runtime/snapshot/writer.ts';
+import { MAX_SNAPSHOT_QUEUE, SnapshotWriter } from '../../../../src/runtime/snapshot/writer.ts';
 import { SNAPSHOT_FAILED_SECONDS, Snapshot } from '../../../../src/serf/snapshot/snapshot.ts';
 
 const FULL = new Error('write /s: no space left on device');
@@ -175,7 +175,7 @@ describe('a slow disk', () => {
     state.until = new Promise((resolve) => {
       wake = resolve;
     });
-    const count = SNAPSHOT_QUEUE_LIMIT;
+    const count = MAX_SNAPSHOT_QUEUE;
     for (let i = 0; i < count; i += 1) writer.record(alive(i));
     await pass(0);
     writer.record('clock: 9');

@@ -29,7 +29,7 @@ describe('what an ack brings', () => {
 
   it('moves ours, is kept under the sender, and changes what acks say', () => {
     const { coordinates } = coordinatesOn();
-    coordinates.measured('b', 20, encodePingPayload(THEIRS));
+    coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     expect(coordinates.get('b')).toEqual(THEIRS);
     expect(coordinates.get('c')).toBeUndefined();
     expect(coordinates.get('me')).not.toEqual(ORIGIN);
@@ -47,7 +47,7 @@ describe('what an ack brings', () => {
     ['that is no map', Uint8Array.of(1, 7), 'Failed to decode coordinate from ping: ', 'drop:msgpack-type'],
   ])('a payload %s is ignored, counted and an error in the log', (_title, payload, text, counter) => {
     const { coordinates, counters, log, texts } = coordinatesOn();
-    coordinates.measured('b', 20, payload);
+    coordinates.observeRtt('b', 20, payload);
     expect(coordinates.get('me')).toEqual(ORIGIN);
     expect(coordinates.get('b')).toBeUndefined();
     expect(counters.get(counter)).toBe(1);
@@ -70,14 +70,14 @@ describe('what an ack brings', () => {
           timed: (_name, work) => work(),
         },
       });
-      coordinates.measured('b', 20, encodePingPayload({ ...THEIRS, adjustment }));
+      coordinates.observeRtt('b', 20, encodePingPayload({ ...THEIRS, adjustment }));
       expect(samples).toHaveLength(count);
     },
   );
 
   it('no payload is no news', () => {
     const { coordinates, log, counters } = coordinatesOn();
-    coordinates.measured('b', 20, new Uint8Array(0));
+    coordinates.observeRtt('b', 20, new Uint8Array(0));
     expect(coordinates.get('me')).toEqual(ORIGIN);
     expect(log).toEqual([]);
     expect([...counters.values]).toEqual([]);
@@ -103,9 +103,9 @@ describe('what an ack brings', () => {
     ],
   ])('a coordinate refused for %s leaves the one known before', (_title, other, rttMs, why) => {
     const { coordinates, counters, log } = coordinatesOn();
-    coordinates.measured('b', 20, encodePingPayload(THEIRS));
+    coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     const before = coordinates.get('me');
-    coordinates.measured('b', rttMs, encodePingPayload(other));
+    coordinates.observeRtt('b', rttMs, encodePingPayload(other));
     expect(coordinates.get('b')).toEqual(THEIRS);
     expect(coordinates.get('me')).toBe(before);
     expect(counters.get('serf.coordinate.rejected')).toBe(1);
@@ -114,14 +114,14 @@ describe('what an ack brings', () => {
 
   it('nothing is kept of a node that is no member', () => {
     const { coordinates } = coordinatesOn({ members: ['me'] });
-    coordinates.measured('b', 20, encodePingPayload(THEIRS));
+    coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     expect(coordinates.get('b')).toBeUndefined();
     expect(coordinates.get('me')).toEqual(ORIGIN);
   });
 
   it('a member that is forgotten takes its coordinate and its round trips along', () => {
     const { coordinates } = coordinatesOn();
-    coordinates.measured('b', 20, encodePingPayload(THEIRS));
+    coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     coordinates.see(0, { type: 'member-reap', members: [memberInfo(facts('b'), new Map(), 'left')] });
     expect(coordinates.get('b')).toBeUndefined();
   });
@@ -129,7 +129,7 @@ describe('what an ack brings', () => {
   it('disabled: nothing goes out, nothing comes in, and asking is an error', () => {
     const { coordinates, counters } = coordinatesOn({ disabled: true });
     expect(coordinates.ackPayload()).toBeUndefined();
-    coordinates.measured('b', 20, Uint8Array.of(9));
+    coordinates.observeRtt('b', 20, Uint8Array.of(9));
     expect(coordinates.resets).toBeUndefined();
     expect([...counters.values]).toEqual([]);
     expect(() => coordinates.get('me')).toThrow(
@@ -142,7 +142,7 @@ describe('a cluster', () => {
   const LAG_MS = 12;
   const lagging = (): World => {
     const world = new World(7);
-    world.weather.latencyMs = LAG_MS;
+    world.conditions.latencyMs = LAG_MS;
     return world;
   };
   const where = (node: SerfNode, name: string): Coordinate | undefined => node.serf.coordinate(name);

@@ -59,13 +59,13 @@ describe('a stream of 500 events a second is not held up', () => {
 
   it('by one that lives and gets no datagram of ours', () => {
     const { world, sender, others, send } = scene(4);
-    world.link(sender.address, (others[0] as SimNode).address, { ...world.weather, loss: 1 });
+    world.link(sender.address, (others[0] as SimNode).address, { ...world.conditions, loss: 1 });
     expect(send(3_000, 2, new Uint8Array(400))).toBe(3_000);
   });
 
   it('by a network that loses a fifth', () => {
     const { world, send } = scene(6);
-    world.weather.loss = 0.2;
+    world.conditions.loss = 0.2;
     expect(send(4_000, 2)).toBe(4_000);
   });
 });

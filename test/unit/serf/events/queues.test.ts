@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SERF_DEFAULTS } from '../../../../src/serf/config.ts';
-import { queueDepthLimit, SerfQueues } from '../../../../src/serf/events/queues.ts';
+import { maxQueueDepth, SerfQueues } from '../../../../src/serf/events/queues.ts';
 import { userEventCodec } from '../../../../src/serf/messages.ts';
 import { Packer } from '../../../../src/swim/broadcasts/packer.ts';
 import { bench } from '../../../support/machines/serf-parts.ts';
@@ -11,7 +11,7 @@ describe('broadcast queues', () => {
     [1024, 100, 1024],
     [16, 100, 200],
   ])('minimum depth %i among %i members allows %i messages', (minQueueDepth, members, limit) => {
-    expect(queueDepthLimit({ ...SERF_DEFAULTS, minQueueDepth }, members)).toBe(limit);
+    expect(maxQueueDepth({ ...SERF_DEFAULTS, minQueueDepth }, members)).toBe(limit);
   });
 
   it('a flood of peers is cut before the next check, and what no datagram holds is not queued', () => {
@@ -51,7 +51,7 @@ describe('broadcast queues', () => {
     expect(queues.echo(event)).toBeUndefined();
     queues.pass('events', event);
     for (let heard = 1; heard <= 4; heard += 1) expect(queues.echo(event)?.echoes).toBe(heard);
-    queues.settleNews();
+    queues.settleEager();
     const packer = new Packer(1000, 10);
     queues.contribute(packer);
     expect(packer.parts).toEqual([]);

@@ -15,7 +15,7 @@ describe('receiving a user event', () => {
     const events = userEventsOn(on);
     expect(events.receive(0, event(5, 'a', bytes('x')))).toBe(true);
     expect(events.receive(0, { ...event(5, 'a', bytes('x')), coalesce: true })).toBe(false);
-    expect(on.story()).toEqual(['a']);
+    expect(on.eventSummaries()).toEqual(['a']);
     expect(on.counters.get('drop:event-duplicate')).toBe(1);
   });
 
@@ -131,7 +131,7 @@ describe('sending a user event', () => {
   it('delivers it here first, consumes one time, and broadcasts it', () => {
     const on = bench();
     userEventsOn(on).send(0, 'deploy', bytes('v1'), true);
-    expect(on.story()).toEqual(['deploy']);
+    expect(on.eventSummaries()).toEqual(['deploy']);
     expect(on.context.clocks.event.time).toBe(2);
     expect(on.sent.map((message) => userEventCodec.decode(message))).toEqual([
       { ltime: 1, name: 'deploy', payload: Uint8Array.from(bytes('v1')), coalesce: true },
@@ -143,7 +143,7 @@ describe('sending a user event', () => {
     const events = userEventsOn(on);
     events.send(0, 'deploy', null, false);
     events.send(0, 'deploy', null, false);
-    expect(on.story()).toEqual(['deploy', 'deploy']);
+    expect(on.eventSummaries()).toEqual(['deploy', 'deploy']);
   });
 
   it.each([

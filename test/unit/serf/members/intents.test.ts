@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { MemberStatus } from '../../../../src/events/event.ts';
 import {
+  evaluateJoin,
+  evaluateLeave,
   type JoinVerdict,
-  judgeJoin,
-  judgeLeave,
   type LeaveVerdict,
+  MAX_RECENT_INTENTS,
   RECENT_INTENTS_CHARS,
-  RECENT_INTENTS_LIMIT,
   RecentIntents,
 } from '../../../../src/serf/members/intents.ts';
 
@@ -31,8 +31,8 @@ describe('judging a leave intent', () => {
   it.each(rows)(
     '%s at %i, intent at %i, about us while staying: %s → %s',
     (status, statusLTime, ltime, refutable, verdict) => {
-      const member = status === 'unknown' ? undefined : { status, statusLTime, hearsay: false };
-      expect(judgeLeave(member, ltime, { refutable, hearsay: false })).toBe(verdict);
+      const member = status === 'unknown' ? undefined : { status, statusLTime, isSecondHand: false };
+      expect(evaluateLeave(member, ltime, { refutable, isSecondHand: false })).toBe(verdict);
     },
   );
 
@@ -45,9 +45,9 @@ describe('judging a leave intent', () => {
   it.each(equal)(
     'of a time known (hearsay: %s) that it has itself (hearsay: %s) → %s',
     (known, said, verdict) => {
-      const member = { status: 'alive' as const, statusLTime: 5, hearsay: known };
-      expect(judgeLeave(member, 5, { refutable: false, hearsay: said })).toBe(verdict);
-      expect(judgeLeave(member, 4, { refutable: false, hearsay: said })).toBe('stale');
+      const member = { status: 'alive' as const, statusLTime: 5, isSecondHand: known };
+      expect(evaluateLeave(member, 5, { refutable: false, isSecondHand: said })).toBe(verdict);
+      expect(evaluateLeave(member, 4, { refutable: false, isSecondHand: said })).toBe('stale');
     },
   );
 });
@@ -61,8 +61,8 @@ describe('judging a join intent', () => {
   ];
   it.each(rows)('status time %s, intent at %i → %s', (statusLTime, ltime, verdict) => {
     const member =
-      statusLTime === undefined ? undefined : { status: 'alive' as const, statusLTime, hearsay: false };
-    expect(judgeJoin(member, ltime)).toBe(verdict);
+      statusLTime === undefined ? undefined : { status: 'alive' as const, statusLTime, isSecondHand: false };
+    expect(evaluateJoin(member, ltime)).toBe(verdict);
   });
 });
 
@@ -88,16 +88,16 @@ describe('recent intents', () => {
 
   it('forget the oldest when there are too many', () => {
     const intents = new RecentIntents();
-    for (let i = 0; i <= RECENT_INTENTS_LIMIT; i += 1) intents.upsert(0, `n${i}`, 'join', 1);
-    expect(intents.size).toBe((RECENT_INTENTS_LIMIT * 7) / 8);
+    for (let i = 0; i <= MAX_RECENT_INTENTS; i += 1) intents.upsert(0, `n${i}`, 'join', 1);
+    expect(intents.size).toBe((MAX_RECENT_INTENTS * 7) / 8);
     expect(intents.take('n0')).toBeUndefined();
-    expect(intents.take(`n${RECENT_INTENTS_LIMIT}`)).toBeDefined();
+    expect(intents.take(`n${MAX_RECENT_INTENTS}`)).toBeDefined();
   });
 
   it('have the oldest looked for now and then, not for each of a million names', () => {
     const intents = new RecentIntents();
     const searches = vi.spyOn(Map.prototype, 'keys');
-    for (let i = 0; i < 4 * RECENT_INTENTS_LIMIT; i += 1) intents.upsert(0, `n${i}`, 'join', 1);
+    for (let i = 0; i < 4 * MAX_RECENT_INTENTS; i += 1) intents.upsert(0, `n${i}`, 'join', 1);
     const count = searches.mock.calls.length;
     searches.mockRestore();
     expect(count).toBeLessThan(50);

@@ -40,7 +40,7 @@ describe.each(['kill', 'leave'] as const)('an agent restarted after a %s', (how)
     expect(again.member('n3')).toEqual(failed);
     again.join(a);
     world.run(MINUTE);
-    expect([again.member('n3'), again.story('n3')]).toEqual([failed, []]);
+    expect([again.member('n3'), again.eventTypes('n3')]).toEqual([failed, []]);
   });
 
   it('reaps the member at the original time', () => {
@@ -49,7 +49,7 @@ describe.each(['kill', 'leave'] as const)('an agent restarted after a %s', (how)
     const again = start(9 * 60);
     again.join(a);
     world.run(1.5 * MINUTE);
-    expect([again.member('n3'), again.story('n3')]).toEqual([undefined, ['member-reap']]);
+    expect([again.member('n3'), again.eventTypes('n3')]).toEqual([undefined, ['member-reap']]);
   });
 
   it('does not list a member whose reconnect timeout has expired', () => {
@@ -65,7 +65,7 @@ describe.each(['kill', 'leave'] as const)('an agent restarted after a %s', (how)
     again.join(a);
     addSerf(world, 'n3', 3);
     world.run(MINUTE);
-    expect([again.member('n3')?.status, again.story('n3')]).toEqual(['alive', ['member-join']]);
+    expect([again.member('n3')?.status, again.eventTypes('n3')]).toEqual(['alive', ['member-join']]);
   });
 
   it.each([false, true])('does not list a member that was force-left before (prune: %s)', (prune) => {

@@ -34,7 +34,7 @@ describe('an old name at a new address', () => {
     for (const node of [a, b]) {
       expect(node.member('n3')?.status).toBe('alive');
       expect(placeOf(node, 'n3')).toMatch(/127\.0\.0\.9$/);
-      expect(node.story('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
+      expect(node.eventTypes('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
     }
   });
 
@@ -56,7 +56,7 @@ describe('an old name at a new address', () => {
     for (const node of [a, b]) {
       expect(node.member('n3')?.status).toBe('alive');
       expect(placeOf(node, 'n3')).toMatch(/127\.0\.0\.9$/);
-      expect(node.story('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
+      expect(node.eventTypes('n3')).toEqual(['member-join', 'member-failed', 'member-join']);
     }
   });
 
@@ -74,7 +74,7 @@ describe('an old name at a new address', () => {
     const { world, a, b, moved } = withFailure(RECLAIM_MS, { pushPullIntervalMs: 10 * MINUTE });
     world.kill(moved().address);
     world.run(MINUTE);
-    for (const node of [a, b]) expect(node.story('n3')).toEqual(['member-join', 'member-failed']);
+    for (const node of [a, b]) expect(node.eventTypes('n3')).toEqual(['member-join', 'member-failed']);
   });
 
   it('is taken at once after a leave', () => {
@@ -111,11 +111,11 @@ describe('a pruned member', () => {
 
   it('does not come back by a peer that slept and still believes in it', () => {
     const { world, a, b, sleeper } = withSleeper();
-    const told = [a, b].map((node) => node.story('n3').length);
+    const told = [a, b].map((node) => node.eventTypes('n3').length);
     world.resume(sleeper.address);
     sleeper.join(a);
     world.run(5 * MINUTE);
-    expect([a, b].map((node) => node.story('n3').length)).toEqual(told);
+    expect([a, b].map((node) => node.eventTypes('n3').length)).toEqual(told);
     expect(a.view()).toEqual(['n1:alive', 'n2:alive', 'n4:alive']);
     expect(sleeper.member('n3')?.status).not.toBe('alive');
   });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { MemberStatus } from '../../../../src/events/event.ts';
 import { SERF_DEFAULTS } from '../../../../src/serf/config.ts';
 import type { MemberStatuses } from '../../../../src/serf/members/statuses.ts';
-import { REASSURE_MS } from '../../../../src/serf/members/statuses.ts';
+import { REFUTE_AGAIN_MS } from '../../../../src/serf/members/statuses.ts';
 import { joinCodec } from '../../../../src/serf/messages.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
 
@@ -53,7 +53,7 @@ describe('what SWIM notices', () => {
     if (notice === 'gone') statuses.gone(200, 'x');
     else statuses[notice](200, facts('x'));
     expect(statusOf(statuses)).toBe(after);
-    expect(on.story()).toEqual(events);
+    expect(on.eventSummaries()).toEqual(events);
     expect(statuses.members.failed.size).toBe(after === 'failed' ? 1 : 0);
     expect(statuses.members.left.size).toBe(after === 'left' ? 1 : 0);
   });
@@ -70,7 +70,7 @@ describe('what SWIM notices', () => {
     expect(names()).toEqual(['a', 'c', 'd', 'e']);
     statuses.joined(5, facts('f', 6));
     expect(names()).toEqual(['c', 'd', 'e', 'f']);
-    expect(on.story()).toContain('member-reap a');
+    expect(on.eventSummaries()).toContain('member-reap a');
   });
 
   it('thousands that join are not compared with each of thousands that failed', () => {
@@ -164,7 +164,7 @@ describe('a leave intent', () => {
       const { on, statuses } = withMember(before, 10);
       expect(statuses.leaveIntent(300, { ltime: 20, node: 'x', prune })).toBe(again);
       expect(statusOf(statuses)).toBe(after);
-      expect(on.story()).toEqual(events);
+      expect(on.eventSummaries()).toEqual(events);
       expect(on.clock.time).toBe(21);
     },
   );
@@ -233,7 +233,7 @@ describe('a leave intent', () => {
     const hears = (message: Uint8Array): boolean => theirs.joinIntent(0, joinCodec.decode(message));
     expect(us.sent.map(hears)).toEqual([false]);
     expect(theirs.members.get('me')?.status).toBe('leaving');
-    us.deadlines.take(REASSURE_MS)?.(REASSURE_MS);
+    us.deadlines.take(REFUTE_AGAIN_MS)?.(REFUTE_AGAIN_MS);
     expect(us.sent.slice(1).map(hears)).toEqual([true]);
     expect(theirs.members.get('me')?.status).toBe('alive');
   });
@@ -265,7 +265,7 @@ describe('a join intent', () => {
     const { on, statuses } = withMember(before);
     expect(statuses.joinIntent(0, { ltime: 20, node: 'x' })).toBe(true);
     expect(statuses.members.get('x')).toMatchObject({ status: after, statusLTime: 20 });
-    expect(on.story()).toEqual([]);
+    expect(on.eventSummaries()).toEqual([]);
     expect(statuses.joinIntent(0, { ltime: 20, node: 'x' })).toBe(false);
   });
 });
@@ -278,7 +278,7 @@ describe('intents that come before their member', () => {
     expect(statuses.leaveIntent(0, { ltime: 6, node: 'x', prune: false })).toBe(false);
     statuses.joined(0, facts('x'));
     expect(statuses.members.get('x')).toMatchObject({ status: 'leaving', statusLTime: 6 });
-    expect(on.story()).toEqual(['member-join x']);
+    expect(on.eventSummaries()).toEqual(['member-join x']);
   });
 
   it('a leave that overtakes the return of a member that had left counts; a join after it takes it back', () => {
@@ -334,7 +334,7 @@ describe('pruning a leaving member', () => {
     expect(statusOf(statuses)).toBe('left');
     on.wake(WAIT);
     expect(statusOf(statuses)).toBe('unknown');
-    expect(on.story()).toEqual(['member-leave x', 'member-reap x']);
+    expect(on.eventSummaries()).toEqual(['member-leave x', 'member-reap x']);
   });
 
   it('is called off when the member refutes in the meantime', () => {
@@ -342,7 +342,7 @@ describe('pruning a leaving member', () => {
     statuses.joinIntent(1_000, { ltime: 10, node: 'x' });
     on.wake(WAIT);
     expect(statusOf(statuses)).toBe('alive');
-    expect(on.story()).toEqual([]);
+    expect(on.eventSummaries()).toEqual([]);
   });
 });
 
@@ -359,7 +359,7 @@ describe('a member that is said to leave, and lives', () => {
     on.wake(OVERDUE);
     expect(statusOf(statuses)).toBe('alive');
     statuses.gone(OVERDUE + 1, 'x');
-    expect(on.story()).toEqual(['member-failed x']);
+    expect(on.eventSummaries()).toEqual(['member-failed x']);
   });
 
   it('hears of it by an exchange of states once a leave would be over, whatever gossip missed, and objects', () => {
@@ -400,7 +400,7 @@ describe('reaping', () => {
       expect(statusOf(statuses)).toBe(status);
       statuses.reap(1_101, failed!, left!);
       expect(statusOf(statuses)).toBe('unknown');
-      expect(on.story()).toEqual(['member-reap x']);
+      expect(on.eventSummaries()).toEqual(['member-reap x']);
       expect(on.texts()).toEqual(['EventMemberReap: x']);
     },
   );

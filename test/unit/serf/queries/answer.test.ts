@@ -13,11 +13,11 @@ import {
   queryResponseCodec,
   SerfType,
 } from '../../../../src/serf/messages.ts';
-import { IDS_PER_SLOT, IncomingQueries, OPEN_QUERIES_LIMIT } from '../../../../src/serf/queries/answer.ts';
+import { IDS_PER_SLOT, IncomingQueries, MAX_OPEN_QUERIES } from '../../../../src/serf/queries/answer.ts';
 import {
   defaultQueryTimeoutMs,
+  MAX_RUNNING_QUERIES,
   OutgoingQueries,
-  RUNNING_QUERIES_LIMIT,
 } from '../../../../src/serf/queries/ask.ts';
 import { encodeFilters } from '../../../../src/serf/queries/filter.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
@@ -78,7 +78,7 @@ describe('receiving a query', () => {
     expect(queries.receive(0, question())).toBe(false);
     expect(queries.receive(0, question({ id: 78 }))).toBe(true);
     expect(queries.receive(0, question({ ltime: 6 }))).toBe(true);
-    expect(on.story()).toEqual(['load', 'load', 'load']);
+    expect(on.eventSummaries()).toEqual(['load', 'load', 'load']);
     expect(on.counters.get('drop:query-duplicate')).toBe(1);
   });
 
@@ -155,10 +155,10 @@ describe('receiving a query', () => {
     const first = idOfLast();
     for (let id = 1; id <= IDS_PER_SLOT; id += 1) queries.receive(0, question({ id }));
     expect(on.counters.get('drop:query-slot-full')).toBe(1);
-    for (let id = 0; id <= OPEN_QUERIES_LIMIT - IDS_PER_SLOT; id += 1)
+    for (let id = 0; id <= MAX_OPEN_QUERIES - IDS_PER_SLOT; id += 1)
       queries.receive(0, question({ ltime: 6, id }));
     expect(on.counters.get('drop:query-abandoned')).toBe(1);
-    expect(on.deadlines.size).toBe(OPEN_QUERIES_LIMIT);
+    expect(on.deadlines.size).toBe(MAX_OPEN_QUERIES);
     expect(() => queries.respond(0, first, new Uint8Array(1))).toThrow('response is past the deadline');
   });
 });
@@ -335,7 +335,7 @@ describe('asking a query', () => {
       const params = { ...plainQuery('wait', null), timeoutMs };
       part.ask(0, params, (_now, answer) => void (answer === undefined && ended.push(timeoutMs)));
     };
-    for (let i = 0; i < RUNNING_QUERIES_LIMIT; i += 1) patient(1e9 + (i % 700));
+    for (let i = 0; i < MAX_RUNNING_QUERIES; i += 1) patient(1e9 + (i % 700));
     ask();
     ask();
     expect(ended).toEqual([1e9 + 699, 1e9 + 698]);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
   encodeFilters,
-  PATTERN_CACHE_LIMIT,
-  PATTERN_LENGTH_LIMIT,
+  MAX_CACHED_PATTERNS,
+  MAX_PATTERN_LENGTH,
   QueryFilter,
 } from '../../../../src/serf/queries/filter.ts';
 import { bench } from '../../../support/machines/serf-parts.ts';
@@ -42,8 +42,8 @@ describe('query filters', () => {
     ['empty', '^$', true],
     ['missing', '^$', true],
     ['missing', '.+', false],
-    ['role', `.${'x?'.repeat(PATTERN_LENGTH_LIMIT / 2 - 1)}`, true],
-    ['role', `.${'x?'.repeat(PATTERN_LENGTH_LIMIT / 2)}`, false],
+    ['role', `.${'x?'.repeat(MAX_PATTERN_LENGTH / 2 - 1)}`, true],
+    ['role', `.${'x?'.repeat(MAX_PATTERN_LENGTH / 2)}`, false],
     ['role', '\\w{4,100}', false],
     ['role', '\\w{2,100}-', true],
     ['role', '(?i)[A-Zà-ÿ]+-', true],
@@ -102,7 +102,7 @@ describe('query filters', () => {
     filter.matches(bad, TAGS);
     expect(on.counters.get('drop:query-filter')).toBe(2);
     expect(on.texts()).toHaveLength(1);
-    for (let i = 0; i <= PATTERN_CACHE_LIMIT; i += 1)
+    for (let i = 0; i <= MAX_CACHED_PATTERNS; i += 1)
       filter.matches(encodeFilters([], new Map([['role', `x${i}`]])), TAGS);
     filter.matches(bad, TAGS);
     expect(on.texts()).toHaveLength(2);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { QueryParams } from '../../../../src/events/requests.ts';
 import type { QueryTally } from '../../../../src/serf/effects.ts';
-import { PATTERN_LENGTH_LIMIT } from '../../../../src/serf/queries/filter.ts';
-import { audienceOf } from '../../../../src/serf/queries/params.ts';
+import { MAX_PATTERN_LENGTH } from '../../../../src/serf/queries/filter.ts';
+import { queryTargetsOf } from '../../../../src/serf/queries/params.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, type SerfSettings } from '../../../support/machines/serf-node.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
@@ -160,7 +160,7 @@ describe('whom a query is put to', () => {
   membership.gone(0, 'b');
   const { members } = membership;
   const audience = (filterNodes: string[], filterTags: Record<string, string> = {}) =>
-    audienceOf({ filterNodes, filterTags: new Map(Object.entries(filterTags)) }, members);
+    queryTargetsOf({ filterNodes, filterTags: new Map(Object.entries(filterTags)) }, members);
 
   it.each([
     { title: 'alive members alone', nodes: [], tags: {}, alive: ['a', 'c'], absent: [] },
@@ -178,7 +178,7 @@ describe('whom a query is put to', () => {
     expect(audience(nodes, tags)).toEqual({ alive: new Set(alive), absent });
   });
 
-  it.each(['(', 'a{1000}', 'x'.repeat(PATTERN_LENGTH_LIMIT + 1)])(
+  it.each(['(', 'a{1000}', 'x'.repeat(MAX_PATTERN_LENGTH + 1)])(
     'cannot be told when an expression cannot be evaluated here: %.12s',
     (expr) => {
       expect(audience([], { role: expr })).toBeUndefined();

@@ -71,7 +71,7 @@ describe('a join that succeeds into trouble says so in the log', () => {
   it('datagrams that do not pass: a warning with the address within seconds, and a count for reeve info', () => {
     const world = new World(3);
     const [peer, node] = [addSerf(world, 'n1', 1), addSerf(world, 'n2', 2)];
-    world.weather.loss = 1;
+    world.conditions.loss = 1;
     node.join(peer);
     world.run(5_000);
     expect(node.texts()).toContain(

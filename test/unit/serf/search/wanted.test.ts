@@ -3,7 +3,7 @@ import type { Address } from '../../../../src/base/machine.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import type { MemberEvent } from '../../../../src/events/event.ts';
 import { memberInfo } from '../../../../src/serf/members/table.ts';
-import { PACE, WantedMembers } from '../../../../src/serf/search/wanted.ts';
+import { RETRY_SCHEDULES, ReconnectTargets } from '../../../../src/serf/search/wanted.ts';
 import { Snapshot } from '../../../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import {
@@ -27,8 +27,9 @@ function event(type: MemberEvent['type'], name: string, host: number, status: 'f
   return { type, members: [memberInfo(facts(name, host), new Map(), status)] };
 }
 
-const list = () => new WantedMembers(seededRandom(1));
-const lostOf = (wanted: WantedMembers, now = 0): string[] => wanted.all(now, 'lost').map(({ name }) => name);
+const list = () => new ReconnectTargets(seededRandom(1));
+const lostOf = (wanted: ReconnectTargets, now = 0): string[] =>
+  wanted.all(now, 'lost').map(({ name }) => name);
 
 describe('members wanted', () => {
   it('are those that failed, and those of them that were reaped; not those that left or were removed', () => {
@@ -55,7 +56,7 @@ describe('members wanted', () => {
 
   it.each(['failed', 'lost', 'claimed'] as const)('%s: the first of too many gives way', (why) => {
     const wanted = list();
-    const { limit } = PACE[why];
+    const { limit } = RETRY_SCHEDULES[why];
     for (let i = 0; i <= limit; i += 1) wanted.add(i, why, { name: `n${i}`, address: place(2) });
     const names = wanted.all(limit, why).map(({ name }) => name);
     expect([names.length, names[0], names.at(-1)]).toEqual([limit, 'n1', `n${limit}`]);
@@ -64,8 +65,8 @@ describe('members wanted', () => {
   it.each(['lost', 'claimed'] as const)('%s: forgotten in the end', (why) => {
     const wanted = list();
     wanted.add(0, why, { name: 'x', address: place(1) });
-    expect(wanted.all(PACE[why].keepMs, why)).toHaveLength(1);
-    expect(wanted.all(PACE[why].keepMs + 1, why)).toEqual([]);
+    expect(wanted.all(RETRY_SCHEDULES[why].keepMs, why)).toHaveLength(1);
+    expect(wanted.all(RETRY_SCHEDULES[why].keepMs + 1, why)).toEqual([]);
     expect(wanted.isEmpty).toBe(true);
   });
 
@@ -159,7 +160,7 @@ describe('a new name at an old address', () => {
     renamed.join(a);
     world.run(SECOND);
     expect(a.view()).toEqual(['n1:alive', 'new:alive']);
-    expect(a.story('n2').slice(-2)).toEqual(['member-failed', 'member-reap']);
+    expect(a.eventTypes('n2').slice(-2)).toEqual(['member-failed', 'member-reap']);
     const at = a.texts().length;
     world.run(5 * MINUTE);
     expect(

@@ -79,16 +79,16 @@ describe('recording', () => {
   it('the member clock is written 500 ms after it has moved, and wakes nobody while it stands', () => {
     const { recorder, taken, clock, checkAt, deadlines } = recorderOn();
     clock.witness(7);
-    recorder.attend(1_000);
+    recorder.afterInput(1_000);
     clock.witness(8);
-    recorder.attend(1_400);
+    recorder.afterInput(1_400);
     checkAt(1_499);
     expect(taken()).toEqual([]);
     checkAt(1_500);
-    recorder.attend(1_500);
+    recorder.afterInput(1_500);
     expect(deadlines.next()).toBe(Number.POSITIVE_INFINITY);
     clock.witness(9);
-    recorder.attend(1_500);
+    recorder.afterInput(1_500);
     checkAt(2_000);
     expect(taken()).toEqual(['clock: 8', 'clock: 9']);
   });
@@ -122,7 +122,7 @@ describe('recording', () => {
   it('does nothing for a node without a snapshot', () => {
     const { recorder, taken, clock, deadlines } = recorderOn(ZERO, false);
     clock.witness(5);
-    recorder.attend(0);
+    recorder.afterInput(0);
     recorder.see(0, member('member-join', 'a'));
     recorder.leave();
     recorder.stop();

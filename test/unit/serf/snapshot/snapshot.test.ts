@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { LineReader } from '../../../../src/serf/snapshot/line-reader.ts';
 import {
-  isOutgrown,
-  SNAPSHOT_FAILED_LIMIT,
+  MAX_SNAPSHOT_FAILED,
+  MAX_SNAPSHOT_NODES,
+  needsCompaction,
   SNAPSHOT_LINE_BYTES,
-  SNAPSHOT_NODES_LIMIT,
   Snapshot,
   snapshotLine,
   stamped,
@@ -116,10 +116,10 @@ describe('replaying a snapshot', () => {
 
   it('ignores new nodes beyond the limit, and still takes changes of known ones', () => {
     const snapshot = new Snapshot(false);
-    for (let i = 0; i < SNAPSHOT_NODES_LIMIT; i += 1) snapshot.apply(`alive: n${i} 10.0.0.1:7946`);
+    for (let i = 0; i < MAX_SNAPSHOT_NODES; i += 1) snapshot.apply(`alive: n${i} 10.0.0.1:7946`);
     expect(snapshot.apply('alive: more 10.0.0.1:7946')?.text).toContain('Too many nodes');
     expect(snapshot.apply('alive: n0 10.0.0.2:7946')).toBeUndefined();
-    expect(snapshot.aliveCount).toBe(SNAPSHOT_NODES_LIMIT);
+    expect(snapshot.aliveCount).toBe(MAX_SNAPSHOT_NODES);
   });
 });
 
@@ -149,11 +149,11 @@ describe('members that failed', () => {
 
   it('give way to newer ones beyond the limit', () => {
     const lines = Array.from(
-      { length: SNAPSHOT_FAILED_LIMIT + 2 },
+      { length: MAX_SNAPSHOT_FAILED + 2 },
       (_, i) => `# failed: n${i} 10.0.0.1:1 ${i}`,
     );
     const { snapshot } = replayed(lines);
-    expect(snapshot.failed).toHaveLength(SNAPSHOT_FAILED_LIMIT);
+    expect(snapshot.failed).toHaveLength(MAX_SNAPSHOT_FAILED);
     expect(names(snapshot.failed).slice(-1)).toEqual(['n2']);
   });
 });
@@ -192,7 +192,7 @@ describe('compaction', () => {
     [256_000, 1_000, false],
     [256_001, 1_000, true],
   ])('%i bytes for %i nodes: %s', (bytes, nodes, outgrown) => {
-    expect(isOutgrown(bytes, nodes)).toBe(outgrown);
+    expect(needsCompaction(bytes, nodes)).toBe(outgrown);
   });
 });
 
@@ -218,7 +218,7 @@ describe('reading lines', () => {
   it('leaves out a last line without its newline, and knows where it begins', () => {
     const { lines, reader } = read('one\ntw', 'o\n', '\nthr', 'ee');
     expect(lines).toEqual(['one', 'two', '']);
-    expect(reader.wholeBytes).toBe(9);
+    expect(reader.completeBytes).toBe(9);
   });
 
   it('ignores NUL bytes', () => {
@@ -229,7 +229,7 @@ describe('reading lines', () => {
     const { lines, reader } = read('1234567\n', '12345678\n1234', '5678', '9012345678\nnext\n');
     expect(lines).toEqual(['1234567', 'next']);
     expect(reader.tooLong).toBe(2);
-    expect(reader.wholeBytes).toBe(8 + 9 + 19 + 5);
+    expect(reader.completeBytes).toBe(8 + 9 + 19 + 5);
   });
 
   it('keeps names that are not UTF-8 apart', () => {

@@ -1,31 +1,31 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Beliefs } from '../../../../src/sim/rehearsal/beliefs.ts';
+import { MembershipViews } from '../../../../src/sim/rehearsal/beliefs.ts';
 
 const SIZE = 5;
 const silent = { agreed: () => undefined, spread: () => undefined };
 
 /** What the sums must be, counted anew. */
-function counted(beliefs: Beliefs) {
+function counted(beliefs: MembershipViews) {
   const nodes = Array.from({ length: SIZE }, (_, node) => node);
   const running = nodes.filter((node) => beliefs.isRunning(node));
   return {
     runningCount: running.length,
-    known: nodes.map((node) => nodes.filter((member) => beliefs.believes(node, member)).length),
-    believers: nodes.map((member) => running.filter((node) => beliefs.believes(node, member)).length),
+    known: nodes.map((node) => nodes.filter((member) => beliefs.seesAlive(node, member)).length),
+    believers: nodes.map((member) => running.filter((node) => beliefs.seesAlive(node, member)).length),
     isAgreed: running.every((node) =>
-      nodes.every((member) => beliefs.believes(node, member) === beliefs.isRunning(member)),
+      nodes.every((member) => beliefs.seesAlive(node, member) === beliefs.isRunning(member)),
     ),
   };
 }
 
-describe('Beliefs', () => {
+describe('MembershipViews', () => {
   it('sums are what counting every pair gives, after any sequence of starts, stops and changes of mind', () => {
     const step = fc.tuple(fc.nat(3), fc.nat(SIZE - 1), fc.nat(SIZE - 1), fc.boolean());
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let told = true;
-        const beliefs: Beliefs = new Beliefs(SIZE, {
+        const beliefs: MembershipViews = new MembershipViews(SIZE, {
           ...silent,
           agreed: () => {
             told = true;
@@ -41,7 +41,7 @@ describe('Beliefs', () => {
           expect(beliefs.runningCount).toBe(found.runningCount);
           expect(beliefs.isAgreed).toBe(found.isAgreed);
           expect(Array.from({ length: SIZE }, (_, i) => beliefs.known(i))).toEqual(found.known);
-          expect(Array.from({ length: SIZE }, (_, i) => beliefs.believers(i))).toEqual(found.believers);
+          expect(Array.from({ length: SIZE }, (_, i) => beliefs.aliveCount(i))).toEqual(found.believers);
           if (found.isAgreed) expect(told).toBe(true);
         }
       }),

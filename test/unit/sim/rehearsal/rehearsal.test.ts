@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { cells } from '../../../../src/cli/style.ts';
 import type { Plan } from '../../../../src/sim/plan/plan.ts';
 import { readScenario } from '../../../../src/sim/plan/read-scenario.ts';
-import { Rehearsal } from '../../../../src/sim/rehearsal/rehearsal.ts';
+import { Simulation } from '../../../../src/sim/rehearsal/rehearsal.ts';
 import { resultsPage, resultsPicture } from '../../../../src/sim/report/page.ts';
 import { resultsOf } from '../../../../src/sim/report/results.ts';
 import { resultsText } from '../../../../src/sim/report/text.ts';
@@ -10,8 +10,8 @@ import { resultsText } from '../../../../src/sim/report/text.ts';
 const plain = (text: string): string => text;
 const PAINT = { bold: plain, dim: plain, red: plain, green: plain, yellow: plain };
 
-function rehearsed(steps: readonly unknown[], facts: Partial<Plan> = {}): Rehearsal {
-  const rehearsal = new Rehearsal({
+function rehearsed(steps: readonly unknown[], facts: Partial<Plan> = {}): Simulation {
+  const rehearsal = new Simulation({
     seed: 5,
     nodes: 12,
     settings: { profile: 'local' },
@@ -78,9 +78,9 @@ describe('a rehearsal', () => {
     );
     const { nodes, running } = rehearsal.cluster;
     for (const node of running) {
-      const { beliefs } = rehearsal.observer;
+      const { views: beliefs } = rehearsal.observer;
       const index = rehearsal.observer.indexOf(node);
-      const believed = nodes.filter((other) => beliefs.believes(index, rehearsal.observer.indexOf(other)));
+      const believed = nodes.filter((other) => beliefs.seesAlive(index, rehearsal.observer.indexOf(other)));
       expect(believed.map(({ name }) => name).sort()).toEqual(node.alive());
     }
     expect(resultsOf(rehearsal, true).converged).toBe(false);

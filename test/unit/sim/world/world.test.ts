@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Address, Millis, NetworkEffects, StreamId } from '../../../../src/base/machine.ts';
 import type { FaultName } from '../../../../src/sim/world/faults.ts';
-import { deafen, mute, separate, type Weather } from '../../../../src/sim/world/network/weather.ts';
+import {
+  blockInbound,
+  blockOutbound,
+  type NetworkConditions,
+  separate,
+} from '../../../../src/sim/world/network/weather.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 
 const A: Address = { ip: '10.0.0.1', port: 7946 };
@@ -55,9 +60,9 @@ class Diary {
   }
 }
 
-function pair(weather: Partial<Weather> = {}, seed = 1): { world: World; a: Diary; b: Diary } {
+function pair(weather: Partial<NetworkConditions> = {}, seed = 1): { world: World; a: Diary; b: Diary } {
   const world = new World(seed);
-  Object.assign(world.weather, weather);
+  Object.assign(world.conditions, weather);
   return { world, a: new Diary(world, A), b: new Diary(world, B) };
 }
 
@@ -110,8 +115,8 @@ describe('datagrams', () => {
   it('do not pass a partition, in the directions it has', () => {
     for (const [cut, passes] of [
       [separate([A]), []],
-      [deafen([A]), ['a']],
-      [mute([A]), ['b']],
+      [blockInbound([A]), ['a']],
+      [blockOutbound([A]), ['b']],
     ] as const) {
       const { world, a, b } = pair();
       world.partition(cut, 'one');
@@ -154,7 +159,7 @@ describe('datagrams', () => {
   });
 
   it('are drawn from generators of their own: another fault does not change which are lost', () => {
-    const arrived = (weather: Partial<Weather>): string[] => {
+    const arrived = (weather: Partial<NetworkConditions>): string[] => {
       const { world, a, b } = pair({ loss: 0.5, ...weather });
       for (let i = 0; i < 100; i += 1) a.send(B, String(i));
       world.run(1_000);
@@ -165,7 +170,10 @@ describe('datagrams', () => {
 });
 
 describe('streams', () => {
-  const exchange = (weather: Partial<Weather>, seed: number): { world: World; a: Diary; b: Diary } => {
+  const exchange = (
+    weather: Partial<NetworkConditions>,
+    seed: number,
+  ): { world: World; a: Diary; b: Diary } => {
     const made = pair(weather, seed);
     const { world, a, b } = made;
     b.answer = (id) => world.after(0, () => b.do((effects) => effects.writeStream(id, new Uint8Array(700))));

@@ -1,23 +1,23 @@
 import { describe, expect, it } from 'vitest';
-import { Credit } from '../../../../src/swim/broadcasts/credit.ts';
-import { turnOf } from '../../../../src/swim/members/rings.ts';
+import { SendBudget } from '../../../../src/swim/broadcasts/credit.ts';
+import { phaseOf } from '../../../../src/swim/members/rings.ts';
 
 const COPIES = 3;
 const PAUSE_MS = 200 / 0.9;
 
 /** The credit of a member that has sent at time 0 until none was left. */
-function spent(name = 'node-1'): Credit {
-  const credit = new Credit({ name, gossipIntervalMs: 200, gossipNodes: 3 });
-  while (credit.payableAt <= 0) credit.pay(0, COPIES, false);
+function spent(name = 'node-1'): SendBudget {
+  const credit = new SendBudget({ name, gossipIntervalMs: 200, gossipNodes: 3 });
+  while (credit.availableAt <= 0) credit.spend(0, COPIES, false);
   return credit;
 }
 
 describe('credit for news', () => {
   it('lasts for ever at one datagram a round, however many copies it has', () => {
-    const credit = new Credit({ name: 'a', gossipIntervalMs: 200, gossipNodes: 3 });
+    const credit = new SendBudget({ name: 'a', gossipIntervalMs: 200, gossipNodes: 3 });
     for (let now = 0; now < 60_000; now += 200) {
-      expect(credit.payableAt).toBeLessThanOrEqual(now);
-      credit.pay(now, 9, false);
+      expect(credit.availableAt).toBeLessThanOrEqual(now);
+      credit.spend(now, 9, false);
     }
   });
 
@@ -27,17 +27,17 @@ describe('credit for news', () => {
     [13, 400],
   ])('in a stream lets a datagram for %i members leave every %d ms', (copies, pauseMs) => {
     const credit = spent();
-    const first = credit.payableAt;
-    credit.pay(first, copies, false);
-    expect(credit.payableAt - first).toBeCloseTo(pauseMs);
+    const first = credit.availableAt;
+    credit.spend(first, copies, false);
+    expect(credit.availableAt - first).toBeCloseTo(pauseMs);
   });
 
   it('gives members that gather news their turns in the order of the first ring', () => {
-    const names = ['a', 'b', 'c', 'd', 'e'].sort((a, b) => turnOf(a) - turnOf(b));
+    const names = ['a', 'b', 'c', 'd', 'e'].sort((a, b) => phaseOf(a) - phaseOf(b));
     const times = names.map((name) => {
       const credit = spent(name);
       credit.gathered();
-      return credit.payableAt;
+      return credit.availableAt;
     });
     for (const [at, time] of times.entries()) expect(time).toBeGreaterThan(times[at - 1] ?? 0);
   });
@@ -49,8 +49,8 @@ describe('credit for news', () => {
   ])('a full datagram %s', (_rule, gathers, earlyMs, costMs) => {
     const credit = spent();
     if (gathers) credit.gathered();
-    const before = credit.payableAt;
-    credit.pay(before - earlyMs, COPIES, true);
-    expect(credit.payableAt - before).toBeCloseTo(costMs);
+    const before = credit.availableAt;
+    credit.spend(before - earlyMs, COPIES, true);
+    expect(credit.availableAt - before).toBeCloseTo(costMs);
   });
 });

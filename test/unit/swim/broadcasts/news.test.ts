@@ -18,9 +18,9 @@ describe('news', () => {
   it('leaves with the input that brought it, to no more members than its transmit limit allows', () => {
     const node = loneSwim(ONCE);
     node.meet('b', 'c', 'd', 'e');
-    node.said();
-    node.hear(aliveOf('f', 6));
-    const told = node.said().map(({ to }) => to.ip);
+    node.takeSent();
+    node.receive(aliveOf('f', 6));
+    const told = node.takeSent().map(({ to }) => to.ip);
     expect(told.length).toBeGreaterThan(0);
     expect(new Set(told).size).toBe(told.length);
     expect(told.length).toBeLessThan(retransmitLimit(4, 6));
@@ -29,18 +29,18 @@ describe('news', () => {
   it('is not passed on a second time, nor sent back', () => {
     const node = loneSwim(ONCE);
     node.meet('b', 'c', 'd', 'e');
-    node.said();
-    node.hear(aliveOf('f', 6), { ip: '10.0.0.3', port: 7946 });
-    expect(node.said().map(({ to }) => to.ip)).not.toContain('10.0.0.3');
-    node.hear(aliveOf('f', 6));
-    expect(node.said()).toEqual([]);
+    node.takeSent();
+    node.receive(aliveOf('f', 6), { ip: '10.0.0.3', port: 7946 });
+    expect(node.takeSent().map(({ to }) => to.ip)).not.toContain('10.0.0.3');
+    node.receive(aliveOf('f', 6));
+    expect(node.takeSent()).toEqual([]);
   });
 
   it('waits for company once much has left, and none is lost', () => {
     const node = loneSwim(ONCE);
     node.meet('b', 'c', 'd', 'e', 'f', 'g', 'h', 'i');
     const datagrams = node.sent.length;
-    for (let i = 20; i < 30; i += 1) node.hear(aliveOf(`m${i}`, i));
+    for (let i = 20; i < 30; i += 1) node.receive(aliveOf(`m${i}`, i));
     expect(node.sent.length).toBe(datagrams);
   });
 });
@@ -128,7 +128,7 @@ describe('a burst of user events, in virtual time', () => {
     (rate) => {
       const cluster = new SimCluster({ seed: 5 });
       const { world } = cluster;
-      Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
+      Object.assign(world.conditions, { latencyMs: 0.2, tailMs: 0.3 });
       const nodes = formConverged(cluster, 12, { snapshot: false, swim: { pushPullIntervalMs: 0 } });
       world.run(4000);
       const sentAt: number[] = [];
@@ -157,10 +157,10 @@ describe('a user event under loss, in virtual time', () => {
   ])('among %i nodes that lose %d of their datagrams: within 50 ms at nearly all', (count, loss, events) => {
     const cluster = new SimCluster({ seed: 7 });
     const { world } = cluster;
-    Object.assign(world.weather, { latencyMs: 0.2, tailMs: 0.3 });
+    Object.assign(world.conditions, { latencyMs: 0.2, tailMs: 0.3 });
     const nodes = formConverged(cluster, count, { snapshot: false, swim: { pushPullIntervalMs: 0 } });
     world.run(4000);
-    world.weather.loss = loss;
+    world.conditions.loss = loss;
     const random = seededRandom(7, 'schedule');
     let heard = 0;
     cluster.watch({

@@ -132,7 +132,7 @@ describe('BroadcastQueue', () => {
   ])('what came back from %s others is not repeated', (_words, echoes, messages) => {
     const queue = new BroadcastQueue(true);
     const entries = Array.from({ length: messages }, (_, i) => queue.enqueue(bytes(4, i)));
-    queue.settleNews();
+    queue.settleEager();
     for (const entry of entries) entry.echoes = echoes - 1;
     expect(take(queue, 1000, 9)).toHaveLength(messages);
     for (const entry of entries) entry.echoes = echoes;

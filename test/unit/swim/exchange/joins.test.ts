@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { explainTrouble } from '../../../../src/swim/exchange/joins.ts';
+import { explainStreamError } from '../../../../src/swim/exchange/joins.ts';
 
 it('does not blame the way to a peer for what this host lacks', () => {
   const peer = { ip: '10.0.0.2', port: 7946 };
-  const { text } = explainTrouble(peer, { type: 'local', opened: false });
+  const { text } = explainStreamError(peer, { type: 'local', opened: false });
   expect(text).toMatch(/^dial tcp 10\.0\.0\.2:7946: this host has no free connection: .*ulimit -n/);
 });

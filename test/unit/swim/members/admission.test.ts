@@ -4,11 +4,11 @@ import { ipBytes } from '../../../../src/base/address.ts';
 import { isAllowed } from '../../../../src/swim/members/admission.ts';
 import {
   agentText,
-  isNonsenseVersion,
-  isOurs,
+  isInvalidVersion,
+  isReeve,
   isSameVersion,
   knownVersions,
-  protocolSpoken,
+  protocolInUse,
 } from '../../../../src/swim/members/versions.ts';
 
 describe('CIDR allow list', () => {
@@ -49,13 +49,13 @@ describe('versions', () => {
     ['a liar', [1, 5, 2, 2, 5, 5, 9, 9, 9], false, undefined],
     ['nobody', [], false, undefined],
   ])('%s is told by its bytes', (_who, vsn, ours, agent) => {
-    expect(isOurs(Uint8Array.from(vsn))).toBe(ours);
+    expect(isReeve(Uint8Array.from(vsn))).toBe(ours);
     expect(agentText(Uint8Array.from(vsn))).toBe(agent);
   });
 
   it('show the protocol that Serf shows, whatever else they tell', () => {
     const [ours, serf, newer, silent] = [OURS, [1, 5, 2, 2, 5, 5], [1, 5, 3, 2, 5, 5], []];
-    expect([ours, serf, newer, silent].map((vsn) => protocolSpoken(Uint8Array.from(vsn)))).toEqual([
+    expect([ours, serf, newer, silent].map((vsn) => protocolInUse(Uint8Array.from(vsn)))).toEqual([
       2, 2, 3, 0,
     ]);
   });
@@ -82,6 +82,6 @@ describe('versions', () => {
     [[1, 5, 2, 2, 5, 5], false],
     [[], false],
   ])('%j is nonsense: %s', (vsn, nonsense) => {
-    expect(isNonsenseVersion(Uint8Array.from(vsn))).toBe(nonsense);
+    expect(isInvalidVersion(Uint8Array.from(vsn))).toBe(nonsense);
   });
 });

@@ -1,9 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberFacts, SwimMember, SwimStatus } from '../../../../src/swim/delegate.ts';
-import { type Judge, judgeAlive, judgeDead, judgeSuspect } from '../../../../src/swim/members/judge.ts';
+import {
+  evaluateAlive,
+  evaluateDead,
+  evaluateSuspect,
+  type LocalNode,
+} from '../../../../src/swim/members/judge.ts';
 
 const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5);
-const me: Judge = { name: 'me', leaving: false, reclaimMs: 0 };
+const me: LocalNode = { name: 'me', leaving: false, reclaimMs: 0 };
 
 function facts(name: string, options: { port?: number; meta?: string; vsn?: Uint8Array } = {}): MemberFacts {
   const port = options.port ?? 7946;
@@ -29,7 +34,7 @@ function alive(
   return { facts: facts(name, options), incarnation, bootstrap: options.bootstrap ?? false };
 }
 
-describe('judgeAlive', () => {
+describe('evaluateAlive', () => {
   it.each([
     ['an unknown name with an incarnation is adopted', alive('b', 1), undefined, me, 'adopt'],
     ['an unknown name at incarnation 0 is stale', alive('b', 0), undefined, me, 'ignore'],
@@ -125,15 +130,18 @@ describe('judgeAlive', () => {
       'ignore',
     ],
   ] as const)('%s', (_rule, claim, member, judge, type) => {
-    expect(judgeAlive(claim, member, judge, 100).type).toBe(type);
+    expect(evaluateAlive(claim, member, judge, 100).type).toBe(type);
   });
 
   it('refutes above what was claimed', () => {
-    expect(judgeAlive(alive('me', 9), known('me', 'alive', 4), me, 0)).toEqual({ type: 'refute', above: 9 });
+    expect(evaluateAlive(alive('me', 9), known('me', 'alive', 4), me, 0)).toEqual({
+      type: 'refute',
+      above: 9,
+    });
   });
 });
 
-describe('judgeSuspect', () => {
+describe('evaluateSuspect', () => {
   it.each([
     ['an unknown name is ignored', 'b', 1, undefined, false, me, 'ignore'],
     ['an older incarnation is stale', 'b', 1, known('b', 'alive', 2), false, me, 'ignore'],
@@ -151,11 +159,11 @@ describe('judgeSuspect', () => {
       'ignore',
     ],
   ] as const)('%s', (_rule, name, incarnation, member, suspected, judge, type) => {
-    expect(judgeSuspect({ name, incarnation, from: 'c' }, member, judge, suspected).type).toBe(type);
+    expect(evaluateSuspect({ name, incarnation, from: 'c' }, member, judge, suspected).type).toBe(type);
   });
 });
 
-describe('judgeDead', () => {
+describe('evaluateDead', () => {
   it.each([
     [
       'an unknown name is ignored',
@@ -222,7 +230,7 @@ describe('judgeDead', () => {
       'left',
     ],
   ] as const)('%s', (_rule, claim, member, judge, type, status) => {
-    const verdict = judgeDead(claim, member, judge);
+    const verdict = evaluateDead(claim, member, judge);
     expect(verdict.type).toBe(type);
     if (verdict.type === 'adopt') expect(verdict.status).toBe(status);
   });

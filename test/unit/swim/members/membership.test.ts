@@ -17,7 +17,7 @@ import {
   aliveOf,
   type LoneSwim,
   loneSwim,
-  NO_INQUESTS,
+  NO_FAST_FAILURE,
   STILL,
   THERE,
   VSN,
@@ -40,9 +40,9 @@ function member(node: LoneSwim, name: string) {
 /** A machine whose earlier broadcasts are spent; z is a living peer that hears its gossip. */
 function settled(options: Parameters<typeof loneSwim>[0] = {}): LoneSwim {
   const node = loneSwim({ ...GOSSIPING, ...options });
-  node.hear(aliveOf('z', 26));
+  node.receive(aliveOf('z', 26));
   node.pass(2000);
-  node.said();
+  node.takeSent();
   return node;
 }
 
@@ -53,16 +53,16 @@ function queued(node: LoneSwim): number[] {
 }
 
 /** The messages sent, after answering the pings that gossip for suspect and dead members waits for. */
-function gossiped(node: LoneSwim): ReturnType<LoneSwim['said']> {
-  const said = node.said();
+function gossiped(node: LoneSwim): ReturnType<LoneSwim['takeSent']> {
+  const said = node.takeSent();
   const pings = said.filter(
     ({ message }) =>
       message[0] === MessageType.ping &&
       member(node, decodePing(message.subarray(1)).node)?.status !== 'alive',
   );
   for (const { to, message } of pings)
-    node.hear(encodeAck({ seqNo: decodePing(message.subarray(1)).seqNo, payload: null }), to);
-  return [...said.filter((each) => !pings.includes(each)), ...node.said()];
+    node.receive(encodeAck({ seqNo: decodePing(message.subarray(1)).seqNo, payload: null }), to);
+  return [...said.filter((each) => !pings.includes(each)), ...node.takeSent()];
 }
 
 const { alive: ALIVE, suspect: SUSPECT, dead: DEAD } = MessageType;
@@ -70,53 +70,53 @@ const { alive: ALIVE, suspect: SUSPECT, dead: DEAD } = MessageType;
 describe('an alive message', () => {
   it('of a new member: listed, a join notice, one broadcast', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 1, since: 2000 });
-    expect(node.story('b')).toEqual(['joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined']);
     expect(queued(node)).toEqual([ALIVE]);
   });
 
   it('about a suspect: older and equal change nothing, newer clears it without a join notice', () => {
     const node = settled({ probeIntervalMs: 100_000 });
-    node.hear(aliveOf('b', 2, { incarnation: 2 }));
-    node.hear(suspect('b', 2));
+    node.receive(aliveOf('b', 2, { incarnation: 2 }));
+    node.receive(suspect('b', 2));
     queued(node);
-    node.hear(aliveOf('b', 2, { incarnation: 1 }));
-    node.hear(aliveOf('b', 2, { incarnation: 2 }));
+    node.receive(aliveOf('b', 2, { incarnation: 1 }));
+    node.receive(aliveOf('b', 2, { incarnation: 2 }));
     expect(member(node, 'b')?.status).toBe('suspect');
     expect(queued(node)).toEqual([]);
-    node.hear(aliveOf('b', 2, { incarnation: 3 }));
+    node.receive(aliveOf('b', 2, { incarnation: 3 }));
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 3, since: node.now });
-    expect(node.story('b')).toEqual(['joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined']);
     expect(queued(node)).toEqual([ALIVE]);
   });
 
   it('newer with the same metadata: the incarnation moves, the time of the status does not, no notice', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     const { since } = member(node, 'b')!;
     node.pass(500);
-    node.hear(aliveOf('b', 2, { incarnation: 2 }));
+    node.receive(aliveOf('b', 2, { incarnation: 2 }));
     expect(member(node, 'b')).toEqual({ status: 'alive', incarnation: 2, since });
-    expect(node.story('b')).toEqual(['joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined']);
   });
 
   it('newer with other metadata: an update notice with it; absent and empty metadata are the same', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
-    node.hear(aliveOf('b', 2, { incarnation: 2, meta: NOTHING }));
-    node.hear(aliveOf('b', 2, { incarnation: 3, meta: Buffer.from('m') }));
-    expect(node.story('b')).toEqual(['joined', 'updated']);
+    node.receive(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2, { incarnation: 2, meta: NOTHING }));
+    node.receive(aliveOf('b', 2, { incarnation: 3, meta: Buffer.from('m') }));
+    expect(node.noticeTypes('b')).toEqual(['joined', 'updated']);
     const last = node.notices.at(-1)!;
     expect('member' in last && Buffer.from(last.member.facts.meta).toString()).toBe('m');
   });
 
   it('of a foreigner about us keeps our metadata and is refuted once', () => {
     const node = settled();
-    node.hear(aliveOf('a', 1, { incarnation: 9, meta: Buffer.from('not mine') }));
+    node.receive(aliveOf('a', 1, { incarnation: 9, meta: Buffer.from('not mine') }));
     expect(node.swim.self.facts.meta).toEqual(NOTHING);
     node.pass(1000);
-    const said = node.said();
+    const said = node.takeSent();
     expect(said).toHaveLength(1);
     expect(decodeAlive(said[0]!.message.subarray(1))).toMatchObject({
       node: 'a',
@@ -130,30 +130,30 @@ describe('an alive message', () => {
     const node = settled();
     const short = Uint8Array.of(1, 5, 1, 2, 5, 5);
     const full = Uint8Array.of(...short, 0, 2, 0);
-    node.hear(aliveOf('b', 2, { vsn: short, incarnation: 4 }));
+    node.receive(aliveOf('b', 2, { vsn: short, incarnation: 4 }));
     queued(node);
     const vsn = (): Uint8Array | undefined => node.swim.members.get('b')?.facts.vsn;
-    node.hear(aliveOf('b', 2, { vsn: full, incarnation: 3 }));
-    node.hear(aliveOf('b', 2, { vsn: full, incarnation: 4, meta: Uint8Array.of(1) }));
+    node.receive(aliveOf('b', 2, { vsn: full, incarnation: 3 }));
+    node.receive(aliveOf('b', 2, { vsn: full, incarnation: 4, meta: Uint8Array.of(1) }));
     expect(vsn()).toEqual(short);
-    node.hear(aliveOf('b', 2, { vsn: full, incarnation: 4 }));
-    node.hear(aliveOf('b', 2, { vsn: short, incarnation: 4 }));
+    node.receive(aliveOf('b', 2, { vsn: full, incarnation: 4 }));
+    node.receive(aliveOf('b', 2, { vsn: short, incarnation: 4 }));
     expect(vsn()).toEqual(full);
-    expect([node.story('b'), queued(node)]).toEqual([['joined'], []]);
+    expect([node.noticeTypes('b'), queued(node)]).toEqual([['joined'], []]);
   });
 
   it('about us from a peer that lost our release is no false claim', () => {
     const node = settled({ release: [0, 2, 0] });
     const { facts, incarnation } = node.swim.self;
-    node.hear(aliveOf('a', 1, { vsn: facts.vsn.slice(0, 6), incarnation }));
+    node.receive(aliveOf('a', 1, { vsn: facts.vsn.slice(0, 6), incarnation }));
     expect([node.swim.self.incarnation, queued(node)]).toEqual([incarnation, []]);
   });
 
   it('of a living name at another address: a conflict notice, nothing else', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     queued(node);
-    node.hear(aliveOf('b', 3, { incarnation: 9, meta: Buffer.from('m') }));
+    node.receive(aliveOf('b', 3, { incarnation: 9, meta: Buffer.from('m') }));
     expect(node.notices.filter((n) => n.type === 'conflict')).toMatchObject([
       { existing: { facts: { address: { ip: '10.0.0.2' } } }, other: { address: { ip: '10.0.0.3' } } },
     ]);
@@ -163,7 +163,7 @@ describe('an alive message', () => {
 
   it('of our name at another address: a conflict notice, no refutation', () => {
     const node = settled();
-    node.hear(aliveOf('a', 77, { incarnation: 9 }));
+    node.receive(aliveOf('a', 77, { incarnation: 9 }));
     expect(node.notices.filter((n) => n.type === 'conflict')).toHaveLength(1);
     expect(node.swim.self.incarnation).toBe(1);
     expect(queued(node)).toEqual([]);
@@ -171,43 +171,43 @@ describe('an alive message', () => {
 
   it('a dead name moves after the reclaim time, to whatever incarnation, and joins again', () => {
     const node = settled({ deadNodeReclaimTimeMs: 10 });
-    node.hear(aliveOf('b', 2, { incarnation: 5 }));
-    node.hear(dead('b', 5));
-    node.hear(aliveOf('b', 3, { incarnation: 1 }));
+    node.receive(aliveOf('b', 2, { incarnation: 5 }));
+    node.receive(dead('b', 5));
+    node.receive(aliveOf('b', 3, { incarnation: 1 }));
     expect(member(node, 'b')?.status).toBe('dead');
     node.pass(11);
-    node.hear(aliveOf('b', 3, { incarnation: 1, meta: Buffer.from('m'), port: 8000 }));
+    node.receive(aliveOf('b', 3, { incarnation: 1, meta: Buffer.from('m'), port: 8000 }));
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 1 });
     expect(node.swim.members.get('b')!.facts.address).toEqual({ ip: '10.0.0.3', port: 8000 });
-    expect(node.story('b')).toEqual(['joined', 'failed', 'joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'failed', 'joined']);
   });
 
   it('a left name moves at once; at its old address it needs a higher incarnation', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2, { incarnation: 5 }));
-    node.hear(dead('b', 5, 'b'));
-    node.hear(aliveOf('b', 2, { incarnation: 5 }));
+    node.receive(aliveOf('b', 2, { incarnation: 5 }));
+    node.receive(dead('b', 5, 'b'));
+    node.receive(aliveOf('b', 2, { incarnation: 5 }));
     expect(member(node, 'b')?.status).toBe('left');
-    node.hear(aliveOf('b', 3, { incarnation: 1 }));
+    node.receive(aliveOf('b', 3, { incarnation: 1 }));
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 1 });
-    expect(node.story('b')).toEqual(['joined', 'left', 'joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'left', 'joined']);
   });
 
   it('port 0 means our own port', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2, { port: 0 }));
+    node.receive(aliveOf('b', 2, { port: 0 }));
     expect(node.swim.members.get('b')!.facts).toMatchObject({ port: 7946, address: { port: 7946 } });
   });
 
   it('where we speak protocol 1, every port is ours', () => {
     const node = settled({ protocolVersion: 1 });
-    node.hear(aliveOf('b', 2, { port: 8000 }));
+    node.receive(aliveOf('b', 2, { port: 8000 }));
     expect(node.swim.members.get('b')!.facts.port).toBe(7946);
   });
 
   it('keeps nine bytes of versions', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2, { vsn: Uint8Array.of(...VSN, 1, 2, 3, 4) }));
+    node.receive(aliveOf('b', 2, { vsn: Uint8Array.of(...VSN, 1, 2, 3, 4) }));
     expect([...node.swim.members.get('b')!.facts.vsn]).toEqual([...VSN, 1, 2, 3]);
   });
 
@@ -222,17 +222,17 @@ describe('an alive message', () => {
     ],
   ])('with %s is dropped and counted', (_case, message, counter) => {
     const node = settled();
-    node.hear(message);
+    node.receive(message);
     expect(node.swim.counters.get(`drop:${counter}`)).toBe(1);
     expect(node.swim.members.size).toBe(2);
   });
 
   it('the delegate may refuse any of them, also at an equal address', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     node.admit = () => 'no';
-    node.hear(aliveOf('c', 3));
-    node.hear(aliveOf('b', 2, { incarnation: 7 }));
+    node.receive(aliveOf('c', 3));
+    node.receive(aliveOf('b', 2, { incarnation: 7 }));
     expect(node.swim.members.get('c')).toBeUndefined();
     expect(member(node, 'b')?.incarnation).toBe(1);
   });
@@ -240,8 +240,8 @@ describe('an alive message', () => {
   it('metadata that fits no datagram is kept and announced to nobody', () => {
     const node = settled();
     const random = Uint8Array.from({ length: 5000 }, (_, i) => (i * 7919) >> 3);
-    node.hear(aliveOf('b', 2, { meta: random }));
-    expect(node.story('b')).toEqual(['joined']);
+    node.receive(aliveOf('b', 2, { meta: random }));
+    expect(node.noticeTypes('b')).toEqual(['joined']);
     expect(queued(node)).toEqual([]);
     expect(node.swim.counters.get('drop:broadcast-too-large')).toBe(1);
   });
@@ -254,9 +254,9 @@ describe('an accusation', () => {
     ['a dead message about an older incarnation', dead('b', 1)],
   ])('is ignored: %s', (_case, message) => {
     const node = settled();
-    node.hear(aliveOf('b', 2, { incarnation: 2 }));
+    node.receive(aliveOf('b', 2, { incarnation: 2 }));
     queued(node);
-    node.hear(message);
+    node.receive(message);
     expect(member(node, 'b')?.status).toBe('alive');
     expect(queued(node)).toEqual([]);
   });
@@ -265,40 +265,40 @@ describe('an accusation', () => {
 describe('a suspect message', () => {
   it('valid: suspect without a notice, told on; in time dead, which replaces it in the queue', () => {
     const node = settled({ probeIntervalMs: 0 });
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     queued(node);
-    node.hear(suspect('b', 4));
+    node.receive(suspect('b', 4));
     expect(member(node, 'b')).toMatchObject({ status: 'suspect', incarnation: 4, since: node.now });
-    expect(node.story('b')).toEqual(['joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined']);
     // An interval of 0 leaves no time to object but for the last question.
     node.pass(499);
     expect(member(node, 'b')?.status).toBe('suspect');
-    node.said();
+    node.takeSent();
     node.pass(1);
     expect(member(node, 'b')?.status).toBe('dead');
-    expect(node.story('b')).toEqual(['joined', 'failed']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'failed']);
     expect(queued(node)).toEqual([DEAD]);
   });
 
   it('again by the same accuser: no new time, nothing told on', () => {
     const node = settled({ probeIntervalMs: 100_000 });
-    node.hear(aliveOf('b', 2));
-    node.hear(suspect('b', 1, 'c'));
+    node.receive(aliveOf('b', 2));
+    node.receive(suspect('b', 1, 'c'));
     const { since } = member(node, 'b')!;
     expect(queued(node)).toEqual([SUSPECT]);
-    node.hear(suspect('b', 1, 'c'));
+    node.receive(suspect('b', 1, 'c'));
     expect(member(node, 'b')?.since).toBe(since);
     expect(queued(node)).toEqual([]);
   });
 
   it('by another accuser shortens the time and is told on with its name; the incarnation stays', () => {
-    const node = settled({ ...NO_INQUESTS, probeIntervalMs: 1000 });
+    const node = settled({ ...NO_FAST_FAILURE, probeIntervalMs: 1000 });
     node.meet('b', 'c', 'd', 'e');
     queued(node);
-    node.hear(suspect('b', 1, 'c'));
+    node.receive(suspect('b', 1, 'c'));
     const start = node.now;
     queued(node);
-    node.hear(suspect('b', 9, 'd'));
+    node.receive(suspect('b', 9, 'd'));
     node.pass(100);
     const told = gossiped(node).filter(({ message }) => message[0] === SUSPECT);
     expect(told.map(({ message }) => decodeSuspect(message.subarray(1)))).toEqual([
@@ -313,7 +313,7 @@ describe('a suspect message', () => {
 
   it('about us: alive goes out once, one point of health', () => {
     const node = settled();
-    node.hear(suspect('a', 1));
+    node.receive(suspect('a', 1));
     expect(node.swim.self).toMatchObject({ status: 'alive', incarnation: 2 });
     expect(node.swim.healthScore).toBe(1);
     expect(queued(node)).toEqual([ALIVE]);
@@ -321,11 +321,11 @@ describe('a suspect message', () => {
 
   it('about us that we have refuted is answered to whoever repeats it', () => {
     const node = settled();
-    node.hear(suspect('a', node.swim.self.incarnation));
+    node.receive(suspect('a', node.swim.self.incarnation));
     const { incarnation } = node.swim.self;
-    node.said();
-    node.hear(suspect('a', incarnation - 1));
-    const [answer] = node.said();
+    node.takeSent();
+    node.receive(suspect('a', incarnation - 1));
+    const [answer] = node.takeSent();
     expect(answer?.to).toEqual(THERE);
     expect(decodeAlive(answer!.message.subarray(1))).toMatchObject({ node: 'a', incarnation });
     expect(node.swim.healthScore).toBe(1);
@@ -335,10 +335,12 @@ describe('a suspect message', () => {
     const node = settled();
     const names = ['p', 'q', 'r', 's'];
     const refutation = { incarnation: 2, meta: new Uint8Array(500) };
-    for (const [i, name] of names.entries()) node.hear(aliveOf(name, 20 + i, refutation));
-    node.said();
-    node.hear(encodeCompound(names.map((name) => suspect(name, 1))));
-    const answers = node.said().map(({ to, message }) => [to, decodeAlive(message.subarray(1)).incarnation]);
+    for (const [i, name] of names.entries()) node.receive(aliveOf(name, 20 + i, refutation));
+    node.takeSent();
+    node.receive(encodeCompound(names.map((name) => suspect(name, 1))));
+    const answers = node
+      .takeSent()
+      .map(({ to, message }) => [to, decodeAlive(message.subarray(1)).incarnation]);
     expect(answers).toEqual(Array(2).fill([THERE, 2]));
     expect(node.swim.members.counts.suspect).toBe(0);
   });
@@ -346,50 +348,50 @@ describe('a suspect message', () => {
   it('about members that are dead here is confirmed once to each sender, in one datagram', () => {
     const node = settled();
     node.meet('b', 'c', 'e');
-    node.hear(aliveOf('d', 9, { vsn: Uint8Array.of(1, 5, 1, 2, 5, 5) }));
-    for (const name of ['b', 'c']) node.hear(dead(name, 1, 'e'));
-    node.said();
-    node.hear(encodeCompound([suspect('b', 1, 'd'), suspect('c', 1, 'd'), suspect('b', 1, 'd')]));
-    const answers = node.said().filter(({ to }) => to.port === THERE.port && to.ip === THERE.ip);
+    node.receive(aliveOf('d', 9, { vsn: Uint8Array.of(1, 5, 1, 2, 5, 5) }));
+    for (const name of ['b', 'c']) node.receive(dead(name, 1, 'e'));
+    node.takeSent();
+    node.receive(encodeCompound([suspect('b', 1, 'd'), suspect('c', 1, 'd'), suspect('b', 1, 'd')]));
+    const answers = node.takeSent().filter(({ to }) => to.port === THERE.port && to.ip === THERE.ip);
     expect(answers.map(({ message }) => decodeSuspect(message.subarray(1)))).toEqual([
       { node: 'b', incarnation: 1, from: 'a' },
       { node: 'c', incarnation: 1, from: 'a' },
     ]);
     // Where it is dead by now, our answer accuses it, and the accuser would confirm that in turn.
-    node.hear(suspect('b', 1, 'd'));
-    expect(node.said()).toEqual([]);
+    node.receive(suspect('b', 1, 'd'));
+    expect(node.takeSent()).toEqual([]);
     // Who only passes the same accusation on needs it as much.
-    node.hear(suspect('b', 1, 'd'), { ip: '10.0.0.4', port: 7946 });
-    expect(node.said()).toHaveLength(1);
+    node.receive(suspect('b', 1, 'd'), { ip: '10.0.0.4', port: 7946 });
+    expect(node.takeSent()).toHaveLength(1);
   });
 });
 
 describe('a dead message', () => {
   it('valid: dead, one notice, told on; a second one does nothing', () => {
     const node = settled();
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2));
     queued(node);
-    node.hear(dead('b', 3));
-    node.hear(dead('b', 4, 'b'));
+    node.receive(dead('b', 3));
+    node.receive(dead('b', 4, 'b'));
     expect(queued(node)).toEqual([DEAD]);
-    node.hear(aliveOf('b', 2, { incarnation: 3 }));
+    node.receive(aliveOf('b', 2, { incarnation: 3 }));
     expect(member(node, 'b')).toMatchObject({ status: 'dead', incarnation: 3 });
-    expect(node.story('b')).toEqual(['joined', 'failed']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'failed']);
   });
 
   it('ends a suspicion: no second death when its time would have been over', () => {
     const node = settled({ probeIntervalMs: 1000 });
-    node.hear(aliveOf('b', 2));
-    node.hear(suspect('b', 1));
-    node.hear(dead('b', 1, 'b'));
+    node.receive(aliveOf('b', 2));
+    node.receive(suspect('b', 1));
+    node.receive(dead('b', 1, 'b'));
     node.pass(20_000);
     expect(member(node, 'b')?.status).toBe('left');
-    expect(node.story('b')).toEqual(['joined', 'left']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'left']);
   });
 
   it('about us while we do not leave: alive goes out once, one point of health', () => {
     const node = settled();
-    node.hear(dead('a', 6));
+    node.receive(dead('a', 6));
     expect(node.swim.self).toMatchObject({ status: 'alive', incarnation: 7 });
     expect(node.swim.healthScore).toBe(1);
     expect(queued(node)).toEqual([ALIVE]);
@@ -400,11 +402,11 @@ describe('leaving', () => {
   it('keeps the incarnation, ignores what is said of us from then on, and answers as left', () => {
     const node = settled();
     node.swim.leave(node.now, 1, 5000);
-    node.hear(suspect('a', 9));
-    node.hear(dead('a', 9));
-    node.hear(aliveOf('a', 1, { incarnation: 9 }));
+    node.receive(suspect('a', 9));
+    node.receive(dead('a', 9));
+    node.receive(aliveOf('a', 1, { incarnation: 9 }));
     expect(node.swim.self).toMatchObject({ status: 'left', incarnation: 1 });
-    expect(node.story('a')).toEqual(['joined', 'left']);
+    expect(node.noticeTypes('a')).toEqual(['joined', 'left']);
     expect(queued(node)).toEqual([DEAD]);
     expect(node.outcomes.get(1)).toEqual({ type: 'sent' });
   });
@@ -444,7 +446,7 @@ describe('a push/pull', () => {
   it('is merged entry by entry: alive over suspect, suspect, dead as suspect, new', () => {
     const node = settled({ probeIntervalMs: 1000 });
     node.meet('b', 'c', 'd');
-    node.hear(suspect('b', 1));
+    node.receive(suspect('b', 1));
     const before = node.notices.length;
     exchange(node, [entry('b', 2, 0, 2), entry('c', 3, 1, 1), entry('d', 4, 2, 1), entry('e', 5, 0, 2)]);
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 2 });
@@ -489,7 +491,7 @@ describe('a push/pull', () => {
   it('that we are back leaves at once, before whatever we do next, among however many known members', () => {
     const node = loneSwim({ ...STILL, gossipIntervalMs: 1e9 });
     exchange(node, [entry('a', 1, 3, 5), entry('b', 2, 0, 1), entry('c', 3, 0, 1)], true);
-    const told = node.said().filter(({ message }) => message[0] === MessageType.alive);
+    const told = node.takeSent().filter(({ message }) => message[0] === MessageType.alive);
     expect(told.map(({ message }) => decodeAlive(message.subarray(1)).node)).toContain('a');
     expect(told.map(({ message }) => decodeAlive(message.subarray(1)).node)).not.toContain('b');
   });
@@ -526,10 +528,10 @@ describe('a push/pull', () => {
 
 it('members beyond the limit are refused and counted; known ones still change', () => {
   const node = settled({ membersLimit: 4 });
-  for (const [host, name] of ['b', 'c', 'd'].entries()) node.hear(aliveOf(name, host + 2));
+  for (const [host, name] of ['b', 'c', 'd'].entries()) node.receive(aliveOf(name, host + 2));
   expect([node.swim.members.size, node.swim.members.get('d')]).toEqual([4, undefined]);
   expect(node.swim.counters.get('drop:alive-too-many')).toBe(1);
-  node.hear(aliveOf('b', 2, { incarnation: 5 }));
+  node.receive(aliveOf('b', 2, { incarnation: 5 }));
   expect(node.swim.members.get('b')?.incarnation).toBe(5);
 });
 
@@ -539,8 +541,8 @@ describe('allowed address ranges', () => {
 
   it('a datagram from outside, or about an address outside, teaches nothing', () => {
     const node = settled(inside);
-    node.hear(aliveOf('b', 2), OUTSIDE);
-    node.hear(aliveOf('c', 3, { addr: Uint8Array.of(10, 1, 0, 3) }));
+    node.receive(aliveOf('b', 2), OUTSIDE);
+    node.receive(aliveOf('c', 3, { addr: Uint8Array.of(10, 1, 0, 3) }));
     expect(node.swim.members.size).toBe(2);
     expect(node.swim.counters.get('drop:alive-outside-cidr')).toBe(2);
   });
@@ -568,8 +570,8 @@ describe('allowed address ranges', () => {
       cidrsAllowed: [{ addr: Uint8Array.of(192, 168, 0, 0), bits: 16 }],
     });
     expect(node.swim.members.size).toBe(0);
-    node.hear(suspect('a', 1));
-    node.hear(dead('a', 1));
+    node.receive(suspect('a', 1));
+    node.receive(dead('a', 1));
     node.pass(60_000);
     node.swim.leave(node.now, 1, 5000);
     expect(node.outcomes.get(1)).toEqual({ type: 'sent' });
@@ -578,24 +580,26 @@ describe('allowed address ranges', () => {
 
 /** The pings to a member since the last call, and what was said with them. */
 function asked(node: LoneSwim, host: number): { seqNo: number; with: number[] } | undefined {
-  const messages = node.said().flatMap(({ to, message }) => (to.ip === `10.0.0.${host}` ? [message] : []));
+  const messages = node
+    .takeSent()
+    .flatMap(({ to, message }) => (to.ip === `10.0.0.${host}` ? [message] : []));
   const ping = messages.find(([type]) => type === MessageType.ping);
   if (ping === undefined) return undefined;
   return { seqNo: decodePing(ping.subarray(1)).seqNo, with: messages.map(([type]) => type ?? -1) };
 }
 
 describe('whoever is accused is asked', () => {
-  const answer = (node: LoneSwim, seqNo: number): void => node.hear(encodeAck({ seqNo, payload: null }));
+  const answer = (node: LoneSwim, seqNo: number): void => node.receive(encodeAck({ seqNo, payload: null }));
 
   it('at the end of a suspicion, within its time; an answer gives it another one', () => {
     const node = settled({ probeIntervalMs: 1000 });
     node.meet('b', 'c', 'd', 'e');
-    node.hear(suspect('b', 1, 'c'));
-    node.hear(suspect('b', 1, 'd'));
-    node.hear(suspect('b', 1, 'e'));
+    node.receive(suspect('b', 1, 'c'));
+    node.receive(suspect('b', 1, 'd'));
+    node.receive(suspect('b', 1, 'e'));
     // LAN, six members: four seconds after two confirmations.
     node.pass(3_499);
-    node.said();
+    node.takeSent();
     node.pass(1);
     const question = asked(node, 2);
     expect(question?.with).toContain(SUSPECT);
@@ -603,17 +607,17 @@ describe('whoever is accused is asked', () => {
     node.pass(3_999);
     expect(member(node, 'b')?.status).toBe('suspect');
     node.pass(1);
-    expect(node.story('b')).toEqual(['joined', 'failed']);
+    expect(node.noticeTypes('b')).toEqual(['joined', 'failed']);
   });
 
   it.each([
-    ['suspected', (node: LoneSwim) => node.hear(suspect('c', 1, 'd'))],
-    ['dead', (node: LoneSwim) => node.hear(dead('c', 1, 'd'))],
+    ['suspected', (node: LoneSwim) => node.receive(suspect('c', 1, 'd'))],
+    ['dead', (node: LoneSwim) => node.receive(dead('c', 1, 'd'))],
     [
       'back from the dead',
       (node: LoneSwim) => {
-        node.hear(dead('c', 1, 'd'));
-        node.hear(aliveOf('c', 3, { incarnation: 2 }));
+        node.receive(dead('c', 1, 'd'));
+        node.receive(aliveOf('c', 3, { incarnation: 2 }));
       },
     ],
   ])('when its accuser is %s: only silence makes it dead, and then nobody else asks', (_case, act) => {
@@ -623,16 +627,16 @@ describe('whoever is accused is asked', () => {
       queued(node);
       act(node);
       queued(node);
-      node.hear(dead('b', 1, 'c'));
+      node.receive(dead('b', 1, 'c'));
       expect(member(node, 'b')?.status).toBe('alive');
       const question = asked(node, 2);
       expect(question?.with).toContain(SUSPECT);
       if (answers) answer(node, question!.seqNo);
       node.pass(500);
       expect(member(node, 'b')?.status).toBe(answers ? 'alive' : 'dead');
-      const told = node.said().flatMap(({ message }) => (message[0] === DEAD ? [message] : []));
+      const told = node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : []));
       node.pass(500);
-      told.push(...node.said().flatMap(({ message }) => (message[0] === DEAD ? [message] : [])));
+      told.push(...node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : [])));
       const accusers = told.map((message) => decodeDead(message.subarray(1)).from);
       expect(new Set(accusers)).toEqual(new Set(answers ? [] : ['a']));
     }
@@ -642,7 +646,7 @@ describe('whoever is accused is asked', () => {
     const node = settled();
     node.meet('b', 'c', 'd');
     queued(node);
-    node.hear(dead('b', 1, 'c'));
+    node.receive(dead('b', 1, 'c'));
     expect(member(node, 'b')?.status).toBe('dead');
     expect(queued(node)).toEqual([DEAD]);
   });
@@ -652,11 +656,11 @@ describe('whoever is accused is asked', () => {
     const names = [...'bcdefghijk'];
     node.meet(...names);
     queued(node);
-    for (const name of names) node.hear(dead(name, 1, 'x'));
+    for (const name of names) node.receive(dead(name, 1, 'x'));
     queued(node);
-    node.hear(aliveOf('b', 2, { incarnation: 2 }));
+    node.receive(aliveOf('b', 2, { incarnation: 2 }));
     const pinged = new Set(
-      node.said().flatMap(({ to, message }) => (message[0] === MessageType.ping ? [to.ip] : [])),
+      node.takeSent().flatMap(({ to, message }) => (message[0] === MessageType.ping ? [to.ip] : [])),
     );
     expect(pinged).toEqual(new Set(names.slice(1).map((_, at) => `10.0.0.${at + 3}`)));
   });
@@ -669,11 +673,11 @@ describe('a death', () => {
     node.meet(...names);
     queued(node);
     for (const name of names.slice(0, 7)) {
-      node.hear(dead(name, 1, 'x'));
+      node.receive(dead(name, 1, 'x'));
       expect(queued(node)).toContain(DEAD);
     }
     while (queued(node).length > 0);
-    node.hear(dead('i', 1, 'x'));
+    node.receive(dead('i', 1, 'x'));
     expect(member(node, 'i')?.status).toBe('dead');
     expect(new Set(queued(node))).toEqual(new Set([SUSPECT]));
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { placesOf, RINGS, Rings } from '../../../../src/swim/members/rings.ts';
+import { positionsOf, RINGS, Rings } from '../../../../src/swim/members/rings.ts';
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `node-${i + 1}`);
 
@@ -27,14 +27,14 @@ function reached(
 
 describe('rings of live members', () => {
   it('stand where other implementations put them', () => {
-    expect(placesOf('node-1')).toMatchInlineSnapshot(`
+    expect(positionsOf('node-1')).toMatchInlineSnapshot(`
       [
         2552278650,
         2325985415,
         348945110,
       ]
     `);
-    expect(placesOf('')).toMatchInlineSnapshot(`
+    expect(positionsOf('')).toMatchInlineSnapshot(`
       [
         739453742,
         338406729,
@@ -48,7 +48,7 @@ describe('rings of live members', () => {
     (count) => {
       const live = names(count);
       for (let ring = 0; ring < RINGS; ring += 1) {
-        const order = live.toSorted((a, b) => (placesOf(a)[ring] ?? 0) - (placesOf(b)[ring] ?? 0));
+        const order = live.toSorted((a, b) => (positionsOf(a)[ring] ?? 0) - (positionsOf(b)[ring] ?? 0));
         const rings = ringsOf(new Set(live));
         for (const [at, name] of order.entries()) {
           expect(rings.get(name)?.successors).toContain(order[(at + 1) % count]);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/random.ts';
 import type { SwimStatus } from '../../../../src/swim/delegate.ts';
-import { judgeAlive } from '../../../../src/swim/members/judge.ts';
-import { BURIED_LIMIT, MemberTable } from '../../../../src/swim/members/table.ts';
+import { evaluateAlive } from '../../../../src/swim/members/judge.ts';
+import { MAX_TOMBSTONES, MemberTable } from '../../../../src/swim/members/table.ts';
 
 function table(names: Readonly<Record<string, SwimStatus>>, seed = 1): MemberTable {
   const members = new MemberTable(seededRandom(seed));
@@ -51,13 +51,13 @@ describe('MemberTable', () => {
       const judge = { name: 'me', leaving: false, reclaimMs: 0 };
       for (const incarnation of [1, 3, 4]) {
         const lives = status === 'alive' || status === 'suspect';
-        expect(members.hasHeard(facts, incarnation)).toBe(lives && incarnation <= 3);
-        if (!members.hasHeard(facts, incarnation)) continue;
-        const verdict = judgeAlive({ facts, incarnation, bootstrap: false }, x, judge, 0);
+        expect(members.hasFacts(facts, incarnation)).toBe(lives && incarnation <= 3);
+        if (!members.hasFacts(facts, incarnation)) continue;
+        const verdict = evaluateAlive({ facts, incarnation, bootstrap: false }, x, judge, 0);
         expect(verdict).toEqual({ type: 'ignore', why: 'stale' });
       }
-      expect(members.hasHeard({ ...facts }, 1)).toBe(false);
-      expect(members.hasHeard({ ...facts, name: 'y' }, 1)).toBe(false);
+      expect(members.hasFacts({ ...facts }, 1)).toBe(false);
+      expect(members.hasFacts({ ...facts, name: 'y' }, 1)).toBe(false);
     },
   );
 
@@ -133,8 +133,8 @@ describe('a buried member', () => {
   it('is kept as left, with the highest incarnation known, for its own time and no longer', () => {
     const members = table({ me: 'alive', a: 'dead' });
     members.get('a')!.incarnation = 7;
-    members.bury(0, facts('a'), 5, 60_000);
-    members.bury(0, facts('unknown'), 3, 60_000);
+    members.addTombstone(0, facts('a'), 5, 60_000);
+    members.addTombstone(0, facts('unknown'), 3, 60_000);
     cycle(members, 60_000);
     expect(members.get('a')).toMatchObject({ status: 'left', incarnation: 7 });
     expect(members.get('unknown')).toMatchObject({ status: 'left', incarnation: 3 });
@@ -144,24 +144,24 @@ describe('a buried member', () => {
 
   it('was not alive: a live one stays as it is', () => {
     const members = table({ me: 'alive', a: 'suspect' });
-    members.bury(0, facts('a'), 9, 60_000);
+    members.addTombstone(0, facts('a'), 9, 60_000);
     expect(members.get('a')).toMatchObject({ status: 'suspect', incarnation: 0 });
   });
 
   it('that came back is forgotten like any other when it dies again', () => {
     const members = table({ me: 'alive', a: 'dead' });
-    members.bury(0, facts('a'), 1, 60_000);
+    members.addTombstone(0, facts('a'), 1, 60_000);
     members.setStatus(members.get('a')!, 'alive', 10);
     members.setStatus(members.get('a')!, 'dead', 20);
     cycle(members, 2_000);
     expect(members.get('a')).toBeUndefined();
   });
 
-  it(`is one of at most ${BURIED_LIMIT}: the first one buried gives way`, () => {
+  it(`is one of at most ${MAX_TOMBSTONES}: the first one buried gives way`, () => {
     const members = table({ me: 'alive' });
-    for (let i = 0; i <= BURIED_LIMIT; i += 1) members.bury(0, facts(`n${i}`), 1, 60_000);
+    for (let i = 0; i <= MAX_TOMBSTONES; i += 1) members.addTombstone(0, facts(`n${i}`), 1, 60_000);
     cycle(members, 2_000);
-    expect(members.size).toBe(1 + BURIED_LIMIT);
+    expect(members.size).toBe(1 + MAX_TOMBSTONES);
     expect(members.get('n0')).toBeUndefined();
   });
 });

@@ -31,16 +31,16 @@ function suspectedFor({ others, relay, connection }: Setting): Millis | undefine
     const { status } = node.swim.members.get('b') ?? {};
     if (status === 'dead') return node.now - suspectedAt;
     if (status === 'suspect' && Number.isNaN(suspectedAt)) suspectedAt = node.now;
-    for (const { to, message } of node.said()) {
+    for (const { to, message } of node.takeSent()) {
       const body = message.subarray(1);
       if (message[0] === MessageType.ping && to.ip !== B)
-        node.hear(encodeAck({ seqNo: decodePing(body).seqNo, payload: null }));
+        node.receive(encodeAck({ seqNo: decodePing(body).seqNo, payload: null }));
       if (message[0] !== MessageType.indirectPing) continue;
       const { seqNo } = decodeIndirectPing(body);
       const answer = relay(asked);
       // The prober's own relays never reach b, so that there is a suspicion at all.
-      if (answer === 'nack' || Number.isNaN(suspectedAt)) node.hear(encodeNack({ seqNo }));
-      else if (answer === 'ack') node.hear(encodeAck({ seqNo, payload: null }));
+      if (answer === 'nack' || Number.isNaN(suspectedAt)) node.receive(encodeNack({ seqNo }));
+      else if (answer === 'ack') node.receive(encodeAck({ seqNo, payload: null }));
       asked += 1;
     }
     for (const { id, to } of node.streams.values()) {

@@ -9,23 +9,23 @@ import {
   type MessageType as Kind,
   MessageType,
 } from '../../../../src/swim/messages/messages.ts';
-import { type LoneSwim, loneSwim, NO_INQUESTS, STILL } from '../../../support/machines/lone-swim.ts';
+import { type LoneSwim, loneSwim, NO_FAST_FAILURE, STILL } from '../../../support/machines/lone-swim.ts';
 
-const PROBING = { ...STILL, ...NO_INQUESTS, probeIntervalMs: 1000, probeTimeoutMs: 200 };
+const PROBING = { ...STILL, ...NO_FAST_FAILURE, probeIntervalMs: 1000, probeTimeoutMs: 200 };
 const ALL = SWIM_DEFAULTS.lifeguard;
 
 /** A machine of which the named parts of Lifeguard are off, with five peers. */
 function without(parts: Partial<LifeguardParts>): LoneSwim {
   const node = loneSwim({ ...PROBING, lifeguard: { ...ALL, ...parts } });
   node.meet('b', 'c', 'd', 'e', 'f');
-  node.said();
+  node.takeSent();
   return node;
 }
 
 const suspectB = (from: string): Uint8Array => encodeSuspect({ incarnation: 1, node: 'b', from });
 const statusOfB = (node: LoneSwim): string | undefined => node.swim.members.get('b')?.status;
 const sentOf = (node: LoneSwim, type: (typeof Kind)[keyof typeof Kind]): Uint8Array[] =>
-  node.said().flatMap(({ message }) => (message[0] === type ? [message.subarray(1)] : []));
+  node.takeSent().flatMap(({ message }) => (message[0] === type ? [message.subarray(1)] : []));
 
 describe('local health', () => {
   it('is scored unless taken away: unanswered probes leave it at 0 then', () => {
@@ -49,7 +49,7 @@ describe('dynamic suspicion', () => {
   it('taken away, a lone suspicion ends after the shortest timeout', () => {
     const [whole, plain] = [without({}), without({ dynamicSuspicion: false })];
     for (const node of [whole, plain]) {
-      node.hear(suspectB('c'));
+      node.receive(suspectB('c'));
       node.pass(3_990);
       expect(statusOfB(node)).toBe('suspect');
       node.pass(20);
@@ -62,9 +62,9 @@ describe('dynamic suspicion', () => {
       const lifeguard = { ...ALL, dynamicSuspicion };
       const node = loneSwim({ ...PROBING, gossipIntervalMs: 100, lifeguard });
       node.meet('b', 'c', 'd', 'e', 'f');
-      node.hear(suspectB('c'));
+      node.receive(suspectB('c'));
       node.pass(10);
-      node.hear(suspectB('d'));
+      node.receive(suspectB('d'));
       node.pass(900);
       return sentOf(node, MessageType.suspect).filter((body) => decodeSuspect(body).from === 'd').length;
     });
@@ -77,14 +77,14 @@ describe('the buddy system', () => {
   /** Suspicions of b, in our own name, among what goes to b while every ping is answered. */
   function toldToB(buddySystem: boolean): number {
     const node = without({ buddySystem });
-    node.hear(suspectB('c'));
+    node.receive(suspectB('c'));
     let told = 0;
     for (let passed = 0; passed < 8_000; passed += 100) {
       node.pass(100);
-      for (const { to, message } of node.said()) {
+      for (const { to, message } of node.takeSent()) {
         const body = message.subarray(1);
         if (message[0] === MessageType.ping) {
-          node.hear(encodeAck({ seqNo: decodePing(body).seqNo, payload: null }));
+          node.receive(encodeAck({ seqNo: decodePing(body).seqNo, payload: null }));
         }
         if (message[0] !== MessageType.suspect || to.ip !== '10.0.0.2') continue;
         if (decodeSuspect(body).from === 'a') told += 1;

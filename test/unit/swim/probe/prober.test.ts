@@ -12,13 +12,13 @@ import {
   HERE,
   type LoneSwim,
   loneSwim,
-  NO_INQUESTS,
+  NO_FAST_FAILURE,
   partsOf,
   STILL,
 } from '../../../support/machines/lone-swim.ts';
 
 /** Probing once a second, nothing else by itself. */
-const PROBING = { ...STILL, ...NO_INQUESTS, probeIntervalMs: 1000, probeTimeoutMs: 200 };
+const PROBING = { ...STILL, ...NO_FAST_FAILURE, probeIntervalMs: 1000, probeTimeoutMs: 200 };
 const B = { ip: '10.0.0.2', port: 7946 };
 const NO_PAYLOAD = null;
 
@@ -28,7 +28,7 @@ const ack = (seqNo: number, payload: Uint8Array | null = NO_PAYLOAD): Uint8Array
 /** Lets time pass until something of this type goes out; returns those messages. */
 function until(node: LoneSwim, type: number, limitMs = 5000): { ip: string; body: Uint8Array }[] {
   for (let waited = 0; waited <= limitMs; waited += 5) {
-    const found = node.said().filter(({ message }) => message[0] === type);
+    const found = node.takeSent().filter(({ message }) => message[0] === type);
     if (found.length > 0) return found.map(({ to, message }) => ({ ip: to.ip, body: message.subarray(1) }));
     node.pass(5);
   }
@@ -49,7 +49,7 @@ function pingTimes(node: LoneSwim, ms: number, answer: (seq: number) => void = (
   const times: number[] = [];
   for (let waited = 0; waited < ms; waited += 10) {
     node.pass(10);
-    for (const { message } of node.said()) {
+    for (const { message } of node.takeSent()) {
       if (message[0] !== MessageType.ping) continue;
       times.push(node.now);
       answer(decodePing(message.subarray(1)).seqNo);
@@ -62,7 +62,7 @@ describe('a direct ping', () => {
   it('names the target and says where the ack goes; the first number is 1, the second 2', () => {
     const { node, seq } = pinging();
     expect(seq).toBe(1);
-    node.hear(ack(1));
+    node.receive(ack(1));
     const [second] = until(node, MessageType.ping);
     const { sourceAddr, ...rest } = decodePing(second!.body);
     expect(rest).toEqual({ seqNo: 2, node: 'b', sourcePort: HERE.port, sourceNode: 'a' });
@@ -73,7 +73,7 @@ describe('a direct ping', () => {
   it('acked in time gives the delegate the round trip and the payload', () => {
     const { node, seq } = pinging();
     node.pass(30);
-    node.hear(ack(seq, Buffer.from('where I am')), B);
+    node.receive(ack(seq, Buffer.from('where I am')), B);
     const [rtt] = node.notices.filter((n) => n.type === 'rtt');
     expect(rtt).toMatchObject({ type: 'rtt', member: { facts: { name: 'b' } } });
     expect(rtt!.type === 'rtt' && rtt!.rttMs).toBeGreaterThanOrEqual(30);
@@ -84,7 +84,7 @@ describe('a direct ping', () => {
   it('acked late, after others were asked, succeeds without a round trip', () => {
     const { node, seq } = pinging();
     node.pass(300);
-    node.hear(ack(seq), B);
+    node.receive(ack(seq), B);
     node.pass(5000);
     expect(node.notices.filter((n) => n.type === 'rtt')).toEqual([]);
     expect(node.swim.counters.get('probe:succeeded')).toBe(1);
@@ -92,10 +92,10 @@ describe('a direct ping', () => {
 
   it('is not answered by an unknown number, nor twice', () => {
     const { node, seq } = pinging();
-    node.hear(ack(seq + 1));
+    node.receive(ack(seq + 1));
     expect(node.swim.counters.get('probe:succeeded') ?? 0).toBe(0);
-    node.hear(ack(seq));
-    node.hear(ack(seq));
+    node.receive(ack(seq));
+    node.receive(ack(seq));
     expect(node.swim.counters.get('ack-unmatched')).toBe(2);
     expect(node.swim.counters.get('probe:succeeded')).toBe(1);
   });
@@ -106,12 +106,12 @@ describe('a direct ping', () => {
     expect(until(node, MessageType.indirectPing, 1500)).toEqual([]);
     const found = (): boolean => node.swim.members.get('b')?.status === 'suspect';
     while (!found()) node.pass(10);
-    node.said();
+    node.takeSent();
     const before = node.sent.length;
     while (node.sent.length === before) node.pass(10);
     const [datagram] = node.sent.slice(before);
     expect(partsOf(datagram!.bytes.subarray(5))).toBe(2);
-    const [ping, suspect] = node.said().map(({ message }) => message);
+    const [ping, suspect] = node.takeSent().map(({ message }) => message);
     expect(ping![0]).toBe(MessageType.ping);
     expect(suspect![0]).toBe(MessageType.suspect);
     expect(decodeSuspect(suspect!.subarray(1))).toEqual({ node: 'b', incarnation: 1, from: 'a' });
@@ -151,9 +151,9 @@ describe('the indirect phase', () => {
     node.meet('b', 'c');
     const { target } = indirect(node);
     while (node.swim.members.get(target.node)!.status !== 'suspect') node.pass(10);
-    node.said();
+    node.takeSent();
     node.pass(3000);
-    const asked = node.said().filter(({ message }) => message[0] === MessageType.indirectPing);
+    const asked = node.takeSent().filter(({ message }) => message[0] === MessageType.indirectPing);
     expect(asked.every(({ to }) => to.ip !== node.swim.members.get(target.node)!.facts.address.ip)).toBe(
       true,
     );
@@ -162,8 +162,8 @@ describe('the indirect phase', () => {
   it('wants no nack from a relay too old to send one', () => {
     const node = loneSwim(PROBING);
     const old = Uint8Array.of(1, 3, 2, 2, 5, 5);
-    node.hear(aliveOf('b', 2, { vsn: old }));
-    node.hear(aliveOf('c', 3, { vsn: old }));
+    node.receive(aliveOf('b', 2, { vsn: old }));
+    node.receive(aliveOf('c', 3, { vsn: old }));
     const { requests } = indirect(node);
     expect(requests).toMatchObject([{ nack: false }]);
   });
@@ -172,7 +172,7 @@ describe('the indirect phase', () => {
     const node = loneSwim(PROBING);
     node.meet('b', 'c');
     const { target, requests } = indirect(node);
-    node.hear(ack(target.seqNo), { ip: requests[0]!.ip, port: 7946 });
+    node.receive(ack(target.seqNo), { ip: requests[0]!.ip, port: 7946 });
     node.pass(700);
     expect(node.swim.members.get(target.node)!.status).toBe('alive');
     expect(node.swim.healthScore).toBe(0);
@@ -185,8 +185,8 @@ describe('the indirect phase', () => {
     const node = loneSwim(PROBING);
     node.meet('b', 'c');
     const { target } = indirect(node);
-    node.hear(encodeNack({ seqNo: target.seqNo }));
-    node.hear(ack(target.seqNo));
+    node.receive(encodeNack({ seqNo: target.seqNo }));
+    node.receive(ack(target.seqNo));
     node.pass(700);
     expect(node.swim.counters.get('probe:succeeded')).toBe(1);
     expect(node.swim.members.get(target.node)!.status).toBe('alive');
@@ -202,7 +202,7 @@ describe('the indirect phase', () => {
     const node = loneSwim(PROBING);
     node.meet('b', ...relays);
     const { target } = indirect(node);
-    for (const _ of nacks) node.hear(encodeNack({ seqNo: target.seqNo }));
+    for (const _ of nacks) node.receive(encodeNack({ seqNo: target.seqNo }));
     while (node.swim.members.get(target.node)!.status === 'alive') node.pass(10);
     expect(node.swim.healthScore).toBe(cost);
   });
@@ -210,8 +210,8 @@ describe('the indirect phase', () => {
   it('a failed probe whose only relay is too old for nacks costs one point', () => {
     const node = loneSwim(PROBING);
     const old = { vsn: Uint8Array.of(1, 3, 2, 2, 5, 5) };
-    node.hear(aliveOf('b', 2, old));
-    node.hear(aliveOf('c', 3, old));
+    node.receive(aliveOf('b', 2, old));
+    node.receive(aliveOf('c', 3, old));
     const { target } = indirect(node);
     while (node.swim.members.get(target.node)!.status === 'alive') node.pass(10);
     expect(node.swim.healthScore).toBe(1);
@@ -226,10 +226,10 @@ describe('the indirect phase', () => {
       const { node: name } = decodePing(ping!.body);
       const { address } = node.swim.members.get(name)!.facts;
       node.swim.undeliverable(node.now, { ...address, port: 1 }, why);
-      expect(node.said()).toEqual([]);
+      expect(node.takeSent()).toEqual([]);
       node.swim.undeliverable(node.now, address, why);
       node.swim.undeliverable(node.now, address, why);
-      const asked = node.said().filter(({ message }) => message[0] === MessageType.indirectPing);
+      const asked = node.takeSent().filter(({ message }) => message[0] === MessageType.indirectPing);
       expect(asked).toHaveLength(2);
     },
   );
@@ -238,10 +238,10 @@ describe('the indirect phase', () => {
     const node = loneSwim(PROBING);
     node.meet('b');
     while (node.swim.healthScore === 0) node.pass(10);
-    node.said();
+    node.takeSent();
     const [ping] = until(node, MessageType.ping);
     node.swim.undeliverable(node.now, B, 'unreachable');
-    node.hear(ack(decodePing(ping!.body).seqNo));
+    node.receive(ack(decodePing(ping!.body).seqNo));
     expect(node.swim.counters.get('probe:succeeded')).toBe(1);
     expect(node.swim.healthScore).toBe(1);
   });
@@ -272,7 +272,7 @@ describe('the ping over a stream', () => {
     ['understood by the target', {}, [1, 3, 2, 2, 5, 5], 1],
   ])('is tried only if it makes sense: %s', (_case, options, vsn, streams) => {
     const node = loneSwim({ ...PROBING, ...options });
-    node.hear(aliveOf('b', 2, { vsn: Uint8Array.from(vsn) }));
+    node.receive(aliveOf('b', 2, { vsn: Uint8Array.from(vsn) }));
     until(node, MessageType.ping);
     node.pass(900);
     expect(node.streams.size).toBe(streams);
@@ -309,7 +309,7 @@ describe('the ping over a stream', () => {
   it('is given up when the round ends, not after the stream timeout', () => {
     const { node, seq } = pinging();
     node.pass(300);
-    node.hear(ack(seq));
+    node.receive(ack(seq));
     expect(stream(node)!.closed).toBe(true);
   });
 });
@@ -318,7 +318,7 @@ describe('the schedule', () => {
   it('a lone peer is probed every one or two intervals', () => {
     const node = loneSwim(PROBING);
     node.meet('b');
-    const times = pingTimes(node, 60_000, (seq) => node.hear(ack(seq)));
+    const times = pingTimes(node, 60_000, (seq) => node.receive(ack(seq)));
     expect(times.length).toBeGreaterThanOrEqual(29);
     expect(times.length).toBeLessThanOrEqual(60);
     const gaps = times.slice(1).map((at, i) => at - times[i]!);
@@ -331,11 +331,11 @@ describe('the schedule', () => {
     const order: string[] = [];
     for (let i = 0; i < 60_000; i += 10) {
       node.pass(10);
-      for (const { message } of node.said()) {
+      for (const { message } of node.takeSent()) {
         if (message[0] !== MessageType.ping) continue;
         const { seqNo, node: name } = decodePing(message.subarray(1));
         order.push(name);
-        node.hear(ack(seqNo));
+        node.receive(ack(seqNo));
       }
     }
     // The first cycle began before anybody was met.
@@ -348,7 +348,7 @@ describe('the schedule', () => {
   it('our own bad health stretches the round, never the wait for the direct ack', () => {
     const { node } = pinging();
     while (node.swim.healthScore === 0) node.pass(10);
-    node.said();
+    node.takeSent();
     const [ping] = until(node, MessageType.ping);
     expect(ping).toBeDefined();
     const start = node.now;

@@ -5,7 +5,7 @@ import { aliveOf, type LoneSwim, loneSwim, STILL, VSN } from '../../../support/m
 /** The suspicions sent since the last call. */
 function reminders(node: LoneSwim) {
   return node
-    .said()
+    .takeSent()
     .filter(({ message }) => message[0] === MessageType.suspect)
     .map(({ to, message }) => ({ to: to.ip, ...decodeSuspect(message.subarray(1)) }));
 }
@@ -16,19 +16,19 @@ describe('a stale alive message', () => {
     ['has left', 'b'],
   ])('about a member that %s has it told what to refute, once for many copies', (_how, from) => {
     const node = loneSwim(STILL);
-    node.hear(aliveOf('b', 2, { incarnation: 7 }));
-    node.hear(encodeDead({ node: 'b', incarnation: 7, from }));
-    for (let copy = 0; copy < 5; copy += 1) node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('b', 2, { incarnation: 7 }));
+    node.receive(encodeDead({ node: 'b', incarnation: 7, from }));
+    for (let copy = 0; copy < 5; copy += 1) node.receive(aliveOf('b', 2));
     expect(reminders(node)).toEqual([{ to: '10.0.0.2', node: 'b', incarnation: 7, from: 'a' }]);
     node.pass(60_000);
-    expect(node.story('b')).toHaveLength(2);
+    expect(node.noticeTypes('b')).toHaveLength(2);
   });
 
   it('about a member that lives asks nobody', () => {
     const node = loneSwim(STILL);
-    node.hear(aliveOf('b', 2, { incarnation: 7 }));
-    node.hear(aliveOf('b', 2, { meta: Uint8Array.of(1) }));
-    expect(node.said()).toEqual([]);
+    node.receive(aliveOf('b', 2, { incarnation: 7 }));
+    node.receive(aliveOf('b', 2, { meta: Uint8Array.of(1) }));
+    expect(node.takeSent()).toEqual([]);
   });
 });
 
@@ -44,12 +44,12 @@ describe('the leave of an earlier life', () => {
     ['is of no concern where no agent of Serf could have kept it', 1, OURS, []],
   ])('%s', (_rule, incarnation, vsn, told) => {
     const node = loneSwim(STILL);
-    node.hear(aliveOf('c', 3, { vsn }));
-    node.hear(LEAVE);
-    node.hear(aliveOf('b', 2, { incarnation }));
+    node.receive(aliveOf('c', 3, { vsn }));
+    node.receive(LEAVE);
+    node.receive(aliveOf('b', 2, { incarnation }));
     expect(reminders(node)).toEqual(told);
     node.pass(60_000);
-    expect(node.story('b')).toEqual(['joined']);
+    expect(node.noticeTypes('b')).toEqual(['joined']);
   });
 
   it.each([
@@ -58,12 +58,12 @@ describe('the leave of an earlier life', () => {
     ['does not hide a new leave', 8, 500, ['joined', 'left']],
   ])('%s', (_rule, incarnation, afterMs, story) => {
     const node = loneSwim({ ...STILL, probeIntervalMs: 1_000 });
-    node.hear(aliveOf('c', 3));
-    node.hear(LEAVE);
-    node.hear(aliveOf('b', 2));
+    node.receive(aliveOf('c', 3));
+    node.receive(LEAVE);
+    node.receive(aliveOf('b', 2));
     node.pass(afterMs);
-    node.hear(encodeDead({ node: 'b', incarnation, from: 'b' }));
-    expect(node.story('b')).toEqual(story);
+    node.receive(encodeDead({ node: 'b', incarnation, from: 'b' }));
+    expect(node.noticeTypes('b')).toEqual(story);
   });
 
   it.each([
@@ -71,8 +71,8 @@ describe('the leave of an earlier life', () => {
     ['is not suspected where the member has that very incarnation', 7, []],
   ])('%s', (_rule, incarnation, told) => {
     const node = loneSwim(STILL);
-    node.hear(aliveOf('b', 2, { incarnation }));
-    node.hear(LEAVE);
+    node.receive(aliveOf('b', 2, { incarnation }));
+    node.receive(LEAVE);
     expect(reminders(node)).toEqual(told);
   });
 });
@@ -84,7 +84,7 @@ describe('sudden deaths', () => {
     const names = Array.from({ length: deaths + others }, (_, i) => `member-${i}`);
     node.meet('b', ...names);
     const dead = names.slice(0, deaths);
-    for (const name of dead) node.hear(encodeDead({ node: name, incarnation: 1, from: 'b' }));
+    for (const name of dead) node.receive(encodeDead({ node: name, incarnation: 1, from: 'b' }));
     return { node, dead };
   }
 
@@ -99,7 +99,7 @@ describe('sudden deaths', () => {
 
   it('leave out whoever is back', () => {
     const { node, dead } = withDeaths(4);
-    node.hear(aliveOf('member-0', 3, { incarnation: 2 }));
+    node.receive(aliveOf('member-0', 3, { incarnation: 2 }));
     node.pass(10_000);
     expect(new Set(reminders(node).map((claim) => claim.node))).toEqual(new Set(dead.slice(1)));
   });

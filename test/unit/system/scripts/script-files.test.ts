@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { foreignWriters, refuseForeignProgram } from '../../../../src/system/scripts/script-files.ts';
-import { commandMistake } from '../../../../src/system/scripts/script-mistakes.ts';
+import { diagnoseCommand } from '../../../../src/system/scripts/script-mistakes.ts';
 
 const STRANGER = 4711;
 const isRoot = process.getuid?.() === 0;
@@ -163,7 +163,7 @@ describe('a script', () => {
     const line = text.replace('LOOP', loop).replace('SCRIPT', script);
     const path = [script, loop, join(folder, 'bin')].join(':');
     expect(() => refuseForeignProgram(['/bin/sh', '-c', line.replace(/^(cat|ls|echo) /, '')])).not.toThrow();
-    expect(commandMistake(line, 127, { path })).toBeUndefined();
+    expect(diagnoseCommand(line, 127, { path })).toBeUndefined();
   });
 
   it('runs where the working directory has been removed', () => {
@@ -180,7 +180,7 @@ describe('a script', () => {
     const end = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);
     try {
       writeSync(end, 'for the script');
-      expect(commandMistake(`cat ${pipe}`, 127)).toBeUndefined();
+      expect(diagnoseCommand(`cat ${pipe}`, 127)).toBeUndefined();
       expect(readSync(end, Buffer.alloc(64))).toBe(14);
     } finally {
       closeSync(end);

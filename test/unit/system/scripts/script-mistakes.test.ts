@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { commandMistake, scriptMistake } from '../../../../src/system/scripts/script-mistakes.ts';
+import { diagnoseCommand, diagnoseScript } from '../../../../src/system/scripts/script-mistakes.ts';
 import { folderOfFile } from '../../../support/folder.ts';
 
 const folder = folderOfFile();
@@ -24,30 +24,30 @@ describe('a script that does not run', () => {
       "asks for the interpreter '/usr/bin/pythn', which does not exist",
     ],
   ])('for its %s is told so', (name, text, mode, mistake) => {
-    expect(scriptMistake(script(name.replaceAll(' ', '-'), text, mode))).toContain(mistake);
+    expect(diagnoseScript(script(name.replaceAll(' ', '-'), text, mode))).toContain(mistake);
   });
 
   it('is looked for where the system looks', () => {
     script('tool', 'x', 0o644);
-    expect(scriptMistake('tool', { path: `/nowhere:${folder}` })).toContain('not executable');
-    expect(scriptMistake('./tool', { directory: folder })).toContain('not executable');
-    expect(scriptMistake('tool', { path: '/nowhere' })).toBeUndefined();
+    expect(diagnoseScript('tool', { path: `/nowhere:${folder}` })).toContain('not executable');
+    expect(diagnoseScript('./tool', { directory: folder })).toContain('not executable');
+    expect(diagnoseScript('tool', { path: '/nowhere' })).toBeUndefined();
   });
 
   it('may be a directory, and one without a mistake has none', () => {
     mkdirSync(join(folder, 'd'));
-    expect(scriptMistake(join(folder, 'd'))).toContain('is a directory');
-    expect(scriptMistake(script('fine', '#!/bin/sh\n'))).toBeUndefined();
-    expect(scriptMistake(script('binary', '\x7fELF\0\r\n'))).toBeUndefined();
+    expect(diagnoseScript(join(folder, 'd'))).toContain('is a directory');
+    expect(diagnoseScript(script('fine', '#!/bin/sh\n'))).toBeUndefined();
+    expect(diagnoseScript(script('binary', '\x7fELF\0\r\n'))).toBeUndefined();
   });
 });
 
 describe('a command line that fails', () => {
   it('has the mistake of a file it names, as far as its exit code allows', () => {
     const [data, windows] = [script('data', 'x\n', 0o644), script('windows', 'exit 2\r\n', 0o644)];
-    expect(commandMistake(`A=1 ${data} -x`, 126)).toContain('not executable');
-    expect(commandMistake(`grep x ${data}`, 1)).toBeUndefined();
-    expect(commandMistake(`sh ${windows}`, 2)).toContain('CR LF');
-    expect(commandMistake(`sh ${windows}`, 0)).toBeUndefined();
+    expect(diagnoseCommand(`A=1 ${data} -x`, 126)).toContain('not executable');
+    expect(diagnoseCommand(`grep x ${data}`, 1)).toBeUndefined();
+    expect(diagnoseCommand(`sh ${windows}`, 2)).toContain('CR LF');
+    expect(diagnoseCommand(`sh ${windows}`, 0)).toBeUndefined();
   });
 });

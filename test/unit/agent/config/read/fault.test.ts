@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { excerpt, placeAt, placeText } from '../../../../../src/agent/config/read/fault.ts';
+import { excerpt, positionAt, positionText } from '../../../../../src/agent/config/read/fault.ts';
 
-const at = (text: string, needle: string) => placeAt('c.json', text, text.indexOf(needle));
+const at = (text: string, needle: string) => positionAt('c.json', text, text.indexOf(needle));
 
 describe('a place in a file', () => {
   it('counts lines and characters from 1 and covers one token', () => {
@@ -9,12 +9,12 @@ describe('a place in a file', () => {
     expect(at(text, '"größe"')).toEqual({ path: 'c.json', line: 2, column: 3, length: 7 });
     expect(at(text, 'x",')).toMatchObject({ line: 2, column: 15 });
     expect(at(text, 'truth')).toEqual({ path: 'c.json', line: 3, column: 8, length: 5 });
-    expect(placeText(at(text, '}'))).toBe('c.json:3:14');
+    expect(positionText(at(text, '}'))).toBe('c.json:3:14');
   });
 
   it('may be the end of a file, empty or not', () => {
-    expect(placeAt('c.json', '', 0)).toMatchObject({ line: 1, column: 1, length: 1 });
-    expect(placeAt('c.json', 'a\n', 2)).toMatchObject({ line: 2, column: 1, length: 1 });
+    expect(positionAt('c.json', '', 0)).toMatchObject({ line: 1, column: 1, length: 1 });
+    expect(positionAt('c.json', 'a\n', 2)).toMatchObject({ line: 2, column: 1, length: 1 });
   });
 });
 

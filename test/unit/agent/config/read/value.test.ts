@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { lineAt, parseJson } from '../../../../../src/agent/config/read/json.ts';
-import { decodeValue, type Mistake } from '../../../../../src/agent/config/read/value.ts';
+import { type DecodeError, decodeValue } from '../../../../../src/agent/config/read/value.ts';
 import type { Block, BlocksFacts } from '../../../../../src/agent/config/table/spec.ts';
 
 const FACTS = {
@@ -21,7 +21,7 @@ const FACTS = {
 } as const satisfies BlocksFacts;
 
 function decode(text: string) {
-  const mistakes: Mistake[] = [];
+  const mistakes: DecodeError[] = [];
   const value = decodeValue('things', { type: 'blocks', blocks: FACTS }, parseJson(text), mistakes);
   return { value: value as ReadonlyMap<string, Block> | undefined, mistakes };
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkDutyRoom, dutySpecs } from '../../../../../src/agent/config/table/duty-specs.ts';
+import { checkDutyTagSize, dutySpecs } from '../../../../../src/agent/config/table/duty-specs.ts';
 import type { Block } from '../../../../../src/agent/config/table/spec.ts';
 import { decodeConfig } from '../../../../support/decode-config.ts';
 
@@ -71,7 +71,7 @@ describe('duties in a configuration file', () => {
 
   it('are refused when a node that owned them all could not say so', () => {
     const room = (tag: number) => () =>
-      checkDutyRoom(specs({ vip: {}, nightly: {} }), new Map([['big', 'x'.repeat(tag)]]), 5);
+      checkDutyTagSize(specs({ vip: {}, nightly: {} }), new Map([['big', 'x'.repeat(tag)]]), 5);
     expect(room(400)).not.toThrow();
     expect(room(440)).toThrow(/^No room for the tags of the duties: .*512 bytes.*; take shorter names/);
   });

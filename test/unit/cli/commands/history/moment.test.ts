@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { momentOf } from '../../../../../src/cli/commands/history/moment.ts';
+import { parseTime } from '../../../../../src/cli/commands/history/moment.ts';
 
 /** A Tuesday morning, of whatever time zone the test runs in. */
 const NOW = new Date(2026, 11, 22, 9, 30);
@@ -21,7 +21,7 @@ describe('a moment on a command line', () => {
     ['2026-12-20T22:00:01Z', new Date('2026-12-20T22:00:01Z')],
     ['2026-12-20T22:00:01.250+02:00', new Date('2026-12-20T20:00:01.250Z')],
   ])('%s', (text, moment) => {
-    expect(momentOf(text, NOW)).toEqual(moment);
+    expect(parseTime(text, NOW)).toEqual(moment);
   });
 
   it.each([
@@ -37,12 +37,12 @@ describe('a moment on a command line', () => {
     '12-22',
     '2026-99-99T00:00Z',
   ])('%j is none', (text) => {
-    expect(momentOf(text, NOW)).toBeUndefined();
+    expect(parseTime(text, NOW)).toBeUndefined();
   });
 
   it('without a day follows the one before it', () => {
     const evening = new Date(2026, 11, 21, 22, 0);
-    expect(momentOf('06:00', NOW, evening)).toEqual(new Date(2026, 11, 22, 6, 0));
-    expect(momentOf('23:00', NOW, evening)).toEqual(new Date(2026, 11, 21, 23, 0));
+    expect(parseTime('06:00', NOW, evening)).toEqual(new Date(2026, 11, 22, 6, 0));
+    expect(parseTime('23:00', NOW, evening)).toEqual(new Date(2026, 11, 21, 23, 0));
   });
 });

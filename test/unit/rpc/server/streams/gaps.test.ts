@@ -16,7 +16,7 @@ function play(steps: readonly boolean[]): { told: (number | { gap: number })[]; 
     if (item === undefined) return;
     gaps.take();
     told.push(item);
-    const gap = gaps.tell();
+    const gap = gaps.takeGap();
     if (gap > 0) told.push({ gap });
   };
   for (const offer of steps) {
@@ -52,6 +52,6 @@ describe('gaps', () => {
     const gaps = new Gaps(0);
     gaps.lost();
     gaps.lost();
-    expect([gaps.tell(), gaps.tell()]).toEqual([2, 0]);
+    expect([gaps.takeGap(), gaps.takeGap()]).toEqual([2, 0]);
   });
 });
