@@ -6,7 +6,7 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { agent, DemoProcesses, installed, output } from './demo/cast.mjs';
+import { agent, DemoProcesses, installed, output } from './demo/processes.mjs';
 import { Show } from './demo/show.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main } from './lib/project.mjs';
 

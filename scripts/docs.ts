@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { configSchema } from '../src/agent/config/show/schema.ts';
+import { configSchema } from '../src/config/show/schema.ts';
 import { withReference } from './lib/cli-reference.ts';
 import { configReference } from './lib/config-reference.ts';
 import { writeSite } from './site/site.ts';

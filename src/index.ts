@@ -2,6 +2,7 @@
 
 export { CodedError } from './base/errors.ts';
 export type { Address } from './base/machine.ts';
+export type { KeyReport, KeyRequest, QueryReply } from './base/requests.ts';
 export type { Trace, TraceLevel, TraceRecord } from './base/trace.ts';
 export type { Coordinate } from './coordinates/coordinate.ts';
 export { distance } from './coordinates/coordinate.ts';
@@ -16,7 +17,6 @@ export type {
   QueryEvent,
   UserEvent,
 } from './events/event.ts';
-export type { KeyReport, KeyRequest, QueryReply } from './events/requests.ts';
 export type { ClientQuery } from './rpc/client/bodies.ts';
 export type { ConnectOptions } from './rpc/client/client.ts';
 export { RpcClient } from './rpc/client/client.ts';

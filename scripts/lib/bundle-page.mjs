@@ -9,7 +9,7 @@ import { constants, gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { ROOT } from './project.mjs';
 
-const HTML = 'src/page/index.html';
+const HTML = 'src/ui/index.html';
 
 /** Font files are compressed already. */
 const COMPRESSED = /\.woff2$/;

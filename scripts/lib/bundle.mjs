@@ -71,7 +71,7 @@ const PARTS = {
   ],
   run: ['src/cli/commands/run.ts', 'src/agent/agent.ts'],
   http: ['src/http/server.ts'],
-  yaml: ['src/agent/config/read/yaml.ts'],
+  yaml: ['src/config/read/yaml.ts'],
   templates: ['src/render/template/template.ts'],
   expressions: [EXPRESSIONS],
   other: [],

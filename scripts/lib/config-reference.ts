@@ -5,9 +5,9 @@ import type {
   KeySpec,
   MergeRule,
   ValueType,
-} from '../../src/agent/config/table/spec.ts';
-import { CONFIG_KEYS, type ConfigKey, specOf } from '../../src/agent/config/table/table.ts';
+} from '../../src/base/config-spec.ts';
 import { formatDuration } from '../../src/base/duration.ts';
+import { CONFIG_KEYS, type ConfigKey, specOf } from '../../src/config/table/table.ts';
 
 /** The configuration reference page, made from the table so that it cannot be wrong. */
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../src/base/errors.ts';
-import { scenarioOf } from '../../test/sim/campaign/generate.ts';
-import { narrate } from '../../test/sim/campaign/narrate.ts';
-import { runScenario } from '../../test/sim/campaign/run.ts';
-import type { Scenario } from '../../test/sim/campaign/scenario.ts';
+import { scenarioOf } from '../../test/sim/randomized/generate.ts';
+import { runScenario } from '../../test/sim/randomized/run.ts';
+import type { Scenario } from '../../test/sim/randomized/scenario.ts';
+import { narrate } from '../../test/sim/randomized/trace-text.ts';
 import { exitWithUsage, readArguments, wholeNumber } from '../lib/arguments.ts';
 
 /** Replays one run of a campaign, or a scenario in a file. Ends with 1 when a rule was broken. */

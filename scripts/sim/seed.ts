@@ -1,5 +1,5 @@
-import { scenarioOf } from '../../test/sim/campaign/generate.ts';
-import { type RunResult, runScenario } from '../../test/sim/campaign/run.ts';
+import { scenarioOf } from '../../test/sim/randomized/generate.ts';
+import { type RunResult, runScenario } from '../../test/sim/randomized/run.ts';
 
 /** One in so many seeds runs twice, and must come out the same to the last byte. */
 const REPEAT_ONE_IN = 10;

@@ -1,17 +1,17 @@
 import { CodedError, messageOf } from '../base/errors.ts';
-import { loadConfig } from './config/load.ts';
-import type { GivenFlag } from './config/read/flags.ts';
-import type { AgentSettings, CheckedConfig } from './config/settings.ts';
-import { AgentLog } from './log/logging.ts';
-import { type Announcer, announcer, bannerLines, jsonAnnouncer } from './log/output.ts';
-import { Syslog } from './log/syslog.ts';
-import type { MetricsHub } from './metrics/hub.ts';
-import { startMetrics } from './metrics/start.ts';
+import { loadConfig } from '../config/load.ts';
+import type { GivenFlag } from '../config/read/flags.ts';
+import type { AgentSettings, CheckedConfig } from '../config/settings.ts';
+import { joinAddresses, startDiscovery } from '../discovery/discovery.ts';
+import { AgentLog } from '../log/logging.ts';
+import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/output.ts';
+import { Syslog } from '../log/syslog.ts';
+import type { MetricsHub } from '../statsd/hub.ts';
+import { startMetrics } from '../statsd/start.ts';
+import { type ProcessHost, processHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
-import { joinAddresses, startDiscovery } from './search/search.ts';
 import { type SignalSource, supervise } from './system/signals.ts';
-import { type ProcessHost, processHost } from './world.ts';
 
 /** What one run of the agent shares between its steps. */
 interface Run {
@@ -41,7 +41,7 @@ export async function runAgent(
   try {
     const checked = await loadConfig(flags, world.env, world.host);
     const { logLevel: level, logFormat: format } = checked.settings;
-    const json = format === 'json' ? (await import('./log/json-lines.ts')).jsonLines(world.now) : undefined;
+    const json = format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(world.now) : undefined;
     if (json !== undefined) ui = jsonAnnouncer(world.out, world.err, json);
     for (const note of checked.notes) ui.heading(note);
     const log = new AgentLog({ level, json, out: world.out, journal: world.journal, now: world.now });

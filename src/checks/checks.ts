@@ -1,8 +1,8 @@
-import type { CheckRecord, CheckResult, CheckRun } from '../events/checks.ts';
-import type { Verdict } from '../events/service.ts';
+import type { CheckRecord, CheckResult, CheckRun } from '../api/checks.ts';
+import type { Verdict } from '../api/service.ts';
 import type { Clock } from '../policy/loop.ts';
 import type { CheckSpec } from './spec.ts';
-import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './standing.ts';
+import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './status.ts';
 
 /**
  * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never queued,

@@ -1,4 +1,4 @@
-import type { CheckKind } from '../events/checks.ts';
+import type { CheckKind } from '../api/checks.ts';
 
 /** One check, ready to be carried out. Times in milliseconds. */
 export interface CheckSpec {

@@ -4,7 +4,7 @@ import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import { RPC_ERRORS, type RpcAddress } from '../rpc/protocol.ts';
 import type { Environment } from '../system/programs.ts';
 import { type AgentClient, failure } from './command.ts';
-import { hasServiceUnit } from './commands/service/unit.ts';
+import { hasServiceUnit } from './commands/systemd-unit.ts';
 
 /** Finds the agent to talk to, and connects. */
 

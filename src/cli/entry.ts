@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { embeddedFiles, type Files, isSingleExecutable, unpackedRecipes } from './carried.ts';
+import { embeddedFiles, type Files, isSingleExecutable, unpackedRecipes } from './embedded-assets.ts';
 
 /**
  * Finds what belongs to the program: in the folders of the package, or in the program itself where that is one file. This file

@@ -1,6 +1,6 @@
 import yargs, { type Argv, type Options } from 'yargs';
 import { messageOf } from '../base/errors.ts';
-import { nearest } from '../base/nearest.ts';
+import { nearest } from '../base/suggest.ts';
 import { PARSER_CONFIGURATION } from './argv.ts';
 import type { Command, CommandContext } from './command.ts';
 import { commandsBelow, GROUPS } from './commands/index.ts';

@@ -1,4 +1,4 @@
-import { escapeForTerminal, escapeLineForTerminal } from '../base/harmless.ts';
+import { escapeForTerminal, escapeLineForTerminal } from '../base/terminal-escape.ts';
 
 /** Colours and what a terminal shows of a text. */
 

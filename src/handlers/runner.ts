@@ -1,7 +1,7 @@
+import type { RunCause, RunRecord } from '../api/handlers.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { jsonIn } from '../base/text.ts';
 import type { ClusterEvent } from '../events/event.ts';
-import type { RunCause, RunRecord } from '../events/runs.ts';
 import { startTimer } from '../system/timers.ts';
 import {
   DEFAULT_HANDLER_LIMITS,

@@ -1,5 +1,5 @@
 import type { EventFilter } from '../events/filter.ts';
-import type { ActingRules } from '../policy/governance.ts';
+import type { ActingRules } from '../policy/governor-types.ts';
 import type { ViewFilter } from '../policy/view.ts';
 
 /** A handler with a name and supervision of its own, as the configuration key `handlers` describes it. */

@@ -1,6 +1,6 @@
+import type { HandlerStatus } from '../api/handlers.ts';
 import { messageOf } from '../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
-import type { HandlerStatus } from '../events/runs.ts';
 import type { Environment } from '../system/programs.ts';
 import {
   type HandlerContext,

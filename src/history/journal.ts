@@ -1,11 +1,11 @@
-import { keepNewest } from '../base/newest.ts';
 import {
   type History,
   type HistoryEntry,
   type HistoryFilter,
   type HistoryType,
   passes,
-} from '../events/history.ts';
+} from '../api/history.ts';
+import { keepNewest } from '../base/newest.ts';
 import { type BufferOptions, Subscription } from '../events/subscription.ts';
 import type { RecordStore } from '../system/record-file.ts';
 

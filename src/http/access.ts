@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP, type Socket } from 'node:net';
-import { constantTimeEqual } from '../system/clients/same-text.ts';
+import { constantTimeEqual } from '../system/clients/constant-time.ts';
 import type { Refusal } from './reply.ts';
 
 /** Who may read what the server tells. */

@@ -1,9 +1,9 @@
-import type { CheckRecord } from '../events/checks.ts';
-import type { DutyList } from '../events/duties.ts';
-import type { HealthRecord, MemberListRecord, NodeMetrics } from '../events/health.ts';
-import type { History, MemberDetail } from '../events/history.ts';
-import type { RendererRecord } from '../events/renders.ts';
-import type { HandlerRecord } from '../events/runs.ts';
+import type { CheckRecord } from '../api/checks.ts';
+import type { DutyList } from '../api/duties.ts';
+import type { HandlerRecord } from '../api/handlers.ts';
+import type { HealthRecord, MemberListRecord, NodeMetrics } from '../api/health.ts';
+import type { History, MemberDetail } from '../api/history.ts';
+import type { RendererRecord } from '../api/renderers.ts';
 
 /** What the HTTP server needs from an agent; the agent supplies it, so the server knows no agent. */
 export interface HttpBackend {

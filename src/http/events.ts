@@ -1,8 +1,5 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { parseDuration } from '../base/duration.ts';
-import { CodedError } from '../base/errors.ts';
-import { jsonText } from '../base/text.ts';
 import {
   type EventList,
   HISTORY_TYPES,
@@ -10,7 +7,10 @@ import {
   type HistoryEntry,
   type HistoryFilter,
   passes,
-} from '../events/history.ts';
+} from '../api/history.ts';
+import { parseDuration } from '../base/duration.ts';
+import { CodedError } from '../base/errors.ts';
+import { jsonText } from '../base/text.ts';
 import { repeat } from '../system/timers.ts';
 
 /** The history as a list, and live as server-sent events. */

@@ -1,9 +1,9 @@
+import { CHECK_KINDS } from '../api/checks.ts';
+import { DUTY_PHASES } from '../api/duties.ts';
+import { HISTORY_TYPES } from '../api/history.ts';
+import { VERDICTS } from '../api/service.ts';
 import { VERSION } from '../base/release.ts';
-import { CHECK_KINDS } from '../events/checks.ts';
-import { DUTY_PHASES } from '../events/duties.ts';
 import { VIEW_STATUSES } from '../events/event.ts';
-import { HISTORY_TYPES } from '../events/history.ts';
-import { VERDICTS } from '../events/service.ts';
 
 /** The description of the server for programs, which tests hold against its answers. */
 

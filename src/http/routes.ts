@@ -1,15 +1,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import createRouter, { type Handler, type HTTPVersion, type Instance } from 'find-my-way';
 import type { Histogram } from 'prom-client';
+import type { HealthRecord } from '../api/health.ts';
 import { CodedError } from '../base/errors.ts';
-import type { HealthRecord } from '../events/health.ts';
 import { type AccessRules, isReader } from './access.ts';
 import { type Asset, assetsOf } from './assets.ts';
 import type { HttpBackend } from './backend.ts';
 import { eventList, filterOf, type Search, streamEvents } from './events.ts';
 import { metricsText } from './metrics/page.ts';
 import { OPENAPI } from './openapi.ts';
-import { redactChecks, redactHandlers, redactRenderers } from './readers.ts';
+import { redactChecks, redactHandlers, redactRenderers } from './redact.ts';
 import { send, sendJson, sendRefusal, sendText } from './reply.ts';
 import { targetsOf } from './targets.ts';
 

@@ -3,11 +3,11 @@ import type { Socket } from 'node:net';
 import { Counters } from '../base/counters.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
-import { ConnectionLimiter, type LimitedClient } from '../system/clients/room.ts';
+import { ConnectionLimiter, type LimitedClient } from '../system/clients/connection-limit.ts';
 import { peerUser } from '../system/clients/socket-owner.ts';
 import { type AccessRules, refusalOf } from './access.ts';
 import type { HttpBackend } from './backend.ts';
-import { Histograms } from './metrics/measured.ts';
+import { Histograms } from './metrics/histograms.ts';
 import { HEADERS, sendRefusal } from './reply.ts';
 import { type Routes, refusalOfError, routesOf } from './routes.ts';
 

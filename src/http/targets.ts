@@ -1,6 +1,6 @@
+import type { MemberRecord } from '../api/health.ts';
 import { hostPort } from '../base/address.ts';
 import { CodedError } from '../base/errors.ts';
-import type { MemberRecord } from '../events/health.ts';
 import type { Search } from './events.ts';
 
 /** One target of Prometheus' `http_sd`. */

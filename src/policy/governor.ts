@@ -1,8 +1,6 @@
 import { Counters } from '../base/counters.ts';
 import type { Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { HoldCooldown } from './after-hold.ts';
-import { type ClusterSize, RecentMembers } from './cluster-memory.ts';
 import { retryBackoff } from './config.ts';
 import { Debounce } from './debounce.ts';
 import { FlapDamping } from './flaps.ts';
@@ -13,9 +11,11 @@ import type {
   GovernorOptions,
   GovernorStatus,
   GuardState,
-} from './governance.ts';
+} from './governor-types.ts';
 import { type Hold, holdsOf, isSettling, Removals } from './guards.ts';
+import { HoldCooldown } from './hold-cooldown.ts';
 import { Missing } from './missing.ts';
+import { type ClusterSize, RecentMembers } from './recent-members.ts';
 import { splayOf } from './splay.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 

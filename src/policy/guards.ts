@@ -1,8 +1,8 @@
 import { formatDuration } from '../base/duration.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
-import type { ClusterSize } from './cluster-memory.ts';
 import type { Amount, GuardConfig } from './config.ts';
+import type { ClusterSize } from './recent-members.ts';
 
 /** The guards, by the names of their configuration keys. */
 export type GuardName =

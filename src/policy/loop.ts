@@ -1,14 +1,14 @@
 import type { Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { TraceLevel } from '../base/trace.ts';
+import { Governor } from './governor.ts';
 import type {
   Action,
   ClusterFacts,
   GovernorOptions,
   GuardStateStore,
   SavedGuardState,
-} from './governance.ts';
-import { Governor } from './governor.ts';
+} from './governor-types.ts';
 
 /** How often a hold that goes on is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;

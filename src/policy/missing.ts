@@ -1,6 +1,6 @@
 import type { Millis } from '../base/machine.ts';
 import type { GuardConfig } from './config.ts';
-import type { ClusterFacts } from './governance.ts';
+import type { ClusterFacts } from './governor-types.ts';
 
 /**
  * After a failure, members that do not answer this node count as suspected for so long. Whoever others still hear then is

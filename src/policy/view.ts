@@ -1,9 +1,9 @@
 import { RE2JS } from 're2js';
+import type { LeftOut } from '../api/renderers.ts';
+import { MAINT_TAG, outOfService } from '../api/service.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { byName, compareText } from '../base/text.ts';
 import { type MemberInfo, type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
-import type { LeftOut } from '../events/renders.ts';
-import { MAINT_TAG, outOfService } from '../events/service.ts';
 
 /** What a handler or renderer acts on: all members that pass its filter, never a list of changes. */
 export interface View {

@@ -1,6 +1,6 @@
 import { extname, join, resolve } from 'node:path';
 import { CodedError } from '../base/errors.ts';
-import { nearest } from '../base/nearest.ts';
+import { nearest } from '../base/suggest.ts';
 import { GRAMMARS, type Grammar, grammarOf } from '../render/template/grammar.ts';
 import type { JsonObject, JsonValue, Recipe, RecipeOption } from './recipe.ts';
 

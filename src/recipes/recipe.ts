@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, extname, join, resolve } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { nearest } from '../base/nearest.ts';
+import { nearest } from '../base/suggest.ts';
 import { NAME } from '../base/text.ts';
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 import { readText } from '../system/read-text.ts';

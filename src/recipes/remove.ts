@@ -9,7 +9,7 @@ import { swapIn } from '../render/file/swap.ts';
 import { readTarget, withTarget } from '../render/file/target.ts';
 import type { ManagedBlock } from '../render/spec.ts';
 import { readState, removeIfThere } from '../system/files.ts';
-import { locate, type PinnedPath } from '../system/place.ts';
+import { locate, type PinnedPath } from '../system/safe-path.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
 

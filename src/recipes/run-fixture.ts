@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import type { LeftOut } from '../api/renderers.ts';
 import { CodedError } from '../base/errors.ts';
-import type { LeftOut } from '../events/renders.ts';
 import { select } from '../policy/view.ts';
 import { unifiedDiff } from '../render/diff.ts';
 import { compose, holdsContent } from '../render/file/compose.ts';

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
+import type { LeftOut, Preview } from '../api/renderers.ts';
 import { asBuffer } from '../base/bytes.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { LeftOut, Preview } from '../events/renders.ts';
 import { runInSlices } from '../system/time-slices.ts';
 import { unifiedDiff } from './diff.ts';
 import { composeInSteps } from './file/compose.ts';

@@ -1,5 +1,5 @@
+import type { LeftOut } from '../api/renderers.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { LeftOut } from '../events/renders.ts';
 
 /** Finds the members whose lines make a renderer's check fail, so that the file can be written for the others. */
 

@@ -1,5 +1,5 @@
 import { plural } from '../base/text.ts';
-import type { Action } from '../policy/governance.ts';
+import type { Action } from '../policy/governor-types.ts';
 import type { RenderContext } from './context.ts';
 import type { RendererSpec } from './spec.ts';
 import type { Rendered, RenderResult } from './transaction.ts';

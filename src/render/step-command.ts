@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
+import type { CommandRecord } from '../api/renderers.ts';
 import { CodedError } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { CommandRecord } from '../events/renders.ts';
 import { runCommand } from './file/command.ts';
 import type { Target } from './file/target.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';

@@ -1,13 +1,13 @@
 import { type Stats, statSync } from 'node:fs';
+import type { CommandRecord, LeftOut } from '../api/renderers.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { CommandRecord, LeftOut } from '../events/renders.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
 import { composeInSteps } from './file/compose.ts';
-import { asContinued, type Overwritten } from './file/continued.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { withLock } from './file/lock.ts';
+import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
 import { stage } from './file/stage.ts';
 import { keepBackup, removeBackup, rollBack, rollBackBlock, type SwapKind, swapIn } from './file/swap.ts';
 import {

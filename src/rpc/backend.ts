@@ -1,19 +1,19 @@
-import type { Coordinate } from '../coordinates/coordinate.ts';
-import type { CheckRecord } from '../events/checks.ts';
-import type { DutyList } from '../events/duties.ts';
-import type { ClusterEvent, MemberInfo } from '../events/event.ts';
-import type { HealthRecord } from '../events/health.ts';
-import type { Explanation, History } from '../events/history.ts';
-import type { MaintRecord, MaintRequest } from '../events/maint.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../events/renders.ts';
-import type { KeyReport, KeyRequest, QueryParams, QueryReply } from '../events/requests.ts';
+import type { CheckRecord } from '../api/checks.ts';
+import type { DutyList } from '../api/duties.ts';
 import type {
   HandlerRecord,
   HandlerTestRecord,
   HandlerTestRequest,
   OutcomeRecord,
   RunRecord,
-} from '../events/runs.ts';
+} from '../api/handlers.ts';
+import type { HealthRecord } from '../api/health.ts';
+import type { Explanation, History } from '../api/history.ts';
+import type { MaintRecord, MaintRequest } from '../api/maintenance.ts';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
+import type { KeyReport, KeyRequest, QueryParams, QueryReply } from '../base/requests.ts';
+import type { Coordinate } from '../coordinates/coordinate.ts';
+import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { BufferOptions } from '../events/subscription.ts';
 
 /** What the RPC server needs from an agent; the agent supplies it, so the server knows no agent. */

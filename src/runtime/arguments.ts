@@ -1,11 +1,5 @@
 import { CodedError } from '../base/errors.ts';
-import {
-  KEY_ACTIONS,
-  type KeyRequest,
-  plainQuery,
-  QUERY_ENDS,
-  type QueryParams,
-} from '../events/requests.ts';
+import { KEY_ACTIONS, type KeyRequest, plainQuery, QUERY_ENDS, type QueryParams } from '../base/requests.ts';
 
 /**
  * Checks of what a program hands to the library. Plain JavaScript has no compiler that would refuse a wrong type, and

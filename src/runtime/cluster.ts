@@ -1,14 +1,14 @@
 import { hostPort, ipText } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
 import { CodedError } from '../base/errors.ts';
-import type { QueueUsage } from '../base/load.ts';
 import type { Address } from '../base/machine.ts';
+import type { QueueUsage } from '../base/queue-usage.ts';
 import { shuffle } from '../base/random.ts';
+import type { KeyReport, KeyRequest, QueryParams } from '../base/requests.ts';
 import type { Coordinate } from '../coordinates/coordinate.ts';
 import type { SubscribeOptions } from '../events/bus.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { parseEventFilter } from '../events/filter.ts';
-import type { KeyReport, KeyRequest, QueryParams } from '../events/requests.ts';
 import type { PreviousNode } from '../serf/config.ts';
 import type { SerfState } from '../serf/context.ts';
 import type { PeerHealth } from '../serf/stats.ts';

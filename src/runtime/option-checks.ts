@@ -1,4 +1,4 @@
-import { nearest } from '../base/nearest.ts';
+import { nearest } from '../base/suggest.ts';
 import { SERF_DEFAULTS } from '../serf/config.ts';
 import { PROFILES, SWIM_DEFAULTS } from '../swim/config.ts';
 import * as argument from './arguments.ts';

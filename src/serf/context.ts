@@ -1,9 +1,9 @@
 import { assert } from '../base/assert.ts';
 import { Counters } from '../base/counters.ts';
 import { type Deadline, Deadlines } from '../base/deadlines.ts';
-import type { QueueUsage } from '../base/load.ts';
 import type { Address, Machine, Millis, OperationId } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
+import type { QueueUsage } from '../base/queue-usage.ts';
 import type { Random } from '../base/random.ts';
 import type { Trace, TraceLevel, TraceRecord } from '../base/trace.ts';
 import type { JoinTarget, SwimMember, SwimOutcome } from '../swim/delegate.ts';

@@ -4,12 +4,13 @@ import type { Address, Millis, OperationId } from '../base/machine.ts';
 import type { Packer } from '../swim/broadcasts/packer.ts';
 import type { Broadcast } from '../swim/broadcasts/queue.ts';
 import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } from '../swim/delegate.ts';
-import type { ClockJumpGuard } from './clocks/far-times.ts';
+import type { ClockJumpGuard } from './clocks/jump-guard.ts';
 import type { SerfContext } from './context.ts';
 import type { Coordinates } from './coordinates/coordinates.ts';
 import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
 import type { UserEvents } from './events/user-events.ts';
+import type { Joins } from './join/joins.ts';
 import { admissionError } from './members/admission.ts';
 import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pull.ts';
 import type { RememberedFailures } from './members/remembered.ts';
@@ -28,7 +29,6 @@ import type { IncomingQueries } from './queries/answer.ts';
 import type { OutgoingQueries } from './queries/ask.ts';
 import type { NameConflict } from './queries/conflict.ts';
 import { forwardRelayed } from './queries/relay.ts';
-import type { Joins } from './search/joins.ts';
 
 export interface DelegateParts {
   readonly statuses: MemberStatuses;

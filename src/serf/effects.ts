@@ -1,6 +1,6 @@
 import type { Address, NetworkEffects, OperationId } from '../base/machine.ts';
+import type { KeyReport } from '../base/requests.ts';
 import type { ClusterEvent } from '../events/event.ts';
-import type { KeyReport } from '../events/requests.ts';
 import type { JoinFailure } from '../swim/delegate.ts';
 
 /** One answer to a query of ours. */

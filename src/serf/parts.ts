@@ -1,11 +1,14 @@
 import type { Millis } from '../base/machine.ts';
-import { ClockJumpGuard } from './clocks/far-times.ts';
+import { ClockJumpGuard } from './clocks/jump-guard.ts';
 import type { SerfContext } from './context.ts';
 import { Coordinates } from './coordinates/coordinates.ts';
 import { SerfDelegate } from './delegate.ts';
 import { EventPipeline } from './events/pipeline.ts';
 import { SerfQueues } from './events/queues.ts';
 import { UserEvents } from './events/user-events.ts';
+import { Joins } from './join/joins.ts';
+import { Reconnector } from './join/reconnect.ts';
+import { ReconnectTargets } from './join/reconnect-targets.ts';
 import { KeyManager } from './keys/manager.ts';
 import { Leaving } from './members/leaving.ts';
 import { RememberedFailures } from './members/remembered.ts';
@@ -15,9 +18,6 @@ import { IncomingQueries } from './queries/answer.ts';
 import { OutgoingQueries } from './queries/ask.ts';
 import { NameConflict } from './queries/conflict.ts';
 import { InternalQueries } from './queries/internal.ts';
-import { Joins } from './search/joins.ts';
-import { Reconnector } from './search/reconnect.ts';
-import { ReconnectTargets } from './search/wanted.ts';
 import { Recorder } from './snapshot/recorder.ts';
 
 /** The parts of the Serf layer, wired together. */

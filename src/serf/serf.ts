@@ -10,9 +10,9 @@ import type {
   StreamId,
   StreamInput,
 } from '../base/machine.ts';
+import type { KeyRequest, QueryParams } from '../base/requests.ts';
 import type { Coordinate } from '../coordinates/coordinate.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { KeyRequest, QueryParams } from '../events/requests.ts';
 import type { JoinTarget, SwimMember } from '../swim/delegate.ts';
 import { agentText } from '../swim/members/versions.ts';
 import { Swim } from '../swim/swim.ts';

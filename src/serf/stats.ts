@@ -1,5 +1,5 @@
-import type { QueueUsage } from '../base/load.ts';
 import type { Millis } from '../base/machine.ts';
+import type { QueueUsage } from '../base/queue-usage.ts';
 import type { Detour } from '../swim/probe/prober.ts';
 import type { SerfContext } from './context.ts';
 import type { SerfParts } from './parts.ts';

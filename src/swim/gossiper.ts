@@ -1,6 +1,6 @@
 import type { DeadlineSlot } from '../base/deadlines.ts';
 import type { Millis } from '../base/machine.ts';
-import type { EagerPush } from './broadcasts/news.ts';
+import type { EagerPush } from './broadcasts/eager-push.ts';
 import { usesEagerPush } from './config.ts';
 import type { SwimContext } from './context.ts';
 import { receivesGossip } from './members/table.ts';

@@ -1,5 +1,4 @@
 import { assert } from '../base/assert.ts';
-import type { QueueUsage } from '../base/load.ts';
 import type {
   Address,
   DatagramFailure,
@@ -9,8 +8,9 @@ import type {
   StreamId,
   StreamInput,
 } from '../base/machine.ts';
+import type { QueueUsage } from '../base/queue-usage.ts';
+import { EagerPush } from './broadcasts/eager-push.ts';
 import { Flushes } from './broadcasts/flushes.ts';
-import { EagerPush } from './broadcasts/news.ts';
 import { frameUser } from './broadcasts/packer.ts';
 import { MAX_BROADCASTS } from './broadcasts/queue.ts';
 import { createContext, type SwimContext } from './context.ts';
@@ -21,18 +21,18 @@ import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
 import { inboundRole, messageRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
-import { Receiver } from './intake.ts';
 import { ownFacts } from './members/claims.ts';
 import { Membership } from './members/membership.ts';
 import type { MemberView } from './members/table.ts';
 import { type LastKnown, Tombstones } from './members/tombstones.ts';
 import { protocolMax } from './members/versions.ts';
-import { FastFailureDetector } from './probe/inquests.ts';
-import { LivenessConnections } from './probe/lifelines.ts';
+import { FastFailureDetector } from './probe/fast-failure.ts';
+import { LivenessConnections } from './probe/liveness-connections.ts';
 import { AckTable, Contacts, PingResponder } from './probe/pings.ts';
 import { type Detour, Prober } from './probe/prober.ts';
-import { SuspectPings } from './probe/questions.ts';
-import { SuspicionRepeater } from './probe/reminders.ts';
+import { SuspectPings } from './probe/suspect-pings.ts';
+import { SuspicionRepeater } from './probe/suspicion-repeats.ts';
+import { Receiver } from './receiver.ts';
 import { Sender } from './sender.ts';
 
 /** Most bytes of metadata a node may announce (memberlist.md 1.11). */

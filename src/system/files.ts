@@ -21,7 +21,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
 import { codeOf } from './errors.ts';
-import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './place.ts';
+import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './safe-path.ts';
 
 /**
  * Writing files so that a crash, a full disk or another user leaves the old content or the new, never half of one and

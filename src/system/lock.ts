@@ -13,8 +13,8 @@ import {
 import { CodedError } from '../base/errors.ts';
 import { codeOf } from './errors.ts';
 import { removeIfThere, writeAll } from './files.ts';
-import { isTrustedUser } from './place.ts';
 import { runProgram } from './programs.ts';
+import { isTrustedUser } from './safe-path.ts';
 
 /**
  * Locks of the kernel. They end with the process that has them, however it ends, and know no process ids, which come round

@@ -5,8 +5,8 @@ import { codeOf } from './errors.ts';
 import { type GroupTermination, terminateGroup } from './groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
 import { openOutputPair, outputStream } from './pipes.ts';
+import { diagnoseScript } from './scripts/script-diagnostics.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
-import { diagnoseScript } from './scripts/script-mistakes.ts';
 import { startTimer, within } from './timers.ts';
 
 /** Between TERM and KILL of a program that took too long. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { HAPROXY_BIN } from '../support/interop.ts';
 import {
   BLUE,
   changeRole,
@@ -13,9 +14,8 @@ import {
   report,
   WEBS,
   without,
-} from '../support/balanced/phases.ts';
-import { BALANCER, Site } from '../support/balanced/site.ts';
-import { HAPROXY_BIN } from '../support/interop.ts';
+} from '../support/load-balancer/phases.ts';
+import { BALANCER, Site } from '../support/load-balancer/site.ts';
 
 /**
  * Ten web servers behind haproxy with its recipe, and everything that can happen to them, before a client that counts:

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/system/signals.ts';
+import { systemHost } from '../../src/config/host.ts';
 import { RpcClient } from '../../src/rpc/client/client.ts';
 import {
   approve,

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import {
   BLUE,
   changeRole,
@@ -17,9 +18,8 @@ import {
   report,
   WEBS,
   without,
-} from '../support/balanced/phases.ts';
-import { BALANCER, Site } from '../support/balanced/site.ts';
-import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
+} from '../support/load-balancer/phases.ts';
+import { BALANCER, Site } from '../support/load-balancer/site.ts';
 
 /**
  * The promise of the haproxy recipe, kept before a client that counts: ten web servers, each with an agent, a balancer

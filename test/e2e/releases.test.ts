@@ -9,8 +9,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { HealthRecord } from '../../src/events/health.ts';
-import type { RunRecord } from '../../src/events/runs.ts';
+import type { RunRecord } from '../../src/api/handlers.ts';
+import type { HealthRecord } from '../../src/api/health.ts';
 import { type Daemon, runProgram, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { frozenPath, frozenState, RELEASES, recordsIn } from '../support/releases.ts';

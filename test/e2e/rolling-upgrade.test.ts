@@ -4,9 +4,16 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/release.ts';
-import { invalidVersions, listed, outcomeOf, type Phase, phase, report } from '../support/balanced/phases.ts';
-import { BALANCER, Site } from '../support/balanced/site.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
+import {
+  invalidVersions,
+  listed,
+  outcomeOf,
+  type Phase,
+  phase,
+  report,
+} from '../support/load-balancer/phases.ts';
+import { BALANCER, Site } from '../support/load-balancer/site.ts';
 
 /**
  * Ten hosts get a new release, one after another, while clients ask a hundred times a second. Each agent is replaced as the

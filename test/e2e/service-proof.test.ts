@@ -3,10 +3,17 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { MaintRecord } from '../../src/events/maint.ts';
-import { invalidVersions, listed, outcomeOf, type Phase, phase, report } from '../support/balanced/phases.ts';
-import { BALANCER, Site } from '../support/balanced/site.ts';
+import type { MaintRecord } from '../../src/api/maintenance.ts';
 import { describeWithHaproxy, HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
+import {
+  invalidVersions,
+  listed,
+  outcomeOf,
+  type Phase,
+  phase,
+  report,
+} from '../support/load-balancer/phases.ts';
+import { BALANCER, Site } from '../support/load-balancer/site.ts';
 
 /**
  * What an operator does to hosts in service, before a client that counts: no request may be lost to a check that fails, to a

@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { Syslog } from '../../src/agent/log/syslog.ts';
+import { Syslog } from '../../src/log/syslog.ts';
 import { folderOfFile } from '../support/folder.ts';
 
 /** The real `logger`, and a socket that stands for the syslog daemon's; perl can listen on one, Node.js cannot. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
-import { proxyTcp } from '../support/host/carry-tcp.ts';
+import { proxyTcp } from '../support/host/tcp-proxy.ts';
 
 const servers: Server[] = [];
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { HistoryPage } from '../../src/events/history.ts';
+import type { HistoryPage } from '../../src/api/history.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 
 /** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/history/why.test.ts. */

@@ -1,5 +1,5 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../scripts/lib/arguments.ts';
-import { nearest } from '../../src/base/nearest.ts';
+import { nearest } from '../../src/base/suggest.ts';
 import { keep } from './corpus.ts';
 import { Coverage } from './coverage.ts';
 import { type FuzzResult, fuzz } from './engine.ts';

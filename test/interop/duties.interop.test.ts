@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { DutyList } from '../../src/events/duties.ts';
+import type { DutyList } from '../../src/api/duties.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
 

@@ -7,7 +7,7 @@ import { Pump } from '../../src/runtime/pump.ts';
 import { systemClock, systemRandom } from '../../src/runtime/system.ts';
 import { PROFILES } from '../../src/swim/config.ts';
 import { Swim } from '../../src/swim/swim.ts';
-import { proxyTcp } from '../support/host/carry-tcp.ts';
+import { proxyTcp } from '../support/host/tcp-proxy.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { SILENT_DELEGATE } from '../support/machines/silent-delegate.ts';
 import { swimConfig } from '../support/machines/swim-node.ts';

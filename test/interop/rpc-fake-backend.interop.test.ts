@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest';
-import type { QueryReply } from '../../src/events/requests.ts';
+import type { QueryReply } from '../../src/base/requests.ts';
 import { RpcServer } from '../../src/rpc/server/server.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { FakeBackend, member, NO_REPORT } from '../unit/rpc/fake-backend.ts';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ownershipOf } from '../../src/duties/outlook.ts';
-import { byRendezvous } from '../../src/duties/rendezvous.ts';
-import { dutyTags, offersOf, ownedBy } from '../../src/events/duties.ts';
+import { dutyTags, offersOf, ownedBy } from '../../src/api/duties.ts';
+import { ownershipOf } from '../../src/duties/core/ownership.ts';
+import { byRendezvous } from '../../src/duties/core/rendezvous.ts';
 import { host, rule } from '../unit/duties/samples.ts';
 
 const name = fc.stringMatching(/^[a-z0-9][a-z0-9.-]{0,12}$/);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareTimes } from '../../src/base/lamport-time.ts';
 import type { ClusterEvent, MemberInfo, UserEvent } from '../../src/events/event.ts';
-import { ClockJumpGuard } from '../../src/serf/clocks/far-times.ts';
+import { ClockJumpGuard } from '../../src/serf/clocks/jump-guard.ts';
 import { SERF_DEFAULTS } from '../../src/serf/config.ts';
 import { EventPipeline } from '../../src/serf/events/pipeline.ts';
 import { mergePushPull } from '../../src/serf/members/push-pull.ts';

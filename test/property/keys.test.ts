@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NO_BYTES } from '../../src/base/bytes.ts';
+import type { KeyRequest, QueryParams } from '../../src/base/requests.ts';
 import type { QueryEvent } from '../../src/events/event.ts';
-import type { KeyRequest, QueryParams } from '../../src/events/requests.ts';
 import { KeyManager } from '../../src/serf/keys/manager.ts';
 import { type SerfMember, SerfMembers } from '../../src/serf/members/table.ts';
 import type { OutgoingQueries } from '../../src/serf/queries/ask.ts';

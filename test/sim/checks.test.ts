@@ -3,14 +3,14 @@ import type { ClusterEvent, MemberInfo } from '../../src/events/event.ts';
 import { SimCluster } from '../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../src/sim/cluster/node.ts';
 import type { SwimMember } from '../../src/swim/delegate.ts';
-import { scenarioOf } from './campaign/generate.ts';
-import { historyOf } from './campaign/history.ts';
-import { formed } from './campaign/operators.ts';
-import { runScenario } from './campaign/run.ts';
-import type { Scenario } from './campaign/scenario.ts';
-import type { Stage } from './campaign/stage.ts';
 import { QueryCheck } from './checks/messages.ts';
 import { CHECKS, Violations, watchWith } from './checks/watch.ts';
+import { scenarioOf } from './randomized/generate.ts';
+import { historyOf } from './randomized/history.ts';
+import { formed } from './randomized/operators.ts';
+import { runScenario } from './randomized/run.ts';
+import type { Scenario } from './randomized/scenario.ts';
+import type { Stage } from './randomized/stage.ts';
 
 /** Each rule catches the fault it is there for, planted into a cluster that is otherwise in good order. */
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster } from '../../src/sim/cluster/cluster.ts';
-import { historyOf, keepHistory } from './campaign/history.ts';
 import { formConverged } from './converged.ts';
+import { historyOf, keepHistory } from './randomized/history.ts';
 
 const SIZE = 20;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Address } from '../../src/base/machine.ts';
 import type { PreviousNode } from '../../src/serf/config.ts';
-import { RETRY_SCHEDULES } from '../../src/serf/search/wanted.ts';
+import { RETRY_SCHEDULES } from '../../src/serf/join/reconnect-targets.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, type SerfSettings } from '../support/machines/serf-node.ts';
 

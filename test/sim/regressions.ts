@@ -1,4 +1,4 @@
-import type { Scenario } from './campaign/scenario.ts';
+import type { Scenario } from './randomized/scenario.ts';
 
 /** A fault that a campaign found, as small as it got, and what was wrong. */
 export interface Regression {

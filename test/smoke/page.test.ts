@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { MemberRecord } from '../../src/events/health.ts';
+import type { MemberRecord } from '../../src/api/health.ts';
 import { type Daemon, startReeve, stopAll, waitForMember } from '../interop/helpers.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
-import { type FakeAgent, startFakeAgent } from '../support/page/stand-in.ts';
+import { type FakeAgent, startFakeAgent } from '../support/page/fake-agent.ts';
 
 /** The page in a real browser: once with real agents, and with made-up clusters that no test could run. */
 

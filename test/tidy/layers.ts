@@ -71,7 +71,7 @@ const RPC_SERVER_SIDE = /^src\/rpc\/server\//;
 const ASYNC_EVENTS: readonly string[] = [
   'src/events/bus.ts',
   'src/events/subscription.ts',
-  'src/events/history.ts',
+  'src/api/history.ts',
 ];
 
 /** Layers that are synchronous functions of their arguments. */

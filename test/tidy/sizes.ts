@@ -21,7 +21,7 @@ const LONGER: Readonly<Record<string, number>> = {
   /** Everything that is done to a file, so that nobody does it otherwise. */
   'src/system/files.ts': 330,
   /** Where a file is, and who else has a say there. */
-  'src/system/place.ts': 330,
+  'src/system/safe-path.ts': 330,
   /** One method for each thing that can be done to a world. */
   'src/sim/world/world.ts': 330,
   /** What a message, a state or a failure does to a member. */

@@ -1,17 +1,17 @@
 import { messageOf } from '../../base/errors.ts';
+import type { ConfigHost } from '../../config/host.ts';
+import { type ReadConfiguration, readConfiguration } from '../../config/load.ts';
+import { type Diagnostic, inOrder } from '../../config/read/diagnostic.ts';
+import type { SourceFile } from '../../config/read/file.ts';
+import type { GivenFlag } from '../../config/read/flags.ts';
+import { ignoredInputIn, lineFinder } from '../../config/read/json.ts';
+import { overrideNotes } from '../../config/read/overrides.ts';
+import { isYaml } from '../../config/read/syntax.ts';
+import type { AgentSettings } from '../../config/settings.ts';
 import { prepareRenderer } from '../../render/runner.ts';
 import type { RendererSpec } from '../../render/spec.ts';
 import type { Environment } from '../../system/programs.ts';
-import type { ConfigHost } from '../config/host.ts';
-import { type ReadConfiguration, readConfiguration } from '../config/load.ts';
-import { type Diagnostic, inOrder } from '../config/read/fault.ts';
-import type { SourceFile } from '../config/read/file.ts';
-import type { GivenFlag } from '../config/read/flags.ts';
-import { ignoredInputIn, lineFinder } from '../config/read/json.ts';
-import { overrideNotes } from '../config/read/overrides.ts';
-import { isYaml } from '../config/read/syntax.ts';
-import type { AgentSettings } from '../config/settings.ts';
-import { startErrors } from './start-faults.ts';
+import { startErrors } from './start-errors.ts';
 
 /** Everything there is to say about a configuration; its faults are sorted by file and line. */
 export type Inspection = Omit<ReadConfiguration, 'error'>;

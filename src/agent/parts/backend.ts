@@ -1,20 +1,20 @@
 import { availableParallelism, cpus } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
 import { PROGRAM, VERSION } from '../../base/release.ts';
+import type { KeyRequest } from '../../base/requests.ts';
 import type { TraceLevel } from '../../base/trace.ts';
+import { incompatiblePeers } from '../../discovery/incompatible-peers.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { KeyRequest } from '../../events/requests.ts';
 import type { HandlerSpec } from '../../handlers/spec.ts';
+import { healthOf } from '../../health/health.ts';
+import type { NetworkMonitor } from '../../health/network-monitor.ts';
+import { examineMember, explainMember } from '../../history/explain.ts';
+import { oneLine } from '../../log/log-rate-limit.ts';
+import type { Renderers } from '../../render/feature.ts';
 import type { HandlerOperations, RpcBackend } from '../../rpc/backend.ts';
 import { joinAdvice } from '../../rpc/client/join-advice.ts';
 import type { AgentContext } from '../context.ts';
-import { oneLine } from '../log/log-flood.ts';
-import { incompatiblePeers } from '../search/strangers.ts';
 import type { AgentTags } from './agent-tags.ts';
-import { examineMember, explainMember } from './explain.ts';
-import { healthOf } from './health.ts';
-import type { NetworkMonitor } from './own-network.ts';
-import type { Renderers } from './renderers.ts';
 
 /** What the commands of the RPC port act on. */
 interface Parts extends AgentContext {

@@ -1,6 +1,7 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
+import type { AgentSettings } from '../../config/settings.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { ClusterFacts } from '../../policy/governance.ts';
+import type { ClusterFacts } from '../../policy/governor-types.ts';
 import { Cluster } from '../../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../../runtime/cluster-options.ts';
 import type { SnapshotOptions } from '../../runtime/snapshot/file.ts';
@@ -10,7 +11,6 @@ import { encodeTags } from '../../serf/members/tags.ts';
 import { PROFILES } from '../../swim/config.ts';
 import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
 import { codeOf } from '../../system/errors.ts';
-import type { AgentSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
 import { readKeyringFile, writeKeyringFile } from '../system/keyring-file.ts';
 import { ownerOfPort } from '../system/processes.ts';

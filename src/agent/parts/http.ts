@@ -1,13 +1,13 @@
 import { hostPort } from '../../base/address.ts';
+import type { HttpSettings } from '../../config/settings.ts';
 import type { HttpBackend } from '../../http/backend.ts';
 import type { HttpServer } from '../../http/server.ts';
-import { isOurs } from '../../system/clients/room.ts';
+import { oneLine } from '../../log/log-rate-limit.ts';
+import { isOurs } from '../../system/clients/connection-limit.ts';
 import { peerUser } from '../../system/clients/socket-owner.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
 import { sleep } from '../../system/timers.ts';
-import type { HttpSettings } from '../config/settings.ts';
 import type { AgentContext } from '../context.ts';
-import { oneLine } from '../log/log-flood.ts';
 import { ownerOfPort } from '../system/processes.ts';
 
 /** Between tries to have the port. */

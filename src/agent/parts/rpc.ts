@@ -2,6 +2,7 @@ import { hostPort } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import type { TraceLevel } from '../../base/trace.ts';
+import { NO_PORT } from '../../config/address.ts';
 import type { RpcBackend } from '../../rpc/backend.ts';
 import type { RpcAddress } from '../../rpc/protocol.ts';
 import { RpcServer } from '../../rpc/server/server.ts';
@@ -13,7 +14,6 @@ import {
 } from '../../rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../system/files.ts';
 import { sleep } from '../../system/timers.ts';
-import { NO_PORT } from '../config/address.ts';
 import type { AgentContext } from '../context.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
 

@@ -1,6 +1,6 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
-import type { CheckResult } from '../../events/checks.ts';
+import type { CheckResult } from '../../api/checks.ts';
 import { codeOf } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import type { CheckSpec, HttpOptions } from '../spec.ts';

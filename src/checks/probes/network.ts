@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns';
 import { connect, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
+import type { CheckResult } from '../../api/checks.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
-import type { CheckResult } from '../../events/checks.ts';
 import { systemText } from '../../system/errors.ts';
 import { startTimer } from '../../system/timers.ts';
 import type { CheckSpec } from '../spec.ts';

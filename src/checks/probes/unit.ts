@@ -1,4 +1,4 @@
-import type { CheckResult } from '../../events/checks.ts';
+import type { CheckResult } from '../../api/checks.ts';
 import { type Environment, exitText, runProgram } from '../../system/programs.ts';
 import type { CheckSpec } from '../spec.ts';
 import { OUTPUT_BYTES } from './network.ts';

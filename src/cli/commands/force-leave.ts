@@ -1,4 +1,4 @@
-import { nearest } from '../../base/nearest.ts';
+import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';

@@ -1,5 +1,5 @@
+import type { HealthProblem, HealthRecord } from '../../api/health.ts';
 import { messageOf } from '../../base/errors.ts';
-import type { HealthProblem, HealthRecord } from '../../events/health.ts';
 import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';

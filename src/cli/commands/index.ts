@@ -5,7 +5,7 @@ import type { Command } from '../command.ts';
  * such as `config check`. The first one then names a group.
  */
 export const COMMANDS = {
-  checks: ['Show the checks of this host and what they found', () => import('./service/checks.ts')],
+  checks: ['Show the checks of this host and what they found', () => import('./checks.ts')],
   completion: ['Make a shell complete commands, options and names', () => import('./completion/command.ts')],
   'config check': ['Find every mistake in a configuration', () => import('./config/check.ts')],
   'config schema': ['Print the JSON Schema of configuration files', () => import('./config/schema.ts')],
@@ -13,7 +13,7 @@ export const COMMANDS = {
     'Show the effective configuration and where it came from',
     () => import('./config/show.ts'),
   ],
-  duty: ['Show and move what one of many members does', () => import('./service/duty.ts')],
+  duty: ['Show and move what one of many members does', () => import('./duty.ts')],
   event: ['Send a custom event through the cluster', () => import('./event.ts')],
   'force-leave': ['Force a failed member into the "left" state', () => import('./force-leave.ts')],
   handlers: [
@@ -27,7 +27,7 @@ export const COMMANDS = {
   keygen: ['Generate a new encryption key', () => import('./keygen.ts')],
   keys: ['List and rotate the encryption keys of the cluster', () => import('./keys.ts')],
   leave: ['Leave the cluster gracefully and stop the agent', () => import('./leave.ts')],
-  maint: ['Take a host out of service and back', () => import('./service/maint.ts')],
+  maint: ['Take a host out of service and back', () => import('./maint.ts')],
   members: ['List the members of the cluster', () => import('./members/members.ts')],
   monitor: ['Stream the log and the events of an agent', () => import('./monitor/monitor.ts')],
   query: ['Ask the cluster a question and gather the answers', () => import('./query/query.ts')],
@@ -43,10 +43,7 @@ export const COMMANDS = {
   render: ['Show and try the files kept in step with the cluster', () => import('./render/render.ts')],
   rtt: ['Estimate the round trip time between two nodes', () => import('./rtt.ts')],
   run: ['Run an agent', () => import('./run.ts')],
-  'run-if-owner': [
-    'Run a command on the one member that owns a duty',
-    () => import('./service/run-if-owner.ts'),
-  ],
+  'run-if-owner': ['Run a command on the one member that owns a duty', () => import('./run-if-owner.ts')],
   sim: ['Rehearse faults on a simulated cluster', () => import('./sim/sim.ts')],
   tags: ['Change the tags of a running agent', () => import('./tags.ts')],
   version: ['Print the version', () => import('./version.ts')],

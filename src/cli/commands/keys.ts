@@ -1,4 +1,4 @@
-import type { KeyReport, KeyRequest } from '../../events/requests.ts';
+import type { KeyReport, KeyRequest } from '../../base/requests.ts';
 import {
   type CommandContext,
   defineCommand,

@@ -1,8 +1,8 @@
-import { FILE_FLAGS } from '../../agent/config/read/flags.ts';
-import type { KeySpec } from '../../agent/config/table/spec.ts';
-import { CONFIG_KEYS, groupOf, specOf } from '../../agent/config/table/table.ts';
-import { processHost } from '../../agent/world.ts';
+import { processHost } from '../../agent/process-host.ts';
+import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
+import { FILE_FLAGS } from '../../config/read/flags.ts';
+import { CONFIG_KEYS, groupOf, specOf } from '../../config/table/table.ts';
 import { defineCommand } from '../command.ts';
 import { pageFiles } from '../entry.ts';
 import type { Flag, FlagTable, Offer } from '../flags.ts';

@@ -1,4 +1,4 @@
-import { strayDutyTags } from '../../events/duties.ts';
+import { strayDutyTags } from '../../api/duties.ts';
 import { defineCommand, EXIT, explained, readTags, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 

@@ -1,7 +1,7 @@
+import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
-import type { HandlerStatus, RunCause } from '../../events/runs.ts';
 import { sleep } from '../../system/timers.ts';
 import type { HandlerRun, RunOutcome } from '../context.ts';
 import { handlerInput } from '../input/stdin.ts';

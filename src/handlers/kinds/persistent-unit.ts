@@ -1,8 +1,8 @@
+import type { HandlerStatus } from '../../api/handlers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import type { HandlerStatus } from '../../events/runs.ts';
 import { exitText } from '../../system/programs.ts';
 import { sleep, startTimer, type Timer } from '../../system/timers.ts';
 import { type HandlerRun, plainOutcome, type RunOutcome } from '../context.ts';

@@ -1,8 +1,8 @@
+import type { HandlerStatus } from '../../api/handlers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { jsonText } from '../../base/text.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
-import type { HandlerStatus } from '../../events/runs.ts';
-import type { Action, GovernorOptions } from '../../policy/governance.ts';
+import type { Action, GovernorOptions } from '../../policy/governor-types.ts';
 import { type Clock, type Governed, GovernorLoop } from '../../policy/loop.ts';
 import { changeBetween, isUnchanged, select } from '../../policy/view.ts';
 import { SYSTEM_CLOCK } from '../../system/timers.ts';

@@ -14,7 +14,7 @@ import {
   PipePool,
 } from '../../system/pipes.ts';
 import { exitOf, type ProgramExit } from '../../system/programs.ts';
-import { type Launch, launchFailure } from './launch.ts';
+import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 /** A started program and its standard streams. */
 export interface StartedProgram {
@@ -30,7 +30,7 @@ export interface StartedProgram {
 /** Standard input and output for one run. */
 export interface Channels {
   /** Starts a program in a process group of its own. Throws when the system refuses. */
-  spawn(launch: Launch): StartedProgram;
+  spawn(launch: SpawnSpec): StartedProgram;
   /** Ends the use of the channels; `drained` means that the outputs were read to their end. */
   release(drained: boolean): void;
 }
@@ -55,7 +55,7 @@ export class ChannelPool {
   }
 
   /** Channels whose input holds `input`, or is written while the program runs when that is undefined. */
-  async acquire(input: Uint8Array | undefined, launch: Launch): Promise<Channels> {
+  async acquire(input: Uint8Array | undefined, launch: SpawnSpec): Promise<Channels> {
     const taken: Pipe[] = [];
     try {
       while (taken.length < (launch.apart ? 3 : 2)) taken.push(await this.#pipes.take());
@@ -139,10 +139,10 @@ function socketChannels(input: Uint8Array | undefined): Channels {
 }
 
 /** Every run is a new process, so its directory, its program and any symlinks to them are resolved again. */
-function spawnDetached({ file, args, directory, environment }: Launch, stdio: StdioOptions): ChildProcess {
+function spawnDetached({ file, args, directory, environment }: SpawnSpec, stdio: StdioOptions): ChildProcess {
   return spawn(file, args, { stdio, cwd: directory, env: environment, detached: true });
 }
 
-function watch(child: ChildProcess, launch: Launch): Pick<StartedProgram, 'group' | 'exited'> {
+function watch(child: ChildProcess, launch: SpawnSpec): Pick<StartedProgram, 'group' | 'exited'> {
   return { group: child.pid, exited: exitOf(child, (error) => launchFailure(launch, error)) };
 }

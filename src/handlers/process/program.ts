@@ -1,13 +1,13 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { exitText } from '../../system/programs.ts';
-import { diagnoseCommand } from '../../system/scripts/script-mistakes.ts';
+import { diagnoseCommand } from '../../system/scripts/script-diagnostics.ts';
 import { type HandlerRun, plainOutcome, type RunOutcome, SUCCESS } from '../context.ts';
 import { type HandlerEnvironment, supervisedEnvironment } from '../input/environment.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { UnitParts } from '../unit.ts';
-import { type Launch, supervisedLaunch } from './launch.ts';
 import { OUTPUT_LIMIT, ScriptProcess, type ScriptResult } from './script.ts';
+import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 
 /** One run of a handler's program. */
 export interface ProgramOptions {
@@ -19,7 +19,7 @@ export interface ProgramOptions {
   /** As configured. A failure also says what is wrong with a file that it names. */
   readonly command: string;
   /** Made when the run begins; what it throws is how the run failed. */
-  readonly launch: () => Launch;
+  readonly launch: () => SpawnSpec;
   /** Standard input. */
   readonly input: Uint8Array;
   readonly timeoutMs: number;
@@ -128,7 +128,11 @@ export function runSupervised(
 }
 
 /** What a supervised handler's program starts with: its own user, directory and environment. */
-export function launchOf(spec: SupervisedSpec, about: ReadonlyMap<string, string>, parts: UnitParts): Launch {
+export function launchOf(
+  spec: SupervisedSpec,
+  about: ReadonlyMap<string, string>,
+  parts: UnitParts,
+): SpawnSpec {
   return supervisedLaunch(spec, environmentOf(spec, about, parts));
 }
 

@@ -5,7 +5,7 @@ import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../../system/outputs.
 import type { ProgramExit } from '../../system/programs.ts';
 import { startTimer, type Timer, within } from '../../system/timers.ts';
 import type { Channels, StartedProgram } from './channels.ts';
-import { type Launch, launchFailure } from './launch.ts';
+import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 /** Bytes of output kept, the last ones: an answer to a query is at most a packet (agent.md 14.2). */
 export const OUTPUT_LIMIT = 8192;
@@ -29,7 +29,7 @@ export interface ScriptResult {
 
 export interface ScriptOptions {
   readonly channels: Channels;
-  readonly launch: Launch;
+  readonly launch: SpawnSpec;
   /** Milliseconds; 0 means no timeout. */
   readonly timeoutMs: number;
   readonly termGraceMs: number;

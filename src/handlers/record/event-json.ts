@@ -8,7 +8,7 @@ import {
   type MemberInfo,
   type MemberStatus,
 } from '../../events/event.ts';
-import type { Action } from '../../policy/governance.ts';
+import type { Action } from '../../policy/governor-types.ts';
 import type { HandlerSelf } from '../context.ts';
 
 /** Events and members as JSON: what persistent and state handlers read, and what the record of runs keeps. */

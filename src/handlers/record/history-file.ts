@@ -1,4 +1,4 @@
-import { RUN_CAUSES, type RunRecord } from '../../events/runs.ts';
+import { RUN_CAUSES, type RunRecord } from '../../api/handlers.ts';
 import { RecordFile } from '../../system/record-file.ts';
 import type { RunStore } from './history.ts';
 

@@ -1,6 +1,6 @@
+import type { RunCause, RunKind, RunRecord } from '../../api/handlers.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import type { RunCause, RunKind, RunRecord } from '../../events/runs.ts';
 import type { RecordStore } from '../../system/record-file.ts';
 import { within } from '../../system/timers.ts';
 import type { RunOutcome } from '../context.ts';

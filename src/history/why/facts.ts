@@ -1,5 +1,5 @@
+import type { History, HistoryEntry } from '../../api/history.ts';
 import type { MemberStatus } from '../../events/event.ts';
-import type { History, HistoryEntry } from '../../events/history.ts';
 
 /** What an explanation goes by. */
 

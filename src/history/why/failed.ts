@@ -1,6 +1,6 @@
+import type { Explanation, HistoryEntry } from '../../api/history.ts';
 import { plural, shellWord } from '../../base/text.ts';
-import type { Explanation, HistoryEntry } from '../../events/history.ts';
-import { clock, listed, span } from '../words.ts';
+import { clock, listed, span } from '../format.ts';
 import { askThere, hostOf, type KnownMember, timeOf, WHY_ENDED, type WhyContext } from './facts.ts';
 import { failedWith, sharedTrait } from './shared.ts';
 

@@ -1,5 +1,5 @@
-import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../events/service.ts';
-import { clock } from '../words.ts';
+import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
+import { clock } from '../format.ts';
 import { hostOf, type KnownMember, type PartialExplanation, type WhyContext } from './facts.ts';
 
 /** What a live member says of its own fitness, and since when: why balancers send it nothing. */

@@ -1,10 +1,10 @@
+import type { Explanation, HistoryEntry } from '../../api/history.ts';
 import { shellWord } from '../../base/text.ts';
-import type { Explanation, HistoryEntry } from '../../events/history.ts';
-import { capital, clock } from '../words.ts';
+import { capital, clock } from '../format.ts';
+import { explainLiving } from './alive.ts';
 import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
-import { explainLeaving, explainLeft, explainUnknown } from './gone.ts';
-import { explainLiving } from './living.ts';
+import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
 
 /** A second node of the same name that was seen so long ago may be renamed by now. */
 const CONFLICT_MS = 10 * 60_000;

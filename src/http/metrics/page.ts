@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Histogram, Registry } from 'prom-client';
 import type { HttpBackend } from '../backend.ts';
-import { type MetricFamily, metricsOf } from './figures.ts';
+import { type MetricFamily, metricsOf } from './definitions.ts';
 
 /** One scrape. */
 export interface MetricsText {

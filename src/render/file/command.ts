@@ -1,4 +1,4 @@
-import type { CommandRecord } from '../../events/renders.ts';
+import type { CommandRecord } from '../../api/renderers.ts';
 import { type ProgramEnd, type ProgramOptions, runProgram } from '../../system/programs.ts';
 
 /** Bytes kept of each of stdout and stderr, the last ones. */

@@ -1,7 +1,7 @@
+import type { LeftOut } from '../../api/renderers.ts';
 import { asBuffer, bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { LeftOut } from '../../events/renders.ts';
 import { runAtOnce, type Steps } from '../../system/time-slices.ts';
 import type { RendererSpec } from '../spec.ts';
 import { BadValueError } from '../template/bad-value.ts';

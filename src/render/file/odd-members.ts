@@ -1,5 +1,5 @@
+import type { LeftOut } from '../../api/renderers.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { LeftOut } from '../../events/renders.ts';
 import type { Steps } from '../../system/time-slices.ts';
 import { BadValueError } from '../template/bad-value.ts';
 

@@ -1,6 +1,6 @@
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import type { CommandRecord } from '../../events/renders.ts';
+import type { CommandRecord } from '../../api/renderers.ts';
 import { type FileState, isSameFile, removeIfThere } from '../../system/files.ts';
 import { runCommand } from './command.ts';
 import type { Target } from './target.ts';

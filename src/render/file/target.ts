@@ -2,7 +2,7 @@ import { accessSync, constants, lstatSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
-import { isTrustedUser, locate, type PinnedPath } from '../../system/place.ts';
+import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 /** No file that a template writes to is larger than this. */
 const MAX_FILE_BYTES = 64 << 20;

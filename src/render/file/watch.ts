@@ -4,10 +4,10 @@ import type { FileState } from '../../system/files.ts';
 import { sleep, within } from '../../system/timers.ts';
 import type { RendererSpec } from '../spec.ts';
 import { foreignLines } from './compose.ts';
-import { QuietPeriod } from './settling.ts';
+import type { isBeingWritten } from './open-writers.ts';
+import { QuietPeriod } from './quiet-period.ts';
 import { OwnWrites } from './siblings.ts';
 import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
-import type { isBeingWritten } from './writers.ts';
 
 /** Notices when others write the same file: a package's script, a DHCP client, a person with an editor. */
 

@@ -1,8 +1,8 @@
+import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
 import { ipBytes, ipText } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
 import { compareText } from '../../base/text.ts';
 import type { MemberStatus } from '../../events/event.ts';
-import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../events/service.ts';
 import { addressAndPort } from './values.ts';
 
 /** Filters that templates have in addition to Liquid's: addresses, order, quoting. A wrong use is an error. */

@@ -1,4 +1,4 @@
-import type { KeyRequest, QueryParams } from '../../events/requests.ts';
+import type { KeyRequest, QueryParams } from '../../base/requests.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
 import { wireInteger, wireText, wireTextMap } from '../wire/codec.ts';
 

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../api/renderers.ts';
 import { CodedError } from '../../base/errors.ts';
+import type { KeyReport, KeyRequest } from '../../base/requests.ts';
 import type { Coordinate } from '../../coordinates/coordinate.ts';
 import type { MemberInfo, WithAnyTime } from '../../events/event.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../events/renders.ts';
-import type { KeyReport, KeyRequest } from '../../events/requests.ts';
 import { Subscription } from '../../events/subscription.ts';
 import {
   type CommandName,

@@ -4,7 +4,7 @@ import type {
   HandlerTestRequest,
   OutcomeRecord,
   RunRecord,
-} from '../../events/runs.ts';
+} from '../../api/handlers.ts';
 import { wireText } from '../wire/codec.ts';
 import type { RpcClient } from './client.ts';
 

@@ -1,4 +1,4 @@
-import type { HistoryPage, WhyAnswer } from '../../events/history.ts';
+import type { HistoryPage, WhyAnswer } from '../../api/history.ts';
 import { wireInteger, wireText } from '../wire/codec.ts';
 import { texts } from './bodies.ts';
 import type { RpcClient } from './client.ts';

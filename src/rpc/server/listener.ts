@@ -5,7 +5,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { changeSocket } from '../../system/clients/socket-file.ts';
 import { systemText } from '../../system/errors.ts';
 import { moveAside } from '../../system/files.ts';
-import { isPlanted } from '../../system/place.ts';
+import { isPlanted } from '../../system/safe-path.ts';
 import { addressText, type RpcAddress } from '../protocol.ts';
 
 /** Only the owner may talk to the agent through its unix socket. */

@@ -4,13 +4,18 @@ import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { Counters } from '../../base/counters.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import { ConnectionLimiter, type DropReason, isOurs, type LimitedClient } from '../../system/clients/room.ts';
+import {
+  ConnectionLimiter,
+  type DropReason,
+  isOurs,
+  type LimitedClient,
+} from '../../system/clients/connection-limit.ts';
 import { peerUser } from '../../system/clients/socket-owner.ts';
 import type { RpcBackend } from '../backend.ts';
 import { addressText, type OthersMay, type RpcAddress } from '../protocol.ts';
 import { openListener } from './listener.ts';
 import { Session } from './session.ts';
-import { UnprivilegedThrottle } from './turns.ts';
+import { UnprivilegedThrottle } from './throttle.ts';
 
 /**
  * Connections at a time, over TCP and through unix sockets each: far more than tools need, far fewer than the descriptors

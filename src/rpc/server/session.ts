@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { messageOf, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import { constantTimeEqual } from '../../system/clients/same-text.ts';
+import { constantTimeEqual } from '../../system/clients/constant-time.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import type { RpcBackend } from '../backend.ts';
 import {
@@ -19,10 +19,10 @@ import { CLIENT_LIMITS, FrameReader, UNAUTHENTICATED_LIMITS } from '../wire/fram
 import type { Command, CommandContext, Reply } from './commands/command.ts';
 import { COMMAND_TABLE } from './commands/index.ts';
 import { ClientOutput } from './output.ts';
-import { isOpenToAll, notAllowed } from './rights.ts';
+import { isOpenToAll, notAllowed } from './permissions.ts';
 import type { StreamHost } from './streams/event.ts';
 import { StreamTable } from './streams/table.ts';
-import type { UnprivilegedThrottle } from './turns.ts';
+import type { UnprivilegedThrottle } from './throttle.ts';
 
 /** How long a client may take to read what is left when the server hangs up. */
 const LINGER_MS = 2000;

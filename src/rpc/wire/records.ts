@@ -1,6 +1,7 @@
 import { NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
+import type { KeyReport, QueryReply } from '../../base/requests.ts';
 import type { Coordinate } from '../../coordinates/coordinate.ts';
 import {
   type EventTime,
@@ -9,7 +10,6 @@ import {
   MEMBER_STATUSES,
   type MemberInfo,
 } from '../../events/event.ts';
-import type { KeyReport, QueryReply } from '../../events/requests.ts';
 import { GAP_EVENT, type StreamedEvent, type WireStruct } from '../protocol.ts';
 import { wireText, wireTextMap } from './codec.ts';
 import {

@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
 import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
-import { isPlanted, locate, type PinnedPath } from '../../system/place.ts';
+import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 /** Not secret: names and addresses of members. An existing file keeps its mode. */
 const NEW_FILE_MODE = 0o644;

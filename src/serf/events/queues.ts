@@ -1,6 +1,6 @@
 import { copyBytes } from '../../base/bytes.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { Packer } from '../../swim/broadcasts/packer.ts';
 import { type Broadcast, BroadcastQueue } from '../../swim/broadcasts/queue.ts';
 import { usesEagerPush } from '../../swim/config.ts';
@@ -8,7 +8,7 @@ import { transmitLimit } from '../../swim/scaling.ts';
 import type { SerfConfig } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
-import { RecentBroadcasts } from './spread-events.ts';
+import { RecentBroadcasts } from './recent-broadcasts.ts';
 
 /** Serf's names of its queues in log lines and statistics. */
 export type QueueName = 'Intent' | 'Event' | 'Query';

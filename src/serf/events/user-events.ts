@@ -3,11 +3,11 @@ import { CodedError } from '../../base/errors.ts';
 import { type LamportTime, laterOf, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { eventTime } from '../../events/event.ts';
-import { DedupWindow } from '../clocks/recent-times.ts';
+import { DedupWindow } from '../clocks/dedup-window.ts';
 import { MAX_USER_EVENT_BYTES } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import { type EventBody, type EventSlot, type UserEventMessage, userEventCodec } from '../messages.ts';
-import { EventBackpressure } from './pace.ts';
+import { EventBackpressure } from './backpressure.ts';
 import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 

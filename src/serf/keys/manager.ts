@@ -1,9 +1,9 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
-import { type KeyReport, type KeyRequest, plainQuery } from '../../events/requests.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
+import { type KeyReport, type KeyRequest, plainQuery } from '../../base/requests.ts';
 import { isLive } from '../../swim/members/table.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';

@@ -1,5 +1,5 @@
 import { messageOf, WireError } from '../../base/errors.ts';
-import type { KeyReport } from '../../events/requests.ts';
+import type { KeyReport } from '../../base/requests.ts';
 import type { SerfContext } from '../context.ts';
 import { type KeyResponseMessage, keyResponseCodec, SerfType } from '../messages.ts';
 

@@ -2,7 +2,7 @@ import { messageOf, WireError } from '../../base/errors.ts';
 import { compareTimes, type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { StateSource } from '../../swim/delegate.ts';
-import type { ClockJumpGuard } from '../clocks/far-times.ts';
+import type { ClockJumpGuard } from '../clocks/jump-guard.ts';
 import type { ClockName, SerfClocks } from '../clocks/lamport.ts';
 import type { UserEvents } from '../events/user-events.ts';
 import { type EventSlot, encodeState, type PushPullState, pushPullCodec, SerfType } from '../messages.ts';

@@ -5,7 +5,7 @@ import type { Random } from '../../base/random.ts';
 import type { MemberEventType, MemberInfo, MemberStatus } from '../../events/event.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
 import { protocolInUse } from '../../swim/members/versions.ts';
-import { GoneMembers } from './gone.ts';
+import { GoneMembers } from './failed-and-left.ts';
 import { decodeTags } from './tags.ts';
 
 /** What Serf keeps of a member (serf.md 6.1). */

@@ -1,9 +1,9 @@
 import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
 import { eventTime } from '../../events/event.ts';
-import { DedupWindow } from '../clocks/recent-times.ts';
+import { DedupWindow } from '../clocks/dedup-window.ts';
 import type { SerfContext } from '../context.ts';
 import type { EventPipeline } from '../events/pipeline.ts';
 import type { SerfMemberView } from '../members/table.ts';

@@ -1,9 +1,9 @@
 import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { log10 } from '../../base/math.ts';
-import type { QueryParams } from '../../events/requests.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
+import type { QueryParams } from '../../base/requests.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import type { SerfMemberView } from '../members/table.ts';

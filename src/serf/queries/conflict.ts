@@ -2,12 +2,12 @@ import { hostPort, sameIp } from '../../base/address.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Address, Millis } from '../../base/machine.ts';
-import { plainQuery } from '../../events/requests.ts';
+import { plainQuery } from '../../base/requests.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 import type { NameRival } from '../effects.ts';
+import type { ReconnectTargets } from '../join/reconnect-targets.ts';
 import { type ConflictMember, conflictCodec, SerfType } from '../messages.ts';
-import type { ReconnectTargets } from '../search/wanted.ts';
 import type { OutgoingQueries } from './ask.ts';
 import { InternalQuery } from './params.ts';
 

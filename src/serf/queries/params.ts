@@ -1,4 +1,4 @@
-import type { QueryParams } from '../../events/requests.ts';
+import type { QueryParams } from '../../base/requests.ts';
 import type { SerfMember, SerfMemberView } from '../members/table.ts';
 import { compilePattern } from './filter.ts';
 

@@ -1,6 +1,6 @@
 import { NO_BYTES } from '../../base/bytes.ts';
 import type { Millis } from '../../base/machine.ts';
-import type { QueryUntil } from '../../events/requests.ts';
+import type { QueryUntil } from '../../base/requests.ts';
 import type { QueryAnswer, QueryTally } from '../effects.ts';
 import { QueryFlag, type QueryResponseMessage } from '../messages.ts';
 import type { QueryTargets } from './params.ts';

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimProfile } from '../../swim/config.ts';
-import { suspicionBounds } from '../../swim/members/suspicion.ts';
+import { suspicionBounds } from '../../swim/members/suspicion-timeout.ts';
 import { throwInvalid, timeOf } from './fields.ts';
 import { type PlanAction, type PlanStep, stepEnd } from './plan.ts';
 import { actionOf } from './read-step.ts';

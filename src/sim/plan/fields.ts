@@ -1,9 +1,9 @@
 import { parseDuration } from '../../base/duration.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
-import { nearest } from '../../base/nearest.ts';
+import { nearest } from '../../base/suggest.ts';
 import type { SwimProfile } from '../../swim/config.ts';
-import type { NetworkConditions } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/conditions.ts';
 import { MAX_TIME_MS } from './plan.ts';
 
 /** Reading plans that people write: every mistake is one line that names its place. */

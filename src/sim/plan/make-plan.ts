@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import { seededRandom } from '../../base/random.ts';
 import { PROFILES, type ProfileName } from '../../swim/config.ts';
 import type { NodeSettings } from '../cluster/settings.ts';
-import type { NetworkConditions } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/conditions.ts';
 import { type FaultFlag, stepsOfFlags } from './fault-flags.ts';
 import { CONDITION_READERS, count, type Readers, readKnown, throwInvalid, timeOf } from './fields.ts';
 import { MAX_EVENTS, type Plan, type PlanStep } from './plan.ts';

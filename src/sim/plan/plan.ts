@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import type { CrashOutcome } from '../cluster/disk.ts';
 import type { NodeSettings } from '../cluster/settings.ts';
-import type { NetworkConditions } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/conditions.ts';
 
 /** Which nodes a step is about: so many, such a share of those there are, or these. */
 export type NodeSelector =

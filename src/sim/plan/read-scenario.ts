@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
 import { PROFILES, type ProfileName, type SwimProfile } from '../../swim/config.ts';
-import type { NetworkConditions } from '../world/network/weather.ts';
+import type { NetworkConditions } from '../world/network/conditions.ts';
 import {
   count,
   flagOf,

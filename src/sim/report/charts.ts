@@ -1,9 +1,9 @@
 import { ascending, mean } from '../../base/math.ts';
 import { plural } from '../../base/text.ts';
-import type { Propagation } from '../rehearsal/news.ts';
-import type { Simulation } from '../rehearsal/rehearsal.ts';
+import type { Propagation } from '../run/propagation.ts';
+import type { Simulation } from '../run/simulation.ts';
+import { actionText } from './format.ts';
 import { lineChart, type Mark, type Series } from './line-chart.ts';
-import { actionText } from './wording.ts';
 
 /** Points of a curve at most; a page of thousands is slow and shows no more. */
 const MAX_POINTS = 500;

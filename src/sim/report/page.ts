@@ -1,11 +1,11 @@
 import { formatDuration } from '../../base/duration.ts';
-import type { Simulation } from '../rehearsal/rehearsal.ts';
+import type { Simulation } from '../run/simulation.ts';
 import { FAULTS, type FaultName } from '../world/faults.ts';
 import { chartsOf } from './charts.ts';
+import { bytes, conditionsText, seconds } from './format.ts';
 import { escaped, plainNumber } from './line-chart.ts';
 import type { Percentiles, Results } from './results.ts';
 import { failureRows, formedText, leaversText, traceText, trafficRows } from './text.ts';
-import { bytes, conditionsText, seconds } from './wording.ts';
 
 /** The report as one HTML page that loads nothing else. `command` is what was typed. */
 export function resultsPage(simulation: Simulation, results: Results, command: string): string {

@@ -1,12 +1,12 @@
 import type { Millis } from '../../base/machine.ts';
 import { ascending, mean, quantile } from '../../base/math.ts';
 import { TIMINGS } from '../plan/fields.ts';
-import type { FailureCount } from '../rehearsal/false-positives.ts';
-import type { Propagation } from '../rehearsal/news.ts';
-import { type Simulation, timingsOf } from '../rehearsal/rehearsal.ts';
-import type { TrafficShare } from '../rehearsal/traffic.ts';
+import type { FailureCount } from '../run/false-positives.ts';
+import type { Propagation } from '../run/propagation.ts';
+import { type Simulation, timingsOf } from '../run/simulation.ts';
+import type { TrafficShare } from '../run/traffic.ts';
 import { FAULT_NAMES } from '../world/faults.ts';
-import { actionText } from './wording.ts';
+import { actionText } from './format.ts';
 
 /** How a number of times are spread, milliseconds; all undefined where there are none. */
 export type Percentiles = {

@@ -1,5 +1,5 @@
+import { bytes, conditionsText, perSecond, seconds } from './format.ts';
 import type { Percentiles, Results } from './results.ts';
-import { bytes, conditionsText, perSecond, seconds } from './wording.ts';
 
 /** Marks words in a text for a terminal; each returns its text unchanged where there is none. */
 export interface TextPaint {

@@ -4,14 +4,14 @@ import type { Address, Millis, NetworkEffects, StreamId } from '../../base/machi
 import { type Random, seededRandom } from '../../base/random.ts';
 import { type FaultCounts, type FaultName, FaultTally } from './faults.ts';
 import { Hosts, INBOX_BYTES, type WorldContext, type WorldObserver } from './hosts.ts';
+import type { Cut, NetworkConditions } from './network/conditions.ts';
 import { Network } from './network/network.ts';
 import { Connections } from './network/streams.ts';
-import type { Cut, NetworkConditions } from './network/weather.ts';
 import { type Host, Sites, type Startable, type Traffic } from './sites.ts';
 import { Timeline } from './time/timeline.ts';
 import { TraceHash } from './trace-hash.ts';
 
-export type { NetworkConditions } from './network/weather.ts';
+export type { NetworkConditions } from './network/conditions.ts';
 export type { Startable } from './sites.ts';
 
 /** Datagrams a clogged link holds: about the length of a router's queue. */

@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { WireError } from '../../base/errors.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Address, Millis, StreamFailure, StreamId, StreamInput } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { SwimContext } from '../context.ts';
 import { StreamDecoder } from './stream-decoder.ts';
 

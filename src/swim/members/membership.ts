@@ -7,19 +7,19 @@ import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death } from '../findings.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../messages/messages.ts';
-import type { SuspectPings } from '../probe/questions.ts';
-import type { SuspicionRepeater } from '../probe/reminders.ts';
+import type { SuspectPings } from '../probe/suspect-pings.ts';
+import type { SuspicionRepeater } from '../probe/suspicion-repeats.ts';
 import { refusalOf } from './admission.ts';
-import { LateSuspicionReplies } from './answers.ts';
 import type { AliveClaim, FailureClaim } from './claims.ts';
 import { Credibility } from './credibility.ts';
+import { DeadSenders } from './dead-senders.ts';
+import { evaluateAlive, evaluateDead, evaluateSuspect, type LocalNode } from './evaluate-claims.ts';
 import { laterOf, nextIncarnation } from './incarnation.ts';
-import { evaluateAlive, evaluateDead, evaluateSuspect, type LocalNode } from './judge.ts';
+import { LateSuspicionReplies } from './late-suspicions.ts';
 import { Suspicions } from './suspicions.ts';
 import { isLive, type MemberRecord } from './table.ts';
 import type { Tombstones } from './tombstones.ts';
 import { isReeve, isSameVersion } from './versions.ts';
-import { DeadSenders } from './voices.ts';
 
 /**
  * Carries verdicts out: table, broadcast, suspicion, health score, notice. It knows no rule of precedence;

@@ -1,9 +1,9 @@
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { Death } from '../findings.ts';
-import type { SuspectPings } from '../probe/questions.ts';
+import type { SuspectPings } from '../probe/suspect-pings.ts';
 import type { FailureClaim } from './claims.ts';
-import { fixedSuspicion, Suspicion, suspicionBounds } from './suspicion.ts';
+import { fixedSuspicion, Suspicion, suspicionBounds } from './suspicion-timeout.ts';
 import type { MemberRecord } from './table.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { mayBeIpText } from '../../base/address.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Millis } from '../../base/machine.ts';
 import { NamedRows, widened } from '../../base/named-rows.ts';
 import { keepNewest } from '../../base/newest.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { Random } from '../../base/random.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';

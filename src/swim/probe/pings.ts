@@ -1,8 +1,8 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Deadline, Deadlines } from '../../base/deadlines.ts';
-import type { QueueUsage } from '../../base/load.ts';
 import type { Address, Millis } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { SwimConfig } from '../config.ts';
 import type { SwimContext } from '../context.ts';
 import { decodePing, encodeNack, type IndirectPing, type Ping } from '../messages/messages.ts';

@@ -1,6 +1,6 @@
 import { chmodSync, chownSync, closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
-import { HAS_DESCRIPTOR_NAMES, O_PATH } from '../place.ts';
+import { HAS_DESCRIPTOR_NAMES, O_PATH } from '../safe-path.ts';
 
 /**
  * Gives a unix socket another mode, and another group. By its name alone that could befall a file that a link leads to, which

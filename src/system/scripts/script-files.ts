@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
-import { writableByOthers } from '../place.ts';
-import { statsOf } from './script-mistakes.ts';
+import { writableByOthers } from '../safe-path.ts';
+import { statsOf } from './script-diagnostics.ts';
 
 /**
  * Checks whether another user could have changed the files that a command is about to run as root. A file is checked again

@@ -1,6 +1,6 @@
 import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
 import { type LifeguardParts, SWIM_DEFAULTS, type SwimConfig } from '../../../src/swim/config.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 
 /** One way of running the same experiment. */
 export interface Arm {

@@ -3,7 +3,7 @@ import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import { PROFILES } from '../../../src/swim/config.ts';
 import { formConverged } from '../../sim/converged.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 
 /** One cluster size, quiet but for members that stop for a moment and user events. */
 export interface Curve {

@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { WireError } from '../../../src/base/errors.ts';
 import { Session } from '../../../src/rpc/server/session.ts';
-import { UnprivilegedThrottle } from '../../../src/rpc/server/turns.ts';
+import { UnprivilegedThrottle } from '../../../src/rpc/server/throttle.ts';
 import { fieldsOf, integerField, textField, textMapField, textsField } from '../../../src/rpc/wire/fields.ts';
 import { CLIENT_LIMITS, FrameReader } from '../../../src/rpc/wire/framing.ts';
 import { FakeBackend } from '../../unit/rpc/fake-backend.ts';

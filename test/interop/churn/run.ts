@@ -5,10 +5,10 @@ import { basename, join, resolve } from 'node:path';
 import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { messageOf } from '../../../src/base/errors.ts';
 import { sleep, stopAll } from '../../bench/fleet.ts';
-import { Complaints } from './complaints.ts';
-import { Judge, Tally } from './judge.ts';
+import { Complaints } from './log-warnings.ts';
 import { type Host, isRunning, type Maker, Site } from './site.ts';
 import { pick, step } from './steps.ts';
+import { Judge, Tally } from './verify.ts';
 
 /** A mixed cluster of our agents and real Serf's, in which agents come and go all the time, and what each says of the others. */
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { messageOf } from '../../../src/base/errors.ts';
-import type { KeyRequest } from '../../../src/events/requests.ts';
+import type { KeyRequest } from '../../../src/base/requests.ts';
 import { sleep } from '../../bench/fleet.ts';
-import type { Judge, Tally } from './judge.ts';
 import { type Host, isRunning, type Session, type Site } from './site.ts';
+import type { Judge, Tally } from './verify.ts';
 
 /** What happens to the cluster: one step at a time, drawn by weight. */
 

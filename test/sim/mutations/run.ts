@@ -60,7 +60,7 @@ async function hunt(mutation: Mutation | undefined, seeds: number): Promise<Find
   try {
     const child = spawn(
       process.execPath,
-      ['--import', 'tsx', 'test/sim/mutations/hunt.ts', '1', String(seeds)],
+      ['--import', 'tsx', 'test/sim/mutations/find-failing-seed.ts', '1', String(seeds)],
       {
         cwd: folder,
         stdio: ['ignore', 'pipe', 'pipe'],

@@ -4,37 +4,37 @@ import type { Mutation } from './mutation.ts';
 export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the silence of who is accused counts as an answer',
-    file: 'src/swim/probe/questions.ts',
+    file: 'src/swim/probe/suspect-pings.ts',
     from: 'pending.over(due, claim, false);',
     to: 'pending.over(due, claim, true);',
   },
   {
     name: 'one refused connection proves a death',
-    file: 'src/swim/probe/inquests.ts',
+    file: 'src/swim/probe/fast-failure.ts',
     from: 'this.#askUntil(at, check, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
     to: 'this.#decide(at + probeTimeoutMs, check);',
   },
   {
     name: 'two who know of a death confirm it to each other for ever',
-    file: 'src/swim/members/answers.ts',
+    file: 'src/swim/members/late-suspicions.ts',
     from: 'if (this.#confirmed.has(claim)) return undefined;',
     to: '',
   },
   {
     name: 'an accuser is believed whom no other member confirms',
-    file: 'src/swim/probe/inquests.ts',
+    file: 'src/swim/probe/fast-failure.ts',
     from: 'if (!isConfirmed || (!isGone && isUnreliable)) {',
     to: 'if (!isGone && this.#areManyMissing) {',
   },
   {
     name: 'the end of a lifeline means nothing',
-    file: 'src/swim/probe/lifelines.ts',
+    file: 'src/swim/probe/liveness-connections.ts',
     from: 'if (now - since >= HELD_MS)',
     to: 'if (now < since)',
   },
   {
     name: 'news never leaves',
-    file: 'src/swim/broadcasts/news.ts',
+    file: 'src/swim/broadcasts/eager-push.ts',
     from: 'if (this.#sender.newBytes === 0) return;\n    const hasWaited',
     to: 'if (this.#sender.newBytes >= 0) return;\n    const hasWaited',
   },
@@ -58,7 +58,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'credit for news is never earned again',
-    file: 'src/swim/broadcasts/news.ts',
+    file: 'src/swim/broadcasts/eager-push.ts',
     from: 'const { availableAt } = this.#budget;',
     to: 'const availableAt = this.#waitedBytes > 0 ? now : now + this.#context.config.gossipIntervalMs;',
   },
@@ -70,7 +70,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a restart has no grace',
-    file: 'src/swim/probe/inquests.ts',
+    file: 'src/swim/probe/fast-failure.ts',
     from: 'const GRACE_MS = 1_250;',
     to: 'const GRACE_MS = 700;',
   },
@@ -88,7 +88,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'all members of a stream send in step',
-    file: 'src/swim/broadcasts/credit.ts',
+    file: 'src/swim/broadcasts/send-budget.ts',
     from: 'phaseOf(config.name)',
     to: '1',
   },
@@ -100,7 +100,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'no reminder for successors when many die',
-    file: 'src/swim/probe/reminders.ts',
+    file: 'src/swim/probe/suspicion-repeats.ts',
     from: 'this.#sudden.add(name);',
     to: '',
   },
@@ -124,13 +124,13 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'events need no receipts',
-    file: 'src/serf/events/pace.ts',
+    file: 'src/serf/events/backpressure.ts',
     from: 'this.#open.push(receipt);',
     to: '',
   },
   {
     name: 'receipts make no room',
-    file: 'src/serf/events/pace.ts',
+    file: 'src/serf/events/backpressure.ts',
     from: 'member !== name || at > last',
     to: 'true',
   },

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { Millis } from '../../../src/base/machine.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { separate } from '../../../src/sim/world/network/weather.ts';
+import { separate } from '../../../src/sim/world/network/conditions.ts';
 import type { World } from '../../../src/sim/world/world.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 const SECOND = 1_000;

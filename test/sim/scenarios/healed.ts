@@ -2,8 +2,8 @@ import type { Millis } from '../../../src/base/machine.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
-import { separate } from '../../../src/sim/world/network/weather.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { separate } from '../../../src/sim/world/network/conditions.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 const SECOND = 1_000;

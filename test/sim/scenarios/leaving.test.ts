@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 const MEMBERS = 12;

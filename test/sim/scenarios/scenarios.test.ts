@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { narrate } from '../campaign/narrate.ts';
-import { runScenario } from '../campaign/run.ts';
-import type { Scenario } from '../campaign/scenario.ts';
+import { runScenario } from '../randomized/run.ts';
+import type { Scenario } from '../randomized/scenario.ts';
+import { narrate } from '../randomized/trace-text.ts';
 
 /** Small stories with their whole text: a change in behaviour is a difference to be read. */
 

@@ -3,7 +3,7 @@ import { ascending, quantile } from '../../../src/base/math.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 /**

@@ -5,8 +5,8 @@ import {
   blockOutbound,
   type NetworkConditions,
   separate,
-} from '../../../src/sim/world/network/weather.ts';
-import { MEMBERLIST_ONLY } from '../../support/machines/plain.ts';
+} from '../../../src/sim/world/network/conditions.ts';
+import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 /**

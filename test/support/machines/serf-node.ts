@@ -1,9 +1,9 @@
 import type { Address, Millis, NetworkEffects, OperationId } from '../../../src/base/machine.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { RELEASE } from '../../../src/base/release.ts';
+import { plainQuery, type QueryParams } from '../../../src/base/requests.ts';
 import type { TraceRecord } from '../../../src/base/trace.ts';
 import type { ClusterEvent, MemberInfo, QueryEvent } from '../../../src/events/event.ts';
-import { plainQuery, type QueryParams } from '../../../src/events/requests.ts';
 import { SERF_DEFAULTS, type SerfConfig } from '../../../src/serf/config.ts';
 import type { Outcome, QueryAnswer, QueryTally, SerfEffects } from '../../../src/serf/effects.ts';
 import type { Finding } from '../../../src/serf/findings.ts';

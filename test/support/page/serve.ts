@@ -1,4 +1,4 @@
-import { startFakeAgent } from './stand-in.ts';
+import { startFakeAgent } from './fake-agent.ts';
 
 /** `npm run page -- 3000 [cut-off]`: the page with a made-up cluster, where something happens every few seconds. */
 const [count = '40', state] = process.argv.slice(2);

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { DutyStateFile } from '../../../src/agent/duties/memory-file.ts';
-import { GuardStateFile } from '../../../src/agent/parts/guard-memory.ts';
-import { HistoryRecorder } from '../../../src/agent/parts/history.ts';
-import { AgentChecks } from '../../../src/agent/service/checks.ts';
+import { GuardStateFile } from '../../../src/agent/parts/guard-state.ts';
+import { AgentChecks } from '../../../src/checks/feature.ts';
+import { DutyStateFile } from '../../../src/duties/state-file.ts';
 import { runFile } from '../../../src/handlers/record/history-file.ts';
+import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
 
 /** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */

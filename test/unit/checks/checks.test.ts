@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { Verdict } from '../../../src/api/service.ts';
 import { Checks, type Probed } from '../../../src/checks/checks.ts';
 import type { CheckSpec } from '../../../src/checks/spec.ts';
-import type { Verdict } from '../../../src/events/service.ts';
 
 function specOf(name: string, more: Partial<CheckSpec> = {}): CheckSpec {
   return {

@@ -1,8 +1,8 @@
 import type { AddressInfo, Server } from 'node:net';
 import { onTestFinished } from 'vitest';
+import type { CheckResult } from '../../../src/api/checks.ts';
 import { type HttpSpec, httpProbe } from '../../../src/checks/probes/http.ts';
 import { TrustStore } from '../../../src/checks/probes/trust-store.ts';
-import type { CheckResult } from '../../../src/events/checks.ts';
 
 /** Listens on a free loopback port until the test ends, and returns the port. */
 export async function listen(server: Server, host = '127.0.0.1'): Promise<number> {

@@ -1,10 +1,10 @@
 import { bytesOfText } from '../../../src/base/bytes.ts';
+import type { QueryReply } from '../../../src/base/requests.ts';
 import type { AgentClient, CommandContext } from '../../../src/cli/command.ts';
 import { answerShell } from '../../../src/cli/commands/completion/complete.ts';
 import { main } from '../../../src/cli/main.ts';
 import type { Screen } from '../../../src/cli/screen.ts';
 import { shownText } from '../../../src/cli/style.ts';
-import type { QueryReply } from '../../../src/events/requests.ts';
 import { Subscription } from '../../../src/events/subscription.ts';
 import { CLIENT_STREAM_CAPACITY } from '../../../src/rpc/client/client.ts';
 

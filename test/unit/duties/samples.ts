@@ -1,5 +1,5 @@
-import { type ClusterView, Duties } from '../../../src/duties/duties.ts';
-import type { DutyRule } from '../../../src/duties/outlook.ts';
+import { type ClusterView, Duties } from '../../../src/duties/core/duties.ts';
+import type { DutyRule } from '../../../src/duties/core/ownership.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { HistoryEntry } from '../../../src/events/history.ts';
+import type { HistoryEntry } from '../../../src/api/history.ts';
 import { type Fact, Journal } from '../../../src/history/journal.ts';
 import type { RecordStore } from '../../../src/system/record-file.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { HistoryType } from '../../../src/events/history.ts';
+import type { HistoryType } from '../../../src/api/history.ts';
 import { until } from '../rpc/harness.ts';
 import { rig } from './harness.ts';
 

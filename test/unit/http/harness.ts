@@ -1,12 +1,12 @@
 import { Agent, type IncomingHttpHeaders, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
+import type { CheckRecord } from '../../../src/api/checks.ts';
+import type { DutyList } from '../../../src/api/duties.ts';
+import type { HandlerRecord } from '../../../src/api/handlers.ts';
+import type { HealthRecord, MemberRecord, NodeMetrics } from '../../../src/api/health.ts';
+import type { MemberDetail } from '../../../src/api/history.ts';
+import type { RendererRecord } from '../../../src/api/renderers.ts';
 import { CodedError } from '../../../src/base/errors.ts';
-import type { CheckRecord } from '../../../src/events/checks.ts';
-import type { DutyList } from '../../../src/events/duties.ts';
-import type { HealthRecord, MemberRecord, NodeMetrics } from '../../../src/events/health.ts';
-import type { MemberDetail } from '../../../src/events/history.ts';
-import type { RendererRecord } from '../../../src/events/renders.ts';
-import type { HandlerRecord } from '../../../src/events/runs.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
 import type { HttpBackend } from '../../../src/http/backend.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { shownHandler } from '../../../src/api/handlers.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
-import { shownHandler } from '../../../src/events/runs.ts';
 import { rig } from './harness.ts';
 import { HANDLERS, RENDERERS } from './runs.ts';
 

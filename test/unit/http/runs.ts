@@ -1,6 +1,6 @@
-import type { CheckRecord } from '../../../src/events/checks.ts';
-import type { RendererRecord } from '../../../src/events/renders.ts';
-import type { HandlerRecord } from '../../../src/events/runs.ts';
+import type { CheckRecord } from '../../../src/api/checks.ts';
+import type { HandlerRecord } from '../../../src/api/handlers.ts';
+import type { RendererRecord } from '../../../src/api/renderers.ts';
 
 /** Checks, handlers and renderers with a password wherever there could be one. */
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { HealthProblem } from '../../../src/events/health.ts';
+import type { HealthProblem } from '../../../src/api/health.ts';
 import { until } from '../rpc/harness.ts';
 import { MEMBER, rig } from './harness.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterSize } from '../../../src/policy/cluster-memory.ts';
 import type { GuardConfig } from '../../../src/policy/config.ts';
 import { allowedOf, amountText, type GuardFacts, holdsOf } from '../../../src/policy/guards.ts';
+import type { ClusterSize } from '../../../src/policy/recent-members.ts';
 import { DEFAULT_GUARDS } from './samples.ts';
 
 /** A cluster of which nothing else is known. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
-import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/policy/governance.ts';
 import { Governor } from '../../../src/policy/governor.ts';
+import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/policy/governor-types.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, facts, member, members } from './samples.ts';
 

@@ -1,9 +1,9 @@
-import { POLICY_FIELDS, policyOf } from '../../../src/agent/config/table/policy-fields.ts';
-import { stated } from '../../../src/agent/config/table/spec.ts';
+import { stated } from '../../../src/base/config-spec.ts';
 import type { MemberInfo, MemberStatus } from '../../../src/events/event.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
-import type { ClusterFacts, GovernorOptions } from '../../../src/policy/governance.ts';
+import { POLICY_FIELDS, policyOf } from '../../../src/policy/config-keys.ts';
 import { Governor } from '../../../src/policy/governor.ts';
+import type { ClusterFacts, GovernorOptions } from '../../../src/policy/governor-types.ts';
 import { viewFilter } from '../../../src/policy/view.ts';
 import { member as aMember, clusterFacts, ownAddress } from '../../support/member.ts';
 

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
-import type { SavedGuardState } from '../../../src/policy/governance.ts';
+import type { SavedGuardState } from '../../../src/policy/governor-types.ts';
 import type { RenderContext } from '../../../src/render/context.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';

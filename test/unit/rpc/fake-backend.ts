@@ -1,10 +1,10 @@
+import type { CheckRecord } from '../../../src/api/checks.ts';
+import type { HealthRecord } from '../../../src/api/health.ts';
+import type { Explanation } from '../../../src/api/history.ts';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../src/api/renderers.ts';
+import type { KeyReport, KeyRequest, QueryParams } from '../../../src/base/requests.ts';
 import type { Coordinate } from '../../../src/coordinates/coordinate.ts';
-import type { CheckRecord } from '../../../src/events/checks.ts';
 import type { ClusterEvent, MemberInfo } from '../../../src/events/event.ts';
-import type { HealthRecord } from '../../../src/events/health.ts';
-import type { Explanation } from '../../../src/events/history.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../src/events/renders.ts';
-import type { KeyReport, KeyRequest, QueryParams } from '../../../src/events/requests.ts';
 import { type BufferOptions, Subscription } from '../../../src/events/subscription.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import type { HandlerOperations, QueryRun, RpcBackend } from '../../../src/rpc/backend.ts';

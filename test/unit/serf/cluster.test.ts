@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { bytesOfText } from '../../../src/base/bytes.ts';
 import { keyRequestCodec, keyResponseCodec } from '../../../src/serf/messages.ts';
-import { separate } from '../../../src/sim/world/network/weather.ts';
+import { separate } from '../../../src/sim/world/network/conditions.ts';
 import { World } from '../../../src/sim/world/world.ts';
 import { Keyring } from '../../../src/wire/keyring.ts';
 import { addSerf, type SerfNode, serfCluster } from '../../support/machines/serf-node.ts';

@@ -3,6 +3,7 @@ import type { LamportTime } from '../../../src/base/lamport-time.ts';
 import type { Address, Millis } from '../../../src/base/machine.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { SwimPort } from '../../../src/serf/context.ts';
+import { MAX_WAITING_JOINS } from '../../../src/serf/join/joins.ts';
 import {
   encodeRelay,
   joinCodec,
@@ -13,7 +14,6 @@ import {
   queryCodec,
   userEventCodec,
 } from '../../../src/serf/messages.ts';
-import { MAX_WAITING_JOINS } from '../../../src/serf/search/joins.ts';
 import { Serf } from '../../../src/serf/serf.ts';
 import { Packer } from '../../../src/swim/broadcasts/packer.ts';
 import type { SwimDelegate, SwimMember } from '../../../src/swim/delegate.ts';

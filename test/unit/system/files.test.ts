@@ -26,7 +26,7 @@ import {
   removeIfThere,
   replaceFile,
 } from '../../../src/system/files.ts';
-import { locate } from '../../../src/system/place.ts';
+import { locate } from '../../../src/system/safe-path.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 const NOBODY = 65_534;

@@ -1,7 +1,7 @@
-import { systemHost } from '../../../agent/config/host.ts';
-import type { MergedConfig } from '../../../agent/config/read/merge.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
+import { systemHost } from '../../../config/host.ts';
+import type { MergedConfig } from '../../../config/read/merge.ts';
 import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';

@@ -1,14 +1,14 @@
-import { type Diagnostic, excerpt, positionText } from '../../../agent/config/read/fault.ts';
-import type { SourceFile } from '../../../agent/config/read/file.ts';
-import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import type { Inspection } from '../../../agent/inspect/inspect.ts';
+import { type Diagnostic, excerpt, positionText } from '../../../config/read/diagnostic.ts';
+import type { SourceFile } from '../../../config/read/file.ts';
+import { flagsForPaths } from '../../../config/read/flags.ts';
 import type { CommandContext } from '../../command.ts';
 import type { FlagTable, GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { runFlags } from '../run.ts';
-import { hasServiceUnit } from '../service/unit.ts';
+import { hasServiceUnit } from '../systemd-unit.ts';
 
 /** How the `config` commands show mistakes and values to people. */
 

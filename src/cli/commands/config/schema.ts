@@ -1,4 +1,4 @@
-import { configSchema } from '../../../agent/config/show/schema.ts';
+import { configSchema } from '../../../config/show/schema.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 
 /** `config schema`: the JSON Schema of configuration files, made from the configuration table. */

@@ -1,5 +1,5 @@
 import { MEMBER_EVENT_TYPES } from '../../../events/event.ts';
-import { listed } from '../../../history/words.ts';
+import { listed } from '../../../history/format.ts';
 import {
   approve,
   handlerLog,

@@ -1,6 +1,6 @@
+import type { HandlerRecord, HandlerTestRecord, RunRecord } from '../../../api/handlers.ts';
 import { formatDuration } from '../../../base/duration.ts';
-import type { HandlerRecord, HandlerTestRecord, RunRecord } from '../../../events/runs.ts';
-import { clock } from '../../../history/words.ts';
+import { clock } from '../../../history/format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
 /** Handlers and their runs as a person reads them. */

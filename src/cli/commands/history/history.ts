@@ -1,5 +1,5 @@
-import { nearest } from '../../../base/nearest.ts';
-import { HISTORY_TYPES, type HistoryPage } from '../../../events/history.ts';
+import { HISTORY_TYPES, type HistoryPage } from '../../../api/history.ts';
+import { nearest } from '../../../base/suggest.ts';
 import { type HistoryRequest, readHistory } from '../../../rpc/client/history-client.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
@@ -14,7 +14,7 @@ import {
 import { COUNT, FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { compactJson, goJson, type Json } from '../../format.ts';
 import { palette } from '../../style.ts';
-import { parseTime, TIME_FORMATS } from './moment.ts';
+import { parseTime, TIME_FORMATS } from './parse-time.ts';
 import { HistoryText } from './text.ts';
 
 /** Entries shown where no time is given. */

@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryType } from '../../../events/history.ts';
+import type { HistoryEntry, HistoryType } from '../../../api/history.ts';
 import { fill, type Paint, type Palette, printable } from '../../style.ts';
 
 /** Entries of the history as lines for people. */

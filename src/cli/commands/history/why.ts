@@ -1,4 +1,4 @@
-import type { WhyAnswer } from '../../../events/history.ts';
+import type { WhyAnswer } from '../../../api/history.ts';
 import { explainMember } from '../../../rpc/client/history-client.ts';
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';

@@ -1,7 +1,7 @@
+import { outOfService } from '../../../api/service.ts';
 import { hostPort, ipText } from '../../../base/address.ts';
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
-import { outOfService } from '../../../events/service.ts';
 import { columns, type Json, sortedByBytes } from '../../format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 

@@ -1,8 +1,8 @@
 import { RE2JS } from 're2js';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
+import type { QueryParams } from '../../../base/requests.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import type { QueryParams } from '../../../events/requests.ts';
 import type { Subscription } from '../../../events/subscription.ts';
 import type { ClientQuery } from '../../../rpc/client/bodies.ts';
 import type { ClientQueryRecord } from '../../../rpc/wire/records.ts';

@@ -1,6 +1,6 @@
 import { bytesOfText } from '../../../base/bytes.ts';
 import { parseDuration } from '../../../base/duration.ts';
-import type { QueryUntil } from '../../../events/requests.ts';
+import type { QueryUntil } from '../../../base/requests.ts';
 import { PING_QUERY } from '../../../rpc/protocol.ts';
 import {
   type CommandContext,

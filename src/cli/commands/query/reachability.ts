@@ -1,4 +1,4 @@
-import { plainQuery, type QueryParams } from '../../../events/requests.ts';
+import { plainQuery, type QueryParams } from '../../../base/requests.ts';
 import { PING_QUERY } from '../../../rpc/protocol.ts';
 import {
   type AgentClient,

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { codeOf } from '../../../system/errors.ts';
-import { hasServiceUnit } from '../service/unit.ts';
+import { hasServiceUnit } from '../systemd-unit.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 
 /** Which agents of this host read a configuration directory, found by their command lines. */

@@ -1,19 +1,19 @@
 import { existsSync } from 'node:fs';
-import { systemHost } from '../../../agent/config/host.ts';
-import { readConfig } from '../../../agent/config/read/decode.ts';
-import { filesOf } from '../../../agent/config/read/file.ts';
-import { flagsForPaths } from '../../../agent/config/read/flags.ts';
-import { dutySpecs } from '../../../agent/config/table/duty-specs.ts';
-import { supervisedSpecs } from '../../../agent/config/table/handler-specs.ts';
-import { rendererSpecs } from '../../../agent/config/table/renderer-specs.ts';
-import type { Block } from '../../../agent/config/table/spec.ts';
 import { inspectSources } from '../../../agent/inspect/inspect.ts';
+import type { Block } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
+import { systemHost } from '../../../config/host.ts';
+import { readConfig } from '../../../config/read/decode.ts';
+import { filesOf } from '../../../config/read/file.ts';
+import { flagsForPaths } from '../../../config/read/flags.ts';
+import { dutySpecs } from '../../../duties/config.ts';
+import { supervisedSpecs } from '../../../handlers/config.ts';
 import type { InstallPlan } from '../../../recipes/install.ts';
 import type { JsonObject } from '../../../recipes/recipe.ts';
 import type { RendererLoader } from '../../../recipes/run-fixture.ts';
 import type { HandlerLoader } from '../../../recipes/run-handler.ts';
 import type { Loader } from '../../../recipes/test-recipe.ts';
+import { rendererSpecs } from '../../../render/config.ts';
 import type { Environment } from '../../../system/programs.ts';
 
 /** Reads the configuration that a recipe adds, as an agent would. */

@@ -1,4 +1,4 @@
-import type { RendererRecord } from '../../../events/renders.ts';
+import type { RendererRecord } from '../../../api/renderers.ts';
 import type { AgentClient } from '../../command.ts';
 
 /** The renderers of the agent, for a line beside something else: none where Serf runs, or where we may not ask. */

@@ -1,8 +1,8 @@
-import { systemHost } from '../../../agent/config/host.ts';
-import { loadConfig } from '../../../agent/config/load.ts';
-import { flagsForPaths } from '../../../agent/config/read/flags.ts';
+import type { PreviewRecord } from '../../../api/renderers.ts';
 import { CodedError } from '../../../base/errors.ts';
-import type { PreviewRecord } from '../../../events/renders.ts';
+import { systemHost } from '../../../config/host.ts';
+import { loadConfig } from '../../../config/load.ts';
+import { flagsForPaths } from '../../../config/read/flags.ts';
 import type { Environment } from '../../../system/programs.ts';
 
 /** A dry run without an agent: configuration and members come from files. */

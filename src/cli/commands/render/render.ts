@@ -1,5 +1,5 @@
+import type { PreviewRecord, RenderRunRecord } from '../../../api/renderers.ts';
 import { messageOf } from '../../../base/errors.ts';
-import type { PreviewRecord, RenderRunRecord } from '../../../events/renders.ts';
 import {
   type AgentClient,
   type CommandContext,

@@ -1,11 +1,11 @@
-import { plural } from '../../../base/text.ts';
 import type {
   CommandRecord,
   PreviewRecord,
   RendererRecord,
   RenderRunRecord,
-} from '../../../events/renders.ts';
-import { clock } from '../../../history/words.ts';
+} from '../../../api/renderers.ts';
+import { plural } from '../../../base/text.ts';
+import { clock } from '../../../history/format.ts';
 import { columns } from '../../format.ts';
 
 /** What people see of renderers. */

@@ -1,9 +1,9 @@
-import { systemHost } from '../../../agent/config/host.ts';
-import { loadConfig } from '../../../agent/config/load.ts';
-import { flagsForPaths } from '../../../agent/config/read/flags.ts';
-import { parseWholeJson } from '../../../agent/config/read/json.ts';
 import { protocolOptions, readStartState } from '../../../agent/parts/cluster.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { systemHost } from '../../../config/host.ts';
+import { loadConfig } from '../../../config/load.ts';
+import { flagsForPaths } from '../../../config/read/flags.ts';
+import { parseWholeJson } from '../../../config/read/json.ts';
 import type { Environment } from '../../../system/programs.ts';
 import { readText } from '../../../system/read-text.ts';
 import { failure } from '../../command.ts';

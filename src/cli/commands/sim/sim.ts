@@ -96,7 +96,7 @@ export const command = defineCommand({
     const format = outputFormat(input);
     const { report, progress } = input;
     const { Simulation, resultsOf, resultsText, resultsPage, resultsPicture } = await import(
-      '../../../sim/rehearsal/load.ts'
+      '../../../sim/run/load.ts'
     );
     const simulation = new Simulation(await planOf(input, context, given));
     if (report !== '') writeReport(report, '');
@@ -115,7 +115,7 @@ export const command = defineCommand({
 type Input = Arguments<typeof FLAGS>;
 
 async function planOf(flags: Input, { env }: CommandContext, given: readonly GivenFlag[]) {
-  const { makePlan, readScenario } = await import('../../../sim/rehearsal/load.ts');
+  const { makePlan, readScenario } = await import('../../../sim/run/load.ts');
   const files =
     flags.scenario !== '' || flags['config-file'].length > 0 ? await import('./settings.ts') : undefined;
   try {

@@ -1,4 +1,4 @@
-import type { HistoryPage, WhyAnswer } from '../../../events/history.ts';
+import type { HistoryPage, WhyAnswer } from '../../../api/history.ts';
 import type { RpcBackend } from '../../backend.ts';
 import { boolField, counterField, type Fields, textField, textsField } from '../../wire/fields.ts';
 import type { Command } from './command.ts';

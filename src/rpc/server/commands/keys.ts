@@ -1,4 +1,4 @@
-import type { KeyReport, KeyRequest } from '../../../events/requests.ts';
+import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
 import type { WireStruct } from '../../protocol.ts';
 import { wireInteger, wireText, wireTextMap } from '../../wire/codec.ts';
 import { boolField, textField } from '../../wire/fields.ts';

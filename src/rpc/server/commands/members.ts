@@ -1,5 +1,5 @@
+import { type StatusOrigin, statusOriginOf } from '../../../api/history.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import { type StatusOrigin, statusOriginOf } from '../../../events/history.ts';
 import type { RpcBackend } from '../../backend.ts';
 import type { WireStruct } from '../../protocol.ts';
 import { wireListStruct, wireText } from '../../wire/codec.ts';

@@ -1,5 +1,5 @@
+import { QUERY_ENDS, type QueryUntil } from '../../../base/requests.ts';
 import { parseEventFilter } from '../../../events/filter.ts';
-import { QUERY_ENDS, type QueryUntil } from '../../../events/requests.ts';
 import { INTERNAL_QUERY_PREFIX, PING_QUERY, RPC_ERRORS } from '../../protocol.ts';
 import {
   boolField,

@@ -4,7 +4,7 @@ import { type Random, seededRandom } from '../../../base/random.ts';
 import type { FaultName } from '../faults.ts';
 import type { Hosts, WorldContext } from '../hosts.ts';
 import type { Site } from '../sites.ts';
-import { type Cut, IDEAL_CONDITIONS, type NetworkConditions } from './weather.ts';
+import { type Cut, IDEAL_CONDITIONS, type NetworkConditions } from './conditions.ts';
 
 /** Most bytes flipped in one corrupted datagram. */
 const MAX_FLIPS = 4;

@@ -1,9 +1,9 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import { Duties, type DutyState, POLL_INTERVAL_MS } from '../../../../src/duties/duties.ts';
-import type { DutyTransition } from '../../../../src/duties/duty.ts';
-import type { DutyRule } from '../../../../src/duties/outlook.ts';
-import { ReachabilitySweep } from '../../../../src/policy/roll-call.ts';
+import { Duties, type DutyState, POLL_INTERVAL_MS } from '../../../../src/duties/core/duties.ts';
+import type { DutyTransition } from '../../../../src/duties/core/duty.ts';
+import type { DutyRule } from '../../../../src/duties/core/ownership.ts';
+import { ReachabilitySweep } from '../../../../src/policy/reachability.ts';
 import type { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { EXCHANGES } from '../../../../src/swim/exchange/push-pull.ts';

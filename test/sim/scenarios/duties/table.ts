@@ -1,5 +1,5 @@
 import { ascending, quantile } from '../../../../src/base/math.ts';
-import type { DutyRule } from '../../../../src/duties/outlook.ts';
+import type { DutyRule } from '../../../../src/duties/core/ownership.ts';
 import { FAULTS, type FaultName } from './faults.ts';
 import { type Trial, tryFault } from './trial.ts';
 

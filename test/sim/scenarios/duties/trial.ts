@@ -1,7 +1,7 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
-import type { DutyRule } from '../../../../src/duties/outlook.ts';
+import type { DutyRule } from '../../../../src/duties/core/ownership.ts';
 import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import { FAULTS, type FaultName } from './faults.ts';
 import { HostedDuty } from './hosted.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { HandlerRecord, RunRecord } from '../../../../src/api/handlers.ts';
 import { writtenEvent } from '../../../../src/cli/commands/handlers/handlers.ts';
 import { ageText, handlersText, runsText, testText } from '../../../../src/cli/commands/handlers/text.ts';
 import { palette, shownText } from '../../../../src/cli/style.ts';
-import type { HandlerRecord, RunRecord } from '../../../../src/events/runs.ts';
 import { run } from '../fake-context.ts';
 
 const options = { paint: palette(false), width: 200, now: new Date(2026, 0, 1, 0, 1).getTime() };

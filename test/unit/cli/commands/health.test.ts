@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { HealthRecord } from '../../../../src/api/health.ts';
 import { failure } from '../../../../src/cli/command.ts';
-import type { HealthRecord } from '../../../../src/events/health.ts';
 import { run } from '../fake-context.ts';
 
 const WELL: HealthRecord = { node: 'db1', status: 'ok', live: true, ready: true, score: 0, problems: [] };

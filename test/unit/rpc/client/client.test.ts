@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import type { QueryReply } from '../../../../src/events/requests.ts';
+import type { QueryReply } from '../../../../src/base/requests.ts';
 import { CLIENT_STREAM_CAPACITY, RpcClient } from '../../../../src/rpc/client/client.ts';
 import type { WireValue } from '../../../../src/rpc/protocol.ts';
 import { encodeFrame } from '../../../../src/rpc/wire/codec.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CodedError } from '../../../../src/base/errors.ts';
-import type { KeyReport } from '../../../../src/events/requests.ts';
+import type { KeyReport } from '../../../../src/base/requests.ts';
 import { FakeBackend, member, NO_REPORT } from '../fake-backend.ts';
 import { failed, ok, rig, until } from '../harness.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
-import { separate } from '../../../../src/sim/world/network/weather.ts';
+import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { formConverged } from '../../../sim/converged.ts';
 
 const SECOND = 1_000;

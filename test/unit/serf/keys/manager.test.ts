@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CodedError } from '../../../../src/base/errors.ts';
+import type { KeyReport, KeyRequest, QueryParams } from '../../../../src/base/requests.ts';
 import type { MemberStatus } from '../../../../src/events/event.ts';
-import type { KeyReport, KeyRequest, QueryParams } from '../../../../src/events/requests.ts';
 import type { Outcome } from '../../../../src/serf/effects.ts';
 import { KeyManager, WAITING_KEY_OPERATIONS } from '../../../../src/serf/keys/manager.ts';
 import type { SerfMember } from '../../../../src/serf/members/table.ts';

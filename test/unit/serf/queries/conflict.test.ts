@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { hostPort } from '../../../../src/base/address.ts';
 import { CodedError } from '../../../../src/base/errors.ts';
 import type { Address } from '../../../../src/base/machine.ts';
-import type { QueryParams } from '../../../../src/events/requests.ts';
+import type { QueryParams } from '../../../../src/base/requests.ts';
 import type { SwimPort } from '../../../../src/serf/context.ts';
 import { type ConflictMember, conflictCodec } from '../../../../src/serf/messages.ts';
 import { NameConflict } from '../../../../src/serf/queries/conflict.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { QueryParams } from '../../../../src/events/requests.ts';
+import type { QueryParams } from '../../../../src/base/requests.ts';
 import type { QueryTally } from '../../../../src/serf/effects.ts';
 import { MAX_PATTERN_LENGTH } from '../../../../src/serf/queries/filter.ts';
 import { queryTargetsOf } from '../../../../src/serf/queries/params.ts';

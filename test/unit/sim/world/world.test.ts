@@ -6,7 +6,7 @@ import {
   blockOutbound,
   type NetworkConditions,
   separate,
-} from '../../../../src/sim/world/network/weather.ts';
+} from '../../../../src/sim/world/network/conditions.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 
 const A: Address = { ip: '10.0.0.1', port: 7946 };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/random.ts';
 import type { SwimStatus } from '../../../../src/swim/delegate.ts';
-import { evaluateAlive } from '../../../../src/swim/members/judge.ts';
+import { evaluateAlive } from '../../../../src/swim/members/evaluate-claims.ts';
 import { MAX_TOMBSTONES, MemberTable } from '../../../../src/swim/members/table.ts';
 
 function table(names: Readonly<Record<string, SwimStatus>>, seed = 1): MemberTable {

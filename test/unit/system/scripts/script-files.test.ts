@@ -17,8 +17,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { diagnoseCommand } from '../../../../src/system/scripts/script-diagnostics.ts';
 import { foreignWriters, refuseForeignProgram } from '../../../../src/system/scripts/script-files.ts';
-import { diagnoseCommand } from '../../../../src/system/scripts/script-mistakes.ts';
 
 const STRANGER = 4711;
 const isRoot = process.getuid?.() === 0;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { HistoryEntry, HistoryPage, WhyAnswer } from '../../../../../src/api/history.ts';
 import type { MemberStatus } from '../../../../../src/events/event.ts';
-import type { HistoryEntry, HistoryPage, WhyAnswer } from '../../../../../src/events/history.ts';
 import { member, run } from '../../fake-context.ts';
 
 const at = (hour: number, day = 22): string => new Date(2026, 11, day, hour, 2, 11).toISOString();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
+import type { QueryReply } from '../../../../../src/base/requests.ts';
 import type { ClusterEvent, QueryEvent, UserEvent } from '../../../../../src/events/event.ts';
-import type { QueryReply } from '../../../../../src/events/requests.ts';
 import { SLOW_CLIENT_BYTES, STUCK_CLIENT_BYTES } from '../../../../../src/rpc/server/output.ts';
 import { passesLevel } from '../../../../../src/rpc/server/streams/monitor.ts';
 import { PendingQueries } from '../../../../../src/rpc/server/streams/pending.ts';

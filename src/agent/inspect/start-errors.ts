@@ -1,0 +1,56 @@
+import { statSync } from 'node:fs';
+import { CodedError } from '../../base/errors.ts';
+import type { AgentSettings } from '../../config/settings.ts';
+import type { ConfigKey } from '../../config/table/table.ts';
+import { checkSocketPath } from '../../rpc/server/listener.ts';
+import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
+import { nodeConfigErrors, readStartState, type StartState } from '../parts/cluster.ts';
+import { rpcPort } from '../parts/rpc.ts';
+
+/** One reason why an agent would not start, and the keys that may be to blame. */
+export interface StartError {
+  readonly keys: readonly ConfigKey[];
+  readonly error: CodedError;
+}
+
+/** Where what is wrong with a node or the files of its state comes from. */
+const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
+  ERR_KEYRING_FILE: ['keyring_file'],
+  ERR_TAGS_FILE: ['tags_file'],
+  ERR_CONFIG_EXCLUSIVE: ['tags_file', 'keyring_file'],
+  ERR_PROTOCOL_VERSION: ['protocol'],
+  ERR_USER_EVENT_LIMIT: ['user_event_size_limit'],
+  ERR_NODE_NAME: ['node_name'],
+  ERR_TAGS_SIZE: ['tags', 'tags_file'],
+  ERR_ADDRESS: ['cidrs_allowed'],
+};
+
+/** What a start would refuse of checked settings before it opens anything. Changes nothing. */
+export function startErrors(settings: AgentSettings): readonly StartError[] {
+  const { values } = settings.config;
+  const errors: StartError[] = [];
+  const check = (work: () => void, keys?: readonly ConfigKey[]): void => {
+    try {
+      work();
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      const known = error.code === 'ERR_SETUP' && error.cause instanceof CodedError ? error.cause : error;
+      errors.push({ error: known, keys: keys ?? KEYS[known.code] ?? [] });
+    }
+  };
+  check(() => refuseNoDirectory(values.state_dir), ['state_dir']);
+  let state: StartState = { tags: settings.tags, keys: [] };
+  check(() => {
+    state = readStartState(settings, () => undefined);
+  });
+  check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
+  for (const error of nodeConfigErrors(settings, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });
+  check(() => rpcPort(values.rpc_addr), ['rpc_addr']);
+  check(() => values.rpc_socket === '' || checkSocketPath(values.rpc_socket), ['rpc_socket']);
+  return errors;
+}
+
+function refuseNoDirectory(path: string): void {
+  if (path === '' || statSync(path, { throwIfNoEntry: false })?.isDirectory() !== false) return;
+  throw new CodedError('ERR_STATE_DIR', `State directory '${path}': not a directory`);
+}

@@ -1,0 +1,87 @@
+import { dirname, join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { oneLine } from '../../log/log-rate-limit.ts';
+import type { GuardStateStore, SavedGuardState } from '../../policy/governor-types.ts';
+import { parseRecentlySeen } from '../../policy/recent-members.ts';
+import { makePrivateDirectory } from '../../system/files.ts';
+import { StateFile } from '../../system/state-file.ts';
+import type { AgentContext } from '../context.ts';
+
+/** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
+export class GuardStateFile implements GuardStateStore {
+  readonly #context: Pick<AgentContext, 'world' | 'log' | 'settings'>;
+  readonly #kind: 'renderer' | 'handler';
+  #warned = false;
+
+  constructor(context: Pick<AgentContext, 'world' | 'log' | 'settings'>, kind: 'renderer' | 'handler') {
+    this.#context = context;
+    this.#kind = kind;
+  }
+
+  restore(name: string): SavedGuardState | undefined {
+    const path = this.#path(name);
+    if (path === undefined) return undefined;
+    try {
+      const found = this.#file(path).read();
+      return found && parseState(found.values[0], this.#now());
+    } catch (error) {
+      this.#warn(path, error);
+      return undefined;
+    }
+  }
+
+  keep(name: string, memory: SavedGuardState | undefined): void {
+    const path = this.#path(name);
+    if (path === undefined || memory === undefined) return;
+    const { applied, seen, foreign } = memory;
+    const at = this.#now();
+    try {
+      makePrivateDirectory(dirname(path));
+      this.#file(path).write(() => [{ at, applied, seen, foreign }]);
+      this.#warned = false;
+    } catch (error) {
+      this.#warn(path, error);
+    }
+  }
+
+  #file(path: string): StateFile {
+    return new StateFile(path, (text) => this.#context.log.write('WARN', 'agent', oneLine(text)));
+  }
+
+  #path(name: string): string | undefined {
+    const { state_dir: directory } = this.#context.settings().config.values;
+    if (directory === '') return undefined;
+    return join(directory, 'guards', `${this.#kind}-${encodeURIComponent(name)}.json`);
+  }
+
+  /** The wall clock: every other clock begins anew at a restart. */
+  #now(): number {
+    return this.#context.world.now().getTime();
+  }
+
+  #warn(path: string, error: unknown): void {
+    if (this.#warned) return;
+    this.#warned = true;
+    const next = 'guards begin without what the run before saw';
+    this.#context.log.write('WARN', 'agent', oneLine(`${path}: ${messageOf(error)}; ${next}`));
+  }
+}
+
+/** A memory from JSON; a clock that was set back makes nothing younger than it was. Throws for anything else. */
+function parseState(found: unknown, now: number): SavedGuardState {
+  const { at, applied, seen, foreign } = (found ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen))
+    throw new Error('no memory of guards');
+  const agoMs = Math.max(0, now - at);
+  return {
+    agoMs,
+    ...foreignOf(foreign),
+    applied: applied.filter((name) => typeof name === 'string'),
+    seen: parseRecentlySeen(seen, agoMs),
+  };
+}
+
+function foreignOf(found: unknown): Pick<SavedGuardState, 'foreign'> {
+  const { target, lines } = (found ?? {}) as Readonly<Record<string, unknown>>;
+  return typeof target === 'string' && typeof lines === 'number' ? { foreign: { target, lines } } : {};
+}

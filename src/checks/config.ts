@@ -1,0 +1,239 @@
+import { CHECK_KINDS, type CheckKind } from '../api/checks.ts';
+import { HEALTH_TAG, MAINT_TAG } from '../api/service.ts';
+import {
+  BLOCKS,
+  type Block,
+  type BlockFields,
+  type KeySpec,
+  type Stated,
+  stated,
+} from '../base/config-spec.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { readPort, splitHostPort } from '../base/host-port.ts';
+import { type SpecSources, supervisedSpecs } from '../handlers/config.ts';
+import { HANDLER_FIELDS } from '../handlers/config-keys.ts';
+import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { encodeTags } from '../serf/members/tags.ts';
+import { HTTP_FIELDS, httpError, httpOptions, maskedUrl } from './config-http.ts';
+import type { CheckSpec, CheckTag } from './spec.ts';
+import { tagsOf } from './status.ts';
+
+/** The key `checks`: what this node looks at to say how its services are. */
+
+/** This also limits the sockets of checks: each HTTP or TCP check has at most one open. */
+const MAX_CHECKS = 256;
+
+const { run, command, user, directory, environment } = HANDLER_FIELDS;
+/** Those of a handler, for a check that runs a program. */
+const PROGRAM_FIELDS = { run, command, user, directory, environment } as const;
+
+const CHECK_FIELDS = {
+  http: {
+    type: 'string',
+    doc: 'A URL that must return a status from 200 to 399. One of `http`, `tcp`, `unit`, `run`, `command` is needed.',
+  },
+  ...HTTP_FIELDS,
+  tcp: { type: 'string', doc: 'Where connections must be accepted, such as `127.0.0.1:5432`.' },
+  unit: { type: 'string', doc: 'A unit of systemd that must be active, such as `nginx.service`.' },
+  ...PROGRAM_FIELDS,
+  run: { ...run, doc: 'A command for `/bin/sh -c` that must exit with 0.' },
+  command: { ...command, doc: 'The same as a program and its arguments, without a shell.' },
+  interval: { type: 'duration', min: 1_000, default: '10s', doc: 'From the begin of one look to the next.' },
+  timeout: {
+    type: 'duration',
+    min: 1,
+    default: '5s',
+    doc: 'A look that takes longer is ended, and has failed.',
+  },
+  failures: {
+    type: 'int',
+    min: 1,
+    max: 100,
+    default: 3,
+    doc: 'Bad results in a row that it takes to change the tag.',
+  },
+  passes: {
+    type: 'int',
+    min: 1,
+    max: 100,
+    default: 2,
+    doc: 'Good results in a row that it takes; twice as many after each relapse within ten minutes, up to 16 times.',
+  },
+  warning: {
+    type: 'int',
+    min: 1,
+    max: 999,
+    defaultText: 'none',
+    doc: 'The exit status or HTTP status that is only a warning; `1` for plugins of Nagios.',
+  },
+  tag: {
+    type: 'string',
+    default: HEALTH_TAG,
+    doc: 'The tag that says `passing`, `warning` or `failing`; of several checks with one tag the worst counts. Written as `s3=ready` the tag has that value, and is gone while the check fails.',
+  },
+} as const satisfies BlockFields;
+
+/** A check, and the program that it runs. */
+export interface CheckSettings {
+  readonly spec: CheckSpec;
+  readonly program: SupervisedSpec | undefined;
+}
+
+type Check = Stated<typeof CHECK_FIELDS>;
+
+/** @throws CodedError `ERR_CHECK` or `ERR_HANDLER_SPEC` naming the check */
+export function checkSpecs(
+  blocks: ReadonlyMap<string, Block>,
+  sources: SpecSources,
+): readonly CheckSettings[] {
+  if (blocks.size > MAX_CHECKS) {
+    throw invalid(
+      `There are ${blocks.size} checks, but the limit is ${MAX_CHECKS}. Remove some, or combine them in a script.`,
+    );
+  }
+  const checks = [...blocks].map(([name, block]): CheckSettings => {
+    const check = stated(CHECK_FIELDS, block);
+    const spec = specOf(name, check, block);
+    return { spec, program: spec.kind === 'command' ? programOf(spec, block, sources) : undefined };
+  });
+  for (const [index, { spec }] of checks.entries()) {
+    const other = checks.slice(0, index).find((one) => one.spec.tag.name === spec.tag.name)?.spec;
+    if (other === undefined || other.tag.word === spec.tag.word) continue;
+    throw invalid(
+      `Checks '${other.name}' and '${spec.name}' give the tag '${spec.tag.name}' different values`,
+    );
+  }
+  return checks;
+}
+
+/**
+ * Refuses checks whose tags somebody else sets as well, or for which there is no room beside the configured ones.
+ *
+ * @throws CodedError `ERR_CHECK` or `ERR_TAGS_SIZE`
+ */
+export function checkTheirTags(
+  checks: readonly CheckSettings[],
+  tags: ReadonlyMap<string, string>,
+  protocol: number,
+): void {
+  if (checks.length === 0) return;
+  const clash = checks.find(({ spec }) => tags.has(spec.tag.name))?.spec;
+  if (clash !== undefined) {
+    const text = `The tag '${clash.tag.name}' is set by 'tags' and by check '${clash.name}': take it out of 'tags', or give the check another 'tag'`;
+    throw invalid(text);
+  }
+  try {
+    encodeTags(new Map([...tags, ...tagsOfChecks(checks)]), protocol);
+  } catch (error) {
+    const text = `No room for the tags of the checks: ${messageOf(error)}; let them share a tag, or take fewer or shorter ones`;
+    throw new CodedError('ERR_TAGS_SIZE', text, { cause: error });
+  }
+}
+
+/** What these checks say as long as all pass. All verdicts are equally long. */
+export function tagsOfChecks(checks: readonly CheckSettings[]): ReadonlyMap<string, string> {
+  return tagsOf(checks.map(({ spec: { tag } }) => ({ tag, verdict: 'passing' })));
+}
+
+function specOf(name: string, check: Check, block: Block): CheckSpec {
+  const { http, tcp, unit, run: line, command: argv = [] } = check;
+  const kind = kindOf(check);
+  const { interval, timeout, failures, passes, warning } = check;
+  return {
+    name,
+    kind,
+    target: http === undefined ? (tcp ?? unit ?? line ?? argv.join(' ')) : maskedUrl(http),
+    ...(http !== undefined && { http: httpOptions(http, check) }),
+    intervalMs: interval,
+    timeoutMs: timeout,
+    failures,
+    passes,
+    warning,
+    tag: tagOf(check),
+    fingerprint: JSON.stringify([name, [...block]], (_key, value: unknown) =>
+      value instanceof Map ? [...value] : value,
+    ),
+  };
+}
+
+function kindOf({ http, tcp, unit }: Check): CheckKind {
+  const given = { command: undefined, http, tcp, unit };
+  return CHECK_KINDS.find((kind) => given[kind] !== undefined) ?? 'command';
+}
+
+function tagOf({ tag }: Check): CheckTag {
+  const equals = tag.indexOf('=');
+  return equals < 0
+    ? { name: tag, word: undefined }
+    : { name: tag.slice(0, equals), word: tag.slice(equals + 1) };
+}
+
+/** The program is one of a handler, and on record under the name of the check. */
+function programOf(
+  { name, timeoutMs }: CheckSpec,
+  block: Block,
+  sources: SpecSources,
+): SupervisedSpec | undefined {
+  const fields = [...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field));
+  return supervisedSpecs(new Map([[name, new Map([...fields, ['timeout', timeoutMs]])]]), sources)[0];
+}
+
+function invalid(text: string): CodedError {
+  return new CodedError('ERR_CHECK', text);
+}
+
+/** What is wrong with one check. */
+function checkCheck(block: Block): string | undefined {
+  const check = stated(CHECK_FIELDS, block);
+  const { http, tcp, unit, tag } = check;
+  const ways = ['http', 'tcp', 'unit', 'run', 'command'].filter((field) => block.has(field));
+  if (ways.length !== 1)
+    return `give one of http, tcp, unit, run and command${ways.length === 0 ? '' : `, not ${ways.join(' and ')}`}`;
+  const [way = ''] = ways;
+  const isProgram = Object.hasOwn(PROGRAM_FIELDS, way);
+  const idle = [...block.keys()].find((field) => Object.hasOwn(PROGRAM_FIELDS, field) && !isProgram);
+  if (idle !== undefined) return `'${idle}' is for checks with 'run' or 'command'`;
+  const httpOnly = [...block.keys()].find((field) => Object.hasOwn(HTTP_FIELDS, field) && way !== 'http');
+  if (httpOnly !== undefined) return `'${httpOnly}' is for checks with 'http'`;
+  if (isProgram && (check.run ?? check.command?.[0] ?? '').trim() === '') return `'${way}' is empty`;
+  if ((way === 'tcp' || way === 'unit') && check.warning !== undefined)
+    return `'warning' is a status, and 'tcp' and 'unit' have none`;
+  return (
+    (http === undefined ? undefined : httpError(http, check)) ??
+    (tcp === undefined ? undefined : addressError(tcp)) ??
+    (unit === undefined || /^[\w:.@\\-]{1,255}$/.test(unit)
+      ? undefined
+      : `'unit' is '${unit}', which is no name of a unit`) ??
+    tagError(tag)
+  );
+}
+
+function addressError(text: string): string | undefined {
+  const problem = `'tcp' is '${text}': write it like 127.0.0.1:5432`;
+  try {
+    const { host, port } = splitHostPort(text);
+    return host === '' || readPort(port) === 0 ? problem : undefined;
+  } catch {
+    return problem;
+  }
+}
+
+function tagError(text: string): string | undefined {
+  if (!/^[\w.-]{1,64}(?:=[^\p{C}\p{Z}]{1,64})?$/u.test(text)) {
+    return `'tag' is '${text}': write a name, or name=value, without blanks`;
+  }
+  const [name = '', word] = text.split('=');
+  if (name === MAINT_TAG || name === 'duties' || name.startsWith('duty.'))
+    return `'tag' is '${name}', which the agent keeps for something else`;
+  return name === HEALTH_TAG && word !== undefined
+    ? `'tag' is '${text}', but '${HEALTH_TAG}' says passing, warning or failing: take another name`
+    : undefined;
+}
+
+export const CHECK_KEYS = {
+  checks: {
+    ...BLOCKS,
+    doc: 'What this node looks at to say whether its services work, by name (at most 256); see [health.md](health.md).',
+    blocks: { noun: 'check', fields: CHECK_FIELDS, check: checkCheck },
+  },
+} as const satisfies Readonly<Record<string, KeySpec>>;

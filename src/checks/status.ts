@@ -1,0 +1,89 @@
+import { VERDICTS, type Verdict } from '../api/service.ts';
+import type { Millis } from '../base/machine.ts';
+import type { CheckSpec, CheckTag } from './spec.ts';
+
+/** From single results to what a node says of itself. */
+
+/** A service that fails again within this time has to pass for longer before it is believed. */
+const FLAP_WINDOW_MS: Millis = 10 * 60_000;
+/** Each relapse doubles that, up to so many times: at 10 seconds and 2 passes this is 5 minutes. */
+const MAX_DOUBLINGS = 4;
+
+/** What is known of a check. */
+export interface CheckStatus {
+  /** Undefined before the first result. */
+  readonly verdict: Verdict | undefined;
+  /** Results in a row that are all worse than the verdict, or all better. */
+  readonly against: number;
+  /** Of those, the one nearest to the verdict. */
+  readonly towards: Verdict | undefined;
+  /** How often it began to fail, until it did not for a while. */
+  readonly falls: number;
+  /** When it failed last, whatever its verdict. */
+  readonly failedAt: Millis;
+}
+
+export const UNKNOWN: CheckStatus = {
+  verdict: undefined,
+  against: 0,
+  towards: undefined,
+  falls: 0,
+  failedAt: -Infinity,
+};
+
+type Rule = Pick<CheckSpec, 'failures' | 'passes'>;
+
+/** How many results in a row it takes to leave the verdict for `result`. */
+export function needed(
+  { verdict, falls, failedAt }: CheckStatus,
+  result: Verdict,
+  now: Millis,
+  rule: Rule,
+): number {
+  if (verdict === undefined) return 1;
+  if (rank(result) > rank(verdict)) return rule.failures;
+  const relapses = now - failedAt < FLAP_WINDOW_MS ? Math.max(0, falls - 1) : 0;
+  return rule.passes * 2 ** Math.min(relapses, MAX_DOUBLINGS);
+}
+
+/** The standing after one more result. The first one decides alone. */
+export function after(before: CheckStatus, result: Verdict, now: Millis, rule: Rule): CheckStatus {
+  const { verdict } = before;
+  const failedAt = result === 'failing' ? now : before.failedAt;
+  const falls = now - before.failedAt < FLAP_WINDOW_MS ? before.falls : 0;
+  if (result === verdict) return { verdict, against: 0, towards: undefined, falls, failedAt };
+  const isWorse = verdict === undefined || rank(result) > rank(verdict);
+  const { towards: last } = before;
+  const goesOn = last !== undefined && verdict !== undefined && rank(last) > rank(verdict) === isWorse;
+  const against = goesOn ? before.against + 1 : 1;
+  const towards = goesOn ? nearer(last, result, isWorse) : result;
+  if (against < needed(before, result, now, rule)) return { verdict, against, towards, falls, failedAt };
+  const isFall = towards === 'failing';
+  return { verdict: towards, against: 0, towards: undefined, falls: isFall ? falls + 1 : falls, failedAt };
+}
+
+function nearer(a: Verdict, b: Verdict, isWorse: boolean): Verdict {
+  return rank(a) < rank(b) === isWorse ? a : b;
+}
+
+function rank(verdict: Verdict): number {
+  return VERDICTS.indexOf(verdict);
+}
+
+/** The tags that checks make together. Of those with one tag the worst counts; one without a verdict says nothing. */
+export function tagsOf(
+  checks: Iterable<{ readonly tag: CheckTag; readonly verdict: Verdict | undefined }>,
+): ReadonlyMap<string, string> {
+  const worst = new Map<string, { readonly word: string | undefined; readonly verdict: Verdict }>();
+  for (const { tag, verdict } of checks) {
+    if (verdict === undefined) continue;
+    const known = worst.get(tag.name)?.verdict;
+    if (known === undefined || rank(verdict) > rank(known)) worst.set(tag.name, { word: tag.word, verdict });
+  }
+  const tags = new Map<string, string>();
+  for (const [name, { word, verdict }] of worst) {
+    if (word === undefined) tags.set(name, verdict);
+    else if (verdict !== 'failing') tags.set(name, word);
+  }
+  return tags;
+}

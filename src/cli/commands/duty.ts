@@ -1,0 +1,127 @@
+import { DUTY_QUERY, type DutyList, type DutyRecord } from '../../api/duties.ts';
+import { jsonIn } from '../../base/text.ts';
+import { wireText } from '../../rpc/wire/codec.ts';
+import { sleep } from '../../system/timers.ts';
+import {
+  type AgentClient,
+  type CommandContext,
+  defineCommand,
+  EXIT,
+  explained,
+  failure,
+  usageError,
+  withAgent,
+} from '../command.ts';
+import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { goJson, type Json } from '../format.ts';
+import { type Palette, palette, printable } from '../style.ts';
+import { askMember } from './query/outcome.ts';
+
+/** How long `move` watches, and how often it looks. The old owner's program may take a while. */
+const MOVE_MS = 60_000;
+const POLL_INTERVAL_MS = 250;
+
+/** `duty`: who does what only one of many should do. */
+export const command = defineCommand({
+  command: 'duty [action] [name] [member]',
+  offers: [['list', 'move']],
+  examples: [
+    ['', 'Every duty, who owns it, and who could'],
+    ['move vip', 'Take it over here'],
+    ['move vip web2', 'Let web2 take it over'],
+  ],
+  describe: [
+    'Shows and moves duties: what one of many members does, such as a nightly job or a shared address. The members agree on the owner without a server.',
+    'move waits until the old owner has let go. Two members may act for a while in a partition: what must never run twice needs a lock service.',
+  ].join('\n\n'),
+  flagsAnywhere: true,
+  builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
+  handler: async ({ _: args, ...flags }, context) => {
+    const [action = 'list', name, member, ...more] = args;
+    const format = outputFormat(flags);
+    if (action !== 'list' && action !== 'move') throw usageError(`'${action}' is neither list nor move`);
+    if (more.length > 0 || (action === 'list' && name !== undefined))
+      throw usageError(`too many arguments: ${args.join(' ')}`);
+    if (action === 'move' && name === undefined) throw usageError("'move' needs the name of a duty");
+    return withAgent(context, flags, async (client) => {
+      const list = await askDuties(client);
+      const shown = name === undefined ? list : await move(client, list, { name, member }, context);
+      if (format === 'json') context.out.line(goJson(shown as unknown as Json));
+      else context.out.line(dutiesText(shown, palette(context.screen.colours)));
+      return EXIT.ok;
+    });
+  },
+});
+
+/** The duties as the agent sees them now. */
+export function askDuties(client: Pick<AgentClient, 'ask'>): Promise<DutyList> {
+  return explained('Error asking the agent', client.ask<DutyList>('duties'));
+}
+
+interface Move {
+  readonly name: string;
+  /** Absent: the agent's own node. */
+  readonly member: string | undefined;
+}
+
+/** Has a member take a duty over; resolves to the duty when nobody else owns it any more. */
+async function move(
+  client: AgentClient,
+  { node, duties }: DutyList,
+  { name, member = node }: Move,
+  context: CommandContext,
+): Promise<DutyList> {
+  const prefix = `Error moving '${name}' to ${member}`;
+  const duty = duties.find((one) => one.name === name);
+  if (duty === undefined) throw failure(`${prefix}: ${unknownDuty(name, duties)}`);
+  if (!duty.offered.some((one) => one.node === member)) {
+    const able = duty.offered.map((one) => one.node).join(', ');
+    throw failure(`${prefix}: that member does not offer it; ${able} could take it`);
+  }
+  if (member === node) await explained(prefix, client.ask('duty-take', { Name: wireText(name) }));
+  else {
+    const answer = await askMember(client, member, { name: DUTY_QUERY, text: name }, context.interrupted());
+    if (answer === undefined) throw failure(`${prefix}: no answer; see 'reeve why ${member}'`);
+    const { error } = (jsonIn(answer) ?? {}) as { readonly error?: unknown };
+    if (error !== '') throw failure(`${prefix}: ${String(error ?? 'its answer makes no sense')}`);
+  }
+  const signal = context.interrupted();
+  let owners: DutyRecord['owners'] = [];
+  for (const until = performance.now() + MOVE_MS; performance.now() < until && !signal.aborted; ) {
+    const now = await askDuties(client);
+    const found = now.duties.filter((one) => one.name === name);
+    owners = found[0]?.owners ?? [];
+    const mine = owners.findIndex((one) => one.node === member);
+    const isOwned = member !== node || found[0]?.here?.phase === 'owning';
+    if (mine >= 0 && owners.length <= Math.max(1, duty.owners.length) && isOwned) {
+      return { node: now.node, duties: found };
+    }
+    await sleep(POLL_INTERVAL_MS, { signal });
+  }
+  const others = owners.map((one) => one.node).filter((one) => one !== member);
+  throw failure(
+    `${prefix}: ${others.join(', ') || 'nobody'} owns it still; see 'reeve handlers log duty.${name}' there`,
+  );
+}
+
+/** Says which duties there are instead. */
+export function unknownDuty(name: string, duties: readonly DutyRecord[]): string {
+  const known = duties.map((one) => `'${one.name}'`).join(', ');
+  return `no live member offers '${name}'; ${known === '' ? "no one offers any: see 'duties' in the configuration" : `there are ${known}`}`;
+}
+
+function dutiesText({ duties }: DutyList, paint: Palette): string {
+  if (duties.length === 0) return "No live member offers a duty; 'duties' in the configuration does.";
+  return duties.map((duty) => dutyText(duty, paint)).join('\n');
+}
+
+/** One line for the duty, and one below it for this agent's part. */
+function dutyText({ name, owners, offered, here }: DutyRecord, paint: Palette): string {
+  const owning = owners.map(({ node, epoch }) => `${paint.green(printable(node))} (epoch ${epoch})`);
+  const rest = offered.filter(({ node }) => !owners.some((one) => one.node === node));
+  const others =
+    rest.length === 0 ? '' : `; also offered by ${rest.map(({ node }) => printable(node)).join(', ')}`;
+  const head = owners.length === 0 ? paint.yellow('has no owner') : `is owned by ${owning.join(', ')}`;
+  const own = here === undefined ? [] : [`  ${paint.dim(`here: ${here.phase}, ${printable(here.why)}`)}`];
+  return [`${paint.bold(printable(name))} ${head}${others}`, ...own].join('\n');
+}

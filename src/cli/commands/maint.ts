@@ -1,0 +1,187 @@
+import { userInfo } from 'node:os';
+import {
+  MAINT_QUERY,
+  type MaintAnswer,
+  type MaintRecord,
+  type MaintRequest,
+  sanitizeReason,
+} from '../../api/maintenance.ts';
+import { MAINT_TAG, outOfService } from '../../api/service.ts';
+import { parseDuration } from '../../base/duration.ts';
+import { messageOf } from '../../base/errors.ts';
+import { nearest } from '../../base/suggest.ts';
+import { jsonIn } from '../../base/text.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { clock } from '../../history/format.ts';
+import { wireInteger, wireText } from '../../rpc/wire/codec.ts';
+import {
+  type AgentClient,
+  type CommandContext,
+  defineCommand,
+  EXIT,
+  explained,
+  failure,
+  usageError,
+  withAgent,
+} from '../command.ts';
+import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { goJson, type Json } from '../format.ts';
+import { type Palette, palette, printable } from '../style.ts';
+import { askMember } from './query/outcome.ts';
+
+/** `maint`: takes a host out of service and back, without taking it out of the cluster. */
+export const command = defineCommand({
+  command: 'maint [on|off] [reason..]',
+  offers: [['on', 'off']],
+  examples: [
+    ['', 'Who is in maintenance, since when, and why'],
+    ['on new disk -for=2h', 'Take this host out of service for two hours'],
+    ['off', 'And back'],
+    ['on -node=web3 kernel', 'Another host, where its configuration has remote_maint'],
+  ],
+  describe: [
+    'Takes a host out of service and back. It stays a member: load balancers that follow the cluster send it nothing new, and everybody sees who did it and why. A restart of the agent or the host changes nothing; after -for it ends by itself.',
+    'Give balancers a few seconds before you stop a service.',
+  ].join('\n\n'),
+  flagsAnywhere: true,
+  builder: {
+    for: { type: 'string', value: 'duration', describe: 'End by itself after this time, such as 2h or 30m.' },
+    node: { type: 'string', value: 'name', offer: 'members', describe: 'Another member, if that allows it.' },
+    ...FORMAT_FLAGS,
+    ...RPC_FLAGS,
+  },
+  handler: async ({ _: args, ...flags }, context) => {
+    const [action, ...words] = args;
+    const format = outputFormat(flags);
+    const paint = palette(context.screen.colours);
+    if (action === undefined) {
+      if (flags.for !== '') throw usageError("-for goes with 'on'");
+      return withAgent(context, flags, async (client) => {
+        const all = await explained('Error asking who is in maintenance', client.members());
+        if (flags.node !== '') refuseUnknown(flags.node, all);
+        const members = all.filter(
+          (member) => outOfService(member) === 'maintenance' && (flags.node || member.name) === member.name,
+        );
+        const own = await explained('Error asking the agent', client.ask<MaintRecord>('maint'));
+        const isOwn = flags.node === '' || flags.node === own.node;
+        const records = [...(isOwn ? [own] : []), ...others(members, own.node)];
+        if (format === 'json') context.out.line(goJson({ maintenance: records } as unknown as Json));
+        else context.out.line(listText(records, paint));
+        return EXIT.ok;
+      });
+    }
+    const request = requestOf(action, words, flags.for, context);
+    return withAgent(context, flags, async (client) => {
+      const record = await execute(client, request, flags.node, context);
+      if (format === 'json') context.out.line(goJson(record as unknown as Json));
+      else context.out.line(recordText(record, paint));
+      return EXIT.ok;
+    });
+  },
+});
+
+function requestOf(
+  action: string,
+  words: readonly string[],
+  time: string,
+  { env, program }: CommandContext,
+): MaintRequest {
+  if (action !== 'on' && action !== 'off') {
+    throw usageError(
+      `'${action}' is neither on nor off; for another host: ${program} maint on -node=${action}`,
+    );
+  }
+  if (action === 'off' && (words.length > 0 || time !== ''))
+    throw usageError("'off' takes no reason and no -for");
+  const by = env['SUDO_USER'] || env['LOGNAME'] || env['USER'] || userName();
+  return {
+    on: action === 'on',
+    reason: sanitizeReason(words.join(' ')),
+    by,
+    forMs: time === '' ? 0 : durationOf(time),
+  };
+}
+
+/** A user that the system has no name for is known by its number. */
+function userName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return `user ${process.getuid?.() ?? '?'}`;
+  }
+}
+
+function durationOf(text: string): number {
+  let ms = 0;
+  try {
+    ms = parseDuration(text);
+  } catch (error) {
+    throw usageError(`-for takes a duration such as 2h or 30m: ${messageOf(error)}`);
+  }
+  if (ms > 0) return ms;
+  throw usageError('-for takes a time above 0');
+}
+
+async function execute(
+  client: AgentClient,
+  request: MaintRequest,
+  node: string,
+  context: CommandContext,
+): Promise<MaintRecord> {
+  const prefix = request.on ? 'Error beginning the maintenance' : 'Error ending the maintenance';
+  const own = node === '' ? '' : await ownName(client, node, prefix);
+  if (node === own) {
+    const { on, reason, by, forMs } = request;
+    const body = { By: wireText(by), ForMs: wireInteger(Math.ceil(forMs)), On: on, Reason: wireText(reason) };
+    return explained(prefix, client.ask<MaintRecord>('maint-set', body));
+  }
+  const query = { name: MAINT_QUERY, text: JSON.stringify(request) };
+  const answer = await askMember(client, node, query, context.interrupted());
+  if (answer !== undefined) {
+    const found = jsonIn(answer) as MaintAnswer | undefined;
+    if (found !== undefined && 'record' in found) return found.record;
+    throw failure(`${prefix}: ${node} refuses: ${found?.error ?? 'its answer makes no sense'}`);
+  }
+  const next = `see 'reeve why ${node}'; members that run Serf or an older agent know no maintenance`;
+  throw failure(`${prefix}: no answer from ${node}; ${next}`);
+}
+
+/** The name of the agent's own node; fails where no member has the one that is asked for. */
+async function ownName(client: AgentClient, wanted: string, prefix: string): Promise<string> {
+  refuseUnknown(wanted, await explained(prefix, client.members()));
+  return (await explained(prefix, client.ask<MaintRecord>('maint'))).node;
+}
+
+function refuseUnknown(node: string, members: readonly MemberInfo[]): void {
+  const names = members.map(({ name }) => name);
+  if (names.includes(node)) return;
+  const near = nearest(node, names);
+  const meant = near === undefined ? '' : `; did you mean '${near}'?`;
+  throw failure(`No member is called '${node}'${meant}: 'reeve members' lists them all`);
+}
+
+/** Of other members only the tag is known. */
+function others(members: readonly MemberInfo[], own: string): readonly MaintRecord[] {
+  return members
+    .filter(({ name }) => name !== own)
+    .map(({ name, tags }) => ({ node: name, on: true, reason: tags.get(MAINT_TAG) ?? '', notes: [] }));
+}
+
+function listText(records: readonly MaintRecord[], paint: Palette): string {
+  return records.length === 0
+    ? 'Not in maintenance.'
+    : records.map((record) => recordText(record, paint)).join('\n');
+}
+
+/** One sentence, and the notes below it. */
+function recordText({ node, on, reason = '', by, since, until, notes }: MaintRecord, paint: Palette): string {
+  const name = paint.bold(printable(node));
+  const parts = [
+    ...(since === undefined ? [] : [` since ${clock(since, new Date())}`]),
+    ...(by === undefined ? [] : [`, by ${printable(by)}`]),
+    ...(reason === '' ? [] : [`: ${printable(reason)}`]),
+    ...(until === undefined ? [] : [`; it ends by itself at ${clock(until, new Date())}`]),
+  ];
+  const head = on ? `${name} is ${paint.yellow('in maintenance')}${parts.join('')}` : `${name} is in service`;
+  return [head, ...notes.map((note) => paint.yellow(`  ${printable(note)}`))].join('\n');
+}

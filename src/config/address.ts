@@ -1,0 +1,53 @@
+import { ipBytes, ipText } from '../base/address.ts';
+import { CodedError } from '../base/errors.ts';
+import { readPort, splitHostPort } from '../base/host-port.ts';
+import type { Address } from '../base/machine.ts';
+import type { Cidr } from '../swim/config.ts';
+
+/** The port of gossip when none is given. */
+const DEFAULT_BIND_PORT = 7946;
+
+/** What `rpc_addr` says where no port shall be opened. */
+export const NO_PORT = 'none';
+
+/** Resolves a host name to the text of one IP address. Rejects with Go's text when there is none. */
+export type Lookup = (host: string) => Promise<string>;
+
+/**
+ * An address to bind or advertise: `host`, `host:port`, `[v6]`, `[v6]:port`; names are resolved.
+ *
+ * @throws CodedError `ERR_ADDRESS` with Go's text
+ */
+export async function resolveAddress(text: string, lookup: Lookup): Promise<Address> {
+  const { host, port } = splitWithDefault(text);
+  const number = readPort(port);
+  if (host === '') return { ip: '0.0.0.0', port: number };
+  const bytes = ipBytes(host);
+  if (bytes !== undefined) return { ip: ipText(bytes) ?? host, port: number };
+  return { ip: await lookup(host), port: number };
+}
+
+function splitWithDefault(text: string): ReturnType<typeof splitHostPort> {
+  try {
+    return splitHostPort(text);
+  } catch (error) {
+    const missing = error instanceof CodedError && error.message.endsWith('missing port in address');
+    if (!missing) throw error;
+    return splitHostPort(`${text}:${DEFAULT_BIND_PORT}`);
+  }
+}
+
+/**
+ * Reads `10.0.0.0/8` or `fd00::/8`.
+ *
+ * @throws CodedError `ERR_CIDR`
+ */
+export function parseCidr(text: string): Cidr {
+  const slash = text.indexOf('/');
+  const addr = slash < 0 ? undefined : ipBytes(text.slice(0, slash));
+  const bits = text.slice(slash + 1);
+  if (addr === undefined || !/^\d{1,3}$/.test(bits) || Number(bits) > addr.length * 8) {
+    throw new CodedError('ERR_CIDR', `Invalid address range '${text}': write it like 10.0.0.0/8`);
+  }
+  return { addr, bits: Number(bits) };
+}

@@ -1,0 +1,63 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { hostname, networkInterfaces } from 'node:os';
+import type { HandlerUser } from '../handlers/supervised.ts';
+import { resolveHost } from '../runtime/network/resolve.ts';
+import type { Lookup } from './address.ts';
+
+/** What checking a configuration asks this machine. */
+export interface ConfigHost {
+  hostName(): string;
+  /** IP texts of an interface, none when it has none; undefined when there is no such interface. */
+  interfaceAddresses(name: string): readonly string[] | undefined;
+  readonly lookup: Lookup;
+  /** A user of this system by name, or undefined when there is none. */
+  user(name: string): HandlerUser | undefined;
+  /** The number of a group of this system by name, or undefined when there is none. */
+  group(name: string): number | undefined;
+}
+
+/** The machine the process runs on. */
+export const systemHost: ConfigHost = {
+  hostName: hostname,
+  interfaceAddresses: (name) => {
+    const found = networkInterfaces()[name];
+    if (found !== undefined) return found.map((entry) => entry.address);
+    // Node leaves out interfaces without an address.
+    return /^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`) ? [] : undefined;
+  },
+  user: findUser,
+  group: findGroup,
+  lookup: (host) => resolveHost(host, { signal: new AbortController().signal }),
+};
+
+/** The name service may ask a directory over the network. */
+const LOOKUP_TIMEOUT_MS = 5_000;
+
+function findUser(name: string): HandlerUser | undefined {
+  const [found, , uid, gid, , home] = entryOf('passwd', name);
+  if (found === undefined || !/^\d+$/.test(uid ?? '') || !/^\d+$/.test(gid ?? '')) return undefined;
+  return { name: found, uid: Number(uid), gid: Number(gid), home: home ?? '/' };
+}
+
+function findGroup(name: string): number | undefined {
+  const gid = entryOf('group', name)[2] ?? '';
+  return /^\d+$/.test(gid) ? Number(gid) : undefined;
+}
+
+/** Asks the system's name service, so that a directory's users and groups count too; where it has no `getent`, the file. */
+function entryOf(database: 'passwd' | 'group', name: string): readonly string[] {
+  if (!/^[^:\0-]/.test(name) || /[:\n\0]/.test(name)) return [];
+  try {
+    const found = execFileSync('getent', [database, name], {
+      encoding: 'utf8',
+      timeout: LOOKUP_TIMEOUT_MS,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    });
+    return found.trimEnd().split(':');
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) return [];
+    const lines = readFileSync(`/etc/${database}`, 'utf8').split('\n');
+    return lines.find((line) => line.startsWith(`${name}:`))?.split(':') ?? [];
+  }
+}

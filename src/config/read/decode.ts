@@ -1,0 +1,216 @@
+import { CodedError } from '../../base/errors.ts';
+import { nearest } from '../../base/suggest.ts';
+import { mapSteps, runAtOnce, type Steps } from '../../system/time-slices.ts';
+import { CONFIG_KEYS, type ConfigKey, findKey, valueTypeOf } from '../table/table.ts';
+import {
+  type Diagnostic,
+  excerpt,
+  inOrder,
+  placeFinder,
+  positionText,
+  type SourcePosition,
+} from './diagnostic.ts';
+import { type JsonEntry, JsonError, type JsonNode } from './json.ts';
+import type { ConfigLayer, ConfigValue, LayerEntry, Refusal } from './merge.ts';
+import { JSON_SYNTAX, type Syntax } from './syntax.ts';
+import {
+  type DecodeError,
+  decodeBlocks,
+  decodeValue,
+  entriesOf,
+  goKind,
+  isAbsent,
+  MAX_MISTAKES,
+} from './value.ts';
+
+/** What a syntax error most often comes from. */
+const HINTS: readonly (readonly [end: string, hint: string])[] = [
+  ['after object key:value pair', 'is a comma missing before it?'],
+  ['after array element', 'is a comma missing before it?'],
+  ['looking for beginning of object key string', 'is there a comma too many, or a key without quotes?'],
+  ['looking for beginning of value', 'texts stand in double quotes'],
+  ['unexpected EOF', 'a bracket or brace is not closed'],
+  ['invalid or unfinished string', 'a text ends on its line, with a double quote'],
+];
+
+/** Text copied from a web page may contain them, and they look like spaces in the excerpt. */
+const NO_BREAK_SPACE_HINT = 'the line contains a no-break space (U+00A0); replace it with a space';
+
+/** Names the schema of the file for editors; it configures nothing. */
+const SCHEMA_KEY = '$schema';
+
+/** Objects that hold keys of the table: `mdns` for `mdns.interface`. */
+const GROUPS = new Set(
+  CONFIG_KEYS.filter((key) => key.includes('.')).map((key) => key.slice(0, key.indexOf('.'))),
+);
+
+/** What a file states, or everything that is wrong with it. */
+export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
+
+/**
+ * The layer a configuration file states. Keys match in any case; `null` is as good as absent; types are strict. An error
+ * (`ERR_CONFIG_DECODE`) has Serf's text, with the place and the nearest known key added.
+ */
+export function readConfig(path: string, text: string, syntax: Syntax = JSON_SYNTAX): ReadConfig {
+  return runAtOnce(readConfigSteps(path, text, syntax));
+}
+
+/** `readConfig` as an interruptible computation. */
+export function* readConfigSteps(path: string, text: string, syntax: Syntax): Steps<ReadConfig> {
+  const file = new FileReader(path, text, syntax);
+  const root = yield* file.root();
+  if ('error' in root) return root;
+  const entries = new Map<ConfigKey, { readonly value: ConfigValue; readonly at: number }>();
+  for (const found of file.entries(root.entries)) {
+    yield;
+    const key = findKey(found.key);
+    if (key === undefined) {
+      if (found.key !== SCHEMA_KEY) file.unknown(found);
+      continue;
+    }
+    const value = yield* file.value(key, found.value);
+    // Of a key that is stated twice in one file the later counts, as in Go.
+    if (value !== undefined) entries.set(key, { value, at: found.at });
+  }
+  const layer = yield* mapSteps(entries, ([key, { value, at }]) => ({ key, value, origin: file.origin(at) }));
+  const refusal = file.refusal();
+  return refusal === undefined ? { layer } : { ...refusal, partial: layer };
+}
+
+/** One of Serf's lines about a file. */
+interface Line {
+  readonly key: string;
+  readonly text: string;
+}
+
+/** One file being read: collects what is wrong with it, so that one run names every mistake. */
+class FileReader {
+  readonly #path: string;
+  readonly #text: string;
+  readonly #syntax: Syntax;
+  readonly #position: (offset: number) => SourcePosition;
+  readonly #lines: Line[] = [];
+  /** Serf reads durations when everything else is right, and stops at the first bad one. */
+  #badDuration: string | undefined;
+  readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
+  readonly #diagnostics: Diagnostic[] = [];
+
+  constructor(path: string, text: string, syntax: Syntax) {
+    this.#path = path;
+    this.#text = text;
+    this.#syntax = syntax;
+    this.#position = placeFinder(path, text);
+  }
+
+  /** The members of the file's object. */
+  *root(): Steps<{ readonly entries: readonly JsonEntry[] } | Refusal> {
+    let root: JsonNode;
+    try {
+      root = yield* this.#syntax.parse(this.#text);
+    } catch (error) {
+      if (!(error instanceof JsonError)) throw error;
+      return this.#refused(error.reason, this.#position(error.offset), { code: 'ERR_JSON', cause: error });
+    }
+    if (root.kind === 'object') return { entries: root.entries };
+    if (root.kind === 'null') return { entries: [] };
+    return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#position(root.at), {
+      code: 'ERR_CONFIG_DECODE',
+      text: `a configuration is one object: ${this.#syntax.object}`,
+    });
+  }
+
+  /** Entries with the members of a known group under dotted names. */
+  entries(entries: readonly JsonEntry[]): readonly JsonEntry[] {
+    return entries.flatMap((entry) => {
+      const group = entry.key.toLowerCase();
+      if (!GROUPS.has(group)) return [entry];
+      if (entry.value.kind === 'null') return [];
+      const errors: DecodeError[] = [];
+      const inner = entriesOf(group, 'an object', entry.value, errors) ?? [];
+      this.#addErrors(group, errors);
+      return inner.map((member) => ({ ...member, key: `${group}.${member.key}` }));
+    });
+  }
+
+  /** Undefined when the node states nothing, or nothing right. */
+  *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
+    const spec = valueTypeOf(key);
+    if (isAbsent(spec, node)) return undefined;
+    const errors: DecodeError[] = [];
+    const value =
+      spec.type === 'blocks'
+        ? yield* decodeBlocks(key, spec.blocks, node, errors)
+        : decodeValue(key, spec, node, errors);
+    // Serf has no blocks, so there its words would only be harder to read.
+    this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
+    return errors.length === 0 ? value : undefined;
+  }
+
+  origin(at: number): LayerEntry['origin'] {
+    const place = this.#position(at);
+    return { source: 'file', at: `${this.#path}:${place.line}`, place };
+  }
+
+  unknown(entry: JsonEntry): void {
+    if (!this.#hasCapacity()) return;
+    const guess = nearest(entry.key.toLowerCase(), CONFIG_KEYS);
+    const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
+    const place = this.#position(entry.at);
+    const text = `unknown key '${entry.key}'`;
+    this.#unknown.push({
+      name: entry.key,
+      hint: `\n    ${this.#path}:${place.line}: ${text}${hint === undefined ? '' : `, ${hint}`}`,
+    });
+    this.#diagnostics.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
+  }
+
+  /** What was collected, in the form Serf prints it. */
+  refusal(): Refusal | undefined {
+    const lines = [...this.#lines];
+    if (this.#unknown.length > 0) {
+      const names = this.#unknown.map(({ name }) => name).sort();
+      const hints = this.#unknown.map(({ hint }) => hint);
+      lines.push({ key: '', text: `'' has invalid keys: ${names.join(', ')}${hints.join('')}` });
+    }
+    if (lines.length === 0) {
+      const error = this.#badDuration === undefined ? undefined : this.#error(this.#badDuration);
+      return error && { error, faults: inOrder(this.#diagnostics) };
+    }
+    lines.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
+    const text = `${lines.length} error(s) decoding:\n\n${lines.map((line) => `* ${line.text}`).join('\n')}`;
+    return { error: this.#error(text), faults: inOrder(this.#diagnostics) };
+  }
+
+  #addErrors(key: string, errors: readonly DecodeError[]): void {
+    for (const { code, text, go, hint, at } of errors) {
+      if (!this.#hasCapacity()) return;
+      const place = this.#position(at);
+      const where = `${this.#path}:${place.line}`;
+      this.#diagnostics.push({ code, text, hint, place });
+      if (code === 'ERR_DURATION' && go !== undefined) this.#badDuration ??= `${go} ('${key}' at ${where})`;
+      else this.#lines.push({ key, text: `${go ?? text} (${where})` });
+    }
+  }
+
+  #hasCapacity(): boolean {
+    return this.#diagnostics.length < MAX_MISTAKES;
+  }
+
+  #refused(
+    reason: string,
+    place: SourcePosition,
+    { code, text, cause }: { readonly code: string; readonly text?: string; readonly cause?: unknown },
+  ): Refusal {
+    const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
+    const message = [`${reason} (${positionText(place)})`, ...shown].join('\n');
+    const line = this.#text.split('\n', place.line).at(-1) ?? '';
+    const hint = line.includes('\u00a0')
+      ? NO_BREAK_SPACE_HINT
+      : HINTS.find(([end]) => reason.endsWith(end))?.[1];
+    return { error: this.#error(message, cause), faults: [{ code, text: text ?? reason, hint, place }] };
+  }
+
+  #error(text: string, cause?: unknown): CodedError {
+    return new CodedError('ERR_CONFIG_DECODE', `Error decoding '${this.#path}': ${text}`, { cause });
+  }
+}

@@ -1,0 +1,102 @@
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { CodedError } from '../../base/errors.ts';
+import { EncodingError } from '../../system/decode-text.ts';
+import { systemText } from '../../system/errors.ts';
+import { isSidecarFile, readTextAsync } from '../../system/read-text.ts';
+import { runInSlices, yieldToEventLoop } from '../../system/time-slices.ts';
+import { type ReadConfig, readConfigSteps } from './decode.ts';
+import type { Refusal } from './merge.ts';
+import { refuseOtherWriters } from './permissions.ts';
+import { hasConfigExtension, syntaxOf } from './syntax.ts';
+
+/** A configuration is a page or two; more is some other file named by mistake. */
+const MAX_FILE_BYTES = 1 << 20;
+
+/** One source as it was read. */
+export interface SourceFile {
+  readonly path: string;
+  /** Empty when it could not be read. */
+  readonly text: string;
+  readonly read: ReadConfig;
+}
+
+/**
+ * Reads configuration files in the order given. A directory stands for its files that end in `.json`, or as our other
+ * syntaxes do, by name, not recursively; a file is read whatever its name (agent.md 9.1). Pipes and devices in a directory
+ * are passed over. What cannot be read or decoded is told in its place.
+ */
+export async function readSources(paths: readonly string[]): Promise<readonly SourceFile[]> {
+  const sources: SourceFile[] = [];
+  for (const path of paths) {
+    try {
+      for (const file of filesOf(path)) {
+        await yieldToEventLoop();
+        sources.push(await readSource(file));
+      }
+    } catch (error) {
+      sources.push({ path, text: '', read: refused(error) });
+    }
+  }
+  return sources;
+}
+
+async function readSource(path: string): Promise<SourceFile> {
+  try {
+    const text = await readConfigText(path);
+    return { path, text, read: await runInSlices(readConfigSteps(path, text, await syntaxOf(path))) };
+  } catch (error) {
+    return { path, text: '', read: refused(error) };
+  }
+}
+
+/** An error as a mistake in a source; `source` names it if it is not a file. */
+export function refused(error: unknown, source?: string): Refusal {
+  if (!(error instanceof CodedError)) throw error;
+  return { error, faults: [{ code: error.code, text: error.message, source }] };
+}
+
+/** The files that `path` stands for: itself, or those of a directory. */
+export function filesOf(path: string): readonly string[] {
+  try {
+    if (!statSync(path).isDirectory()) return [path];
+    refuseOtherWriters(path);
+    return readdirSync(path)
+      .filter((name) => hasConfigExtension(name) && !isSidecarFile(name))
+      .map((name) => Buffer.from(name))
+      .sort(Buffer.compare)
+      .map((name) => join(path, name.toString()))
+      .filter((file) => statSync(file).isFile());
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+async function readConfigText(path: string): Promise<string> {
+  try {
+    refuseOtherWriters(path);
+    const text = await readTextAsync(path, MAX_FILE_BYTES);
+    if (text !== '' || !statSync(path).isFIFO()) return text;
+    // Treating it as an empty file would make a reload drop the whole configuration.
+    const why = 'the pipe is empty: its writer failed, or it has already been read; use a regular file';
+    throw new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${why}`);
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+function unreadable(path: string, error: unknown): CodedError {
+  if (error instanceof EncodingError) {
+    return new CodedError(error.code, `Error reading '${path}': ${error.message}`, { cause: error });
+  }
+  if (error instanceof CodedError) return error;
+  return new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${fileErrorText(path, error)}`, {
+    cause: error,
+  });
+}
+
+/** A file error as Go prints it: `open P: no such file or directory`. */
+export function fileErrorText(path: string, error: unknown, action = 'open'): string {
+  if (error instanceof EncodingError) return `${path}: ${error.message}`;
+  return `${action} ${path}: ${systemText(error)}`;
+}

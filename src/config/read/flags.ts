@@ -1,0 +1,124 @@
+import type { ConfigType } from '../../base/config-spec.ts';
+import { CodedError } from '../../base/errors.ts';
+import { parseBool, parseInteger } from '../../base/go-values.ts';
+import type { Environment } from '../../system/programs.ts';
+import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
+import type { JsonNode } from './json.ts';
+import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
+import { type DecodeError, decodeValue, isAbsent } from './value.ts';
+
+/** What the command line and the environment of `reeve run` state. */
+
+/** One flag as it was typed, without its dash; a bare boolean flag has the value `true`. */
+export interface GivenFlag {
+  readonly name: string;
+  readonly value: string;
+}
+
+/** Flags that name a file or a directory of configuration, and what they do. All others stand in the table of keys. */
+export const FILE_FLAGS = {
+  'config-file': 'File to read configuration from, JSON or YAML; may be repeated.',
+  'config-dir':
+    "Directory whose files '*.json', '*.jsonc', '*.yaml' and '*.yml' are read in order of their names; may be repeated.",
+} as const;
+
+/** The files and directories that flags name, in the order of the command line. */
+export function configPaths(flags: readonly GivenFlag[]): readonly string[] {
+  return flags.filter(({ name }) => Object.hasOwn(FILE_FLAGS, name)).map(({ value }) => value);
+}
+
+/** Flags that name these files and directories. */
+export function flagsForPaths(paths: readonly string[]): readonly GivenFlag[] {
+  return paths.map((value) => ({ name: 'config-file', value }));
+}
+
+/**
+ * What all other flags state. Mistakes are found in Serf's order: numbers and booleans, then tags, then durations.
+ *
+ * @throws CodedError `ERR_FLAG` with Go's text, `ERR_TAG` or `ERR_DURATION` with Serf's (agent.md 9.3)
+ */
+export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
+  const given = new Map<string, string[]>();
+  for (const { name, value } of flags) given.set(name, [...(given.get(name) ?? []), value]);
+  const known = new Set([...Object.keys(FILE_FLAGS), ...CONFIG_KEYS.map((key) => specOf(key).flag)]);
+  for (const name of given.keys()) {
+    if (!known.has(name)) throw new CodedError('ERR_FLAG', `flag provided but not defined: -${name}`);
+  }
+  const ranks: readonly (readonly ConfigType[])[] = [
+    ['bool', 'int'],
+    ['map'],
+    ['string', 'strings', 'duration'],
+  ];
+  return ranks.flatMap((types) =>
+    CONFIG_KEYS.flatMap((key) => {
+      const { flag, type, inverted } = specOf(key);
+      const texts = flag === undefined || !types.includes(type) ? undefined : given.get(flag);
+      if (texts === undefined) return [];
+      const entries = entryFromText(key, texts, { source: 'flag', at: `-${flag}` });
+      return inverted === true
+        ? entries.map((entry) => ({ ...entry, value: entry.value !== true }))
+        : entries;
+    }),
+  );
+}
+
+/** What the environment states, for the keys that name a variable. */
+export function layerFromEnvironment(env: Environment): ConfigLayer {
+  return CONFIG_KEYS.flatMap((key) => {
+    const name = specOf(key).env;
+    const text = name === undefined ? undefined : env[name];
+    if (name === undefined || text === undefined) return [];
+    return entryFromText(key, [text], { source: 'environment', at: name });
+  });
+}
+
+/** Texts as the value of `key`; none where they say nothing. A key that takes one value keeps the last, as in Go. */
+function entryFromText(key: ConfigKey, texts: readonly string[], origin: Origin): readonly LayerEntry[] {
+  const spec = valueTypeOf(key);
+  const node = nodeFromText(spec.type, texts, origin.at);
+  if (isAbsent(spec, node)) return [];
+  const errors: DecodeError[] = [];
+  const value = decodeValue(key, spec, node, errors);
+  const [wrong] = errors;
+  if (wrong !== undefined) throw new CodedError(wrong.code, `Error: ${wrong.go ?? wrong.text}`);
+  return value === undefined ? [] : [{ key, value, origin }];
+}
+
+/** What a file would have to say for the same. */
+function nodeFromText(type: string, texts: readonly string[], from: string): JsonNode {
+  const at = 0;
+  const last = texts.at(-1) ?? '';
+  switch (type) {
+    case 'bool': {
+      const value = parseBool(last);
+      if (value !== undefined) return { kind: 'bool', at, value };
+      throw new CodedError(
+        'ERR_FLAG',
+        `invalid boolean value ${JSON.stringify(last)} for ${from}: parse error`,
+      );
+    }
+    case 'int': {
+      const value = parseInteger(last);
+      if (value !== undefined && !Number.isNaN(value)) return { kind: 'number', at, value };
+      const why = value === undefined ? 'parse error' : 'value out of range';
+      throw new CodedError('ERR_FLAG', `invalid value ${JSON.stringify(last)} for flag ${from}: ${why}`);
+    }
+    case 'strings':
+      return { kind: 'array', at, items: texts.map((value) => ({ kind: 'string', at, value })) };
+    case 'map':
+      return { kind: 'object', at, entries: texts.map(tagEntry) };
+    default:
+      return { kind: 'string', at, value: last };
+  }
+}
+
+/** `key=value`: the first `=` splits, the key must not be empty, the value may be. */
+function tagEntry(text: string): { readonly key: string; readonly at: number; readonly value: JsonNode } {
+  const equals = text.indexOf('=');
+  if (equals < 1) throw new CodedError('ERR_TAG', `Error: Invalid tag: '${text}'`);
+  return {
+    key: text.slice(0, equals),
+    at: 0,
+    value: { kind: 'string', at: 0, value: text.slice(equals + 1) },
+  };
+}

@@ -1,0 +1,236 @@
+import { CodedError } from '../../base/errors.ts';
+import { runAtOnce, type Steps } from '../../system/time-slices.ts';
+
+/** JSON that remembers where everything was, so that a mistake in a file can be pointed at. */
+export type JsonNode =
+  | { readonly kind: 'object'; readonly at: number; readonly entries: readonly JsonEntry[] }
+  | { readonly kind: 'array'; readonly at: number; readonly items: readonly JsonNode[] }
+  | { readonly kind: 'string'; readonly at: number; readonly value: string }
+  | { readonly kind: 'number'; readonly at: number; readonly value: number }
+  | { readonly kind: 'bool'; readonly at: number; readonly value: boolean }
+  | { readonly kind: 'null'; readonly at: number };
+
+export interface JsonEntry {
+  readonly key: string;
+  /** Offset of the key. */
+  readonly at: number;
+  readonly value: JsonNode;
+}
+
+/** No configuration nests deeper than three; the bound keeps a hostile file from exhausting the stack. */
+export const MAX_DEPTH = 32;
+
+/** The text is no JSON: why, and at which character. */
+export class JsonError extends CodedError {
+  readonly reason: string;
+  readonly offset: number;
+
+  constructor(reason: string, offset: number, where: string) {
+    super('ERR_JSON', `${reason}${where}`);
+    this.reason = reason;
+    this.offset = offset;
+  }
+}
+
+const WHITESPACE = /[ \t\r\n]*/y;
+/** Blanks with comments: from two slashes to the end of the line, or between C's two signs. */
+const COMMENTS = /(?:[ \t\r\n]+|\/\/[^\n]*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*/y;
+const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+/** Where a string ends; whether it is a good one is left to JSON.parse. */
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
+const LITERALS = Object.entries({ true: true, false: false, null: null });
+/** A string whose value is the text between its quotes. */
+const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
+
+/**
+ * Reads the first JSON value of `text`; what follows it is ignored, as Serf does. Unlike there, comments may stand between
+ * its parts, and a comma after the last of a list or an object, so that any line can be commented out. A text with only
+ * whitespace and comments is `null`, as in YAML.
+ *
+ * @throws JsonError `ERR_JSON` in Go's words with line and column
+ */
+export function parseJson(text: string): JsonNode {
+  return runAtOnce(parseJsonSteps(text));
+}
+
+/** `parseJson` as an interruptible computation. */
+export function parseJsonSteps(text: string): Steps<JsonNode> {
+  return new JsonReader(text, true).root();
+}
+
+/** Something in a text that a reader passes over without a word. */
+export interface IgnoredInput {
+  readonly offset: number;
+  readonly text: string;
+}
+
+/** What `parseJson` passes over, as Serf does: keys that stand twice in an object, and whatever follows the value. */
+export function ignoredInputIn(text: string): readonly IgnoredInput[] {
+  const reader = new JsonReader(text, true);
+  const found = [...repeatedKeys(runAtOnce(reader.root()))];
+  const { rest } = reader;
+  if (rest < text.length) found.push({ offset: rest, text: 'this and what follows is not read' });
+  return found;
+}
+
+function* repeatedKeys(node: JsonNode): Generator<IgnoredInput> {
+  if (node.kind === 'array') for (const item of node.items) yield* repeatedKeys(item);
+  if (node.kind !== 'object') return;
+  const keys = new Set<string>();
+  for (const { key, at, value } of node.entries) {
+    if (keys.has(key)) yield { offset: at, text: `'${key}' stands here again, and the last one counts` };
+    keys.add(key);
+    yield* repeatedKeys(value);
+  }
+}
+
+/**
+ * Reads `text` as one JSON value with nothing after it, as Serf reads the files it keeps itself.
+ *
+ * @throws CodedError `ERR_JSON` in Go's words with line and column
+ */
+export function parseWholeJson(text: string): JsonNode {
+  if (text.trim() === '') throw new CodedError('ERR_JSON', 'unexpected end of JSON input');
+  const reader = new JsonReader(text, false);
+  const node = runAtOnce(reader.root());
+  reader.end();
+  return node;
+}
+
+/** The line, counted from 1, that holds `offset`. */
+export function lineAt(text: string, offset: number): number {
+  return lineFinder(text)(offset);
+}
+
+/** Like `lineAt`, for many offsets in one text: each search continues from the previous result. */
+export function lineFinder(text: string): (offset: number) => number {
+  let at = 0;
+  let line = 1;
+  return (offset) => {
+    for (; at < offset; at += 1) if (text[at] === '\n') line += 1;
+    for (; at > offset; at -= 1) if (text[at - 1] === '\n') line -= 1;
+    return line;
+  };
+}
+
+class JsonReader {
+  readonly #text: string;
+  readonly #isLoose: boolean;
+  #at = 0;
+
+  /** `isLoose` allows comments and a last comma. */
+  constructor(text: string, isLoose: boolean) {
+    this.#text = text;
+    this.#isLoose = isLoose;
+  }
+
+  *root(): Steps<JsonNode> {
+    return this.rest === this.#text.length ? { kind: 'null', at: 0 } : yield* this.#value(0);
+  }
+
+  *#value(depth: number): Steps<JsonNode> {
+    this.#skip();
+    const at = this.#at;
+    const char = this.#text[at];
+    if (char === '"') return { kind: 'string', at, value: this.#string() };
+    if (char === '{' || char === '[') {
+      if (depth >= MAX_DEPTH) throw this.#syntaxError('exceeded max depth');
+      this.#at += 1;
+      return yield* char === '{' ? this.#object(at, depth) : this.#array(at, depth);
+    }
+    for (const [word, value] of LITERALS) {
+      if (!this.#text.startsWith(word, at)) continue;
+      this.#at += word.length;
+      return value === null ? { kind: 'null', at } : { kind: 'bool', at, value };
+    }
+    const digits = this.#match(NUMBER);
+    if (digits === '') throw this.#unexpected('looking for beginning of value');
+    return { kind: 'number', at, value: Number(digits) };
+  }
+
+  /** Where something follows that is neither blank nor a comment. */
+  get rest(): number {
+    this.#skip();
+    return this.#at;
+  }
+
+  /** Refuses anything but blanks after the value. */
+  end(): void {
+    this.#skip();
+    if (this.#at < this.#text.length) throw this.#unexpected('after top-level value');
+  }
+
+  *#object(at: number, depth: number): Steps<JsonNode> {
+    const entries: JsonEntry[] = [];
+    if (this.#take('}')) return { kind: 'object', at, entries };
+    for (;;) {
+      yield;
+      this.#skip();
+      const keyAt = this.#at;
+      if (this.#text[keyAt] !== '"') throw this.#unexpected('looking for beginning of object key string');
+      const key = this.#string();
+      if (!this.#take(':')) throw this.#unexpected('after object key');
+      entries.push({ key, at: keyAt, value: yield* this.#value(depth + 1) });
+      if (this.#take('}')) return { kind: 'object', at, entries };
+      if (!this.#take(',')) throw this.#unexpected('after object key:value pair');
+      if (this.#isLoose && this.#take('}')) return { kind: 'object', at, entries };
+    }
+  }
+
+  *#array(at: number, depth: number): Steps<JsonNode> {
+    const items: JsonNode[] = [];
+    if (this.#take(']')) return { kind: 'array', at, items };
+    for (;;) {
+      yield;
+      items.push(yield* this.#value(depth + 1));
+      if (this.#take(']')) return { kind: 'array', at, items };
+      if (!this.#take(',')) throw this.#unexpected('after array element');
+      if (this.#isLoose && this.#take(']')) return { kind: 'array', at, items };
+    }
+  }
+
+  #string(): string {
+    const plain = this.#match(PLAIN_STRING);
+    if (plain !== '') return plain.slice(1, -1);
+    const raw = this.#match(STRING);
+    try {
+      return JSON.parse(raw) as string;
+    } catch {
+      this.#at -= raw.length;
+      throw this.#syntaxError('invalid or unfinished string');
+    }
+  }
+
+  /** Skips blanks and takes `char` if it is next. */
+  #take(char: string): boolean {
+    this.#skip();
+    if (this.#text[this.#at] !== char) return false;
+    this.#at += 1;
+    return true;
+  }
+
+  #skip(): void {
+    const char = this.#text.charAt(this.#at);
+    if (char > ' ' && char !== '/') return;
+    this.#match(this.#isLoose ? COMMENTS : WHITESPACE);
+  }
+
+  #match(pattern: RegExp): string {
+    const start = this.#at;
+    pattern.lastIndex = start;
+    if (pattern.test(this.#text)) this.#at = pattern.lastIndex;
+    return this.#text.slice(start, this.#at);
+  }
+
+  #unexpected(expectation: string): JsonError {
+    const char = String.fromCodePoint(this.#text.codePointAt(this.#at) ?? 0);
+    if (this.#at >= this.#text.length) return this.#syntaxError('unexpected EOF');
+    return this.#syntaxError(`invalid character ${char === "'" ? `'\\''` : `'${char}'`} ${expectation}`);
+  }
+
+  #syntaxError(text: string): JsonError {
+    const line = lineAt(this.#text, this.#at);
+    const column = this.#at - this.#text.lastIndexOf('\n', this.#at - 1);
+    return new JsonError(text, this.#at, ` (line ${line}, column ${column})`);
+  }
+}

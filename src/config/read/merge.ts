@@ -1,0 +1,111 @@
+import { assert, unreachable } from '../../base/assert.ts';
+import type { BlockValue, MergeRule } from '../../base/config-spec.ts';
+import type { CodedError } from '../../base/errors.ts';
+import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../table/table.ts';
+import type { Diagnostic, SourcePosition } from './diagnostic.ts';
+
+/** All sources put together, and for each key the sources its value is made of. */
+export interface MergedConfig {
+  readonly values: ConfigValues;
+  /** The winning source, or every contributing one for keys that collect. */
+  readonly origins: ReadonlyMap<ConfigKey, readonly Origin[]>;
+}
+
+const DEFAULT_ORIGIN: Origin = { source: 'default', at: '' };
+
+/** The built-in value of every key. */
+export function defaultValues(): ConfigValues {
+  return Object.fromEntries(CONFIG_KEYS.map((key) => [key, specOf(key).default])) as unknown as ConfigValues;
+}
+
+/** Puts the layers over the defaults, the first layer lowest, each key by its own rule (agent.md 9.2). */
+export function mergeLayers(layers: readonly ConfigLayer[]): MergedConfig {
+  const values: Record<string, ConfigValue> = { ...defaultValues() };
+  const origins = new Map<ConfigKey, readonly Origin[]>(CONFIG_KEYS.map((key) => [key, [DEFAULT_ORIGIN]]));
+  for (const [key, entries] of entriesByKey(layers)) {
+    const { merge, default: preset } = specOf(key);
+    const collects = merge === 'append' || merge === 'merge';
+    const used = collects ? entries : entries.slice(-1);
+    const stated = used.map(({ value }) => value);
+    values[key] = collects ? collect([preset, ...stated]) : (stated[0] as ConfigValue);
+    origins.set(
+      key,
+      used.map(({ origin }) => origin),
+    );
+  }
+  return { values: values as unknown as ConfigValues, origins };
+}
+
+/** The entries that take part in each key's value, lowest precedence first. */
+export function entriesByKey(layers: readonly ConfigLayer[]): ReadonlyMap<ConfigKey, readonly LayerEntry[]> {
+  const byKey = new Map<ConfigKey, LayerEntry[]>();
+  for (const entry of layers.flat()) {
+    if (!counts(specOf(entry.key).merge, entry.value)) continue;
+    const entries = byKey.get(entry.key) ?? [];
+    entries.push(entry);
+    byKey.set(entry.key, entries);
+  }
+  return byKey;
+}
+
+/** Whether a value that was given takes part, or is the zero that this rule overlooks. */
+function counts(rule: MergeRule, value: ConfigValue): boolean {
+  switch (rule) {
+    case 'non-empty':
+      return value !== '';
+    case 'non-zero':
+      return value !== 0;
+    case 'positive':
+      return typeof value === 'number' && value > 0;
+    case 'true':
+      return value === true;
+    case 'append':
+      return Array.isArray(value) && value.length > 0;
+    case 'merge':
+      return value instanceof Map && value.size > 0;
+    case 'last':
+      return true;
+    default:
+      return unreachable(rule);
+  }
+}
+
+function collect(parts: readonly ConfigValue[]): ConfigValue {
+  if (parts.every((part) => Array.isArray(part))) return ([] as string[]).concat(...parts);
+  const merged = new Map();
+  for (const part of parts) {
+    assert(part instanceof Map, 'only lists and maps collect');
+    for (const [name, value] of part) merged.set(name, value);
+  }
+  return merged;
+}
+
+/** Where a value came from, for people: a file and line, a flag, or an environment variable. */
+export interface Origin {
+  readonly source: 'default' | 'file' | 'environment' | 'flag';
+  /** `serf.json:3`, `-bind`, `REEVE_RPC_AUTH`; empty for a default. */
+  readonly at: string;
+  /** The key in its file. */
+  readonly place?: SourcePosition | undefined;
+}
+
+/** The value of any key. */
+export type ConfigValue = BlockValue;
+
+/** One value as one source gave it. */
+export interface LayerEntry {
+  readonly key: ConfigKey;
+  readonly value: ConfigValue;
+  readonly origin: Origin;
+}
+
+/** What one source says: only the keys it mentions, in the order it mentions them. */
+export type ConfigLayer = readonly LayerEntry[];
+
+/** A source that is refused: what is wrong with it, and the error with Serf's text for that. */
+export interface Refusal {
+  readonly error: CodedError;
+  readonly faults: readonly Diagnostic[];
+  /** What could be read all the same, so that a look at the whole can go on. */
+  readonly partial?: ConfigLayer;
+}

@@ -1,0 +1,289 @@
+import { unreachable } from '../../base/assert.ts';
+import {
+  type Block,
+  type BlockFields,
+  type BlocksFacts,
+  type BlockValue,
+  NAMES_A_SECRET,
+  type ValueType,
+} from '../../base/config-spec.ts';
+import { formatDuration, parseDuration } from '../../base/duration.ts';
+import { messageOf } from '../../base/errors.ts';
+import { nearest } from '../../base/suggest.ts';
+import { NAME } from '../../base/text.ts';
+import { runAtOnce, type Steps } from '../../system/time-slices.ts';
+import { findKey, specOf } from '../table/table.ts';
+import type { JsonEntry, JsonNode } from './json.ts';
+
+/** The one decoder of configuration values, whether a file, a flag or the environment states them. */
+
+/** A value that is not what its key or field takes. */
+export interface DecodeError {
+  readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';
+  /** Offset in the file. */
+  readonly at: number;
+  /** In plain words, with the name of the key. */
+  readonly text: string;
+  /** In Go's words, as Serf prints them; absent where Serf has nothing of the kind. */
+  readonly go?: string;
+  readonly hint?: string;
+}
+
+/** Errors that are reported for one file. Decoding stops there, because an error costs far more than a value. */
+export const MAX_MISTAKES = 50;
+
+function decodeError(at: number, text: string): DecodeError {
+  return { code: 'ERR_CONFIG_DECODE', at, text };
+}
+
+const AMOUNT = /^\d+(?:\.\d+)?%?$/;
+
+/** `null` is as good as absent, and so is an empty duration. */
+export function isAbsent({ type }: Pick<ValueType, 'type'>, node: JsonNode): boolean {
+  return node.kind === 'null' || (type === 'duration' && node.kind === 'string' && node.value === '');
+}
+
+/**
+ * The value `node` states for the key or field called `where`. Undefined when it is wrong: `errors` say why then,
+ * each with its place.
+ */
+export function decodeValue(
+  where: string,
+  spec: ValueType,
+  node: JsonNode,
+  errors: DecodeError[],
+): BlockValue | undefined {
+  const refuse = (text: string): undefined => {
+    errors.push(decodeError(node.at, `'${where}' ${text}`));
+  };
+  const mistyped = (goType: string, wanted: string): undefined => {
+    errors.push(wrongType(where, goType, wanted, node));
+  };
+  switch (spec.type) {
+    case 'string':
+      if (node.kind !== 'string') return mistyped('string', 'a text');
+      if (spec.choices?.includes(node.value) === false) return refuse(noChoice(node.value, spec.choices));
+      return node.value;
+    case 'bool':
+      return node.kind === 'bool' ? node.value : mistyped('bool', 'true or false');
+    case 'int':
+    case 'number': {
+      if (node.kind !== 'number') return mistyped('int', spec.type === 'int' ? 'a whole number' : 'a number');
+      if (spec.type === 'int' && !Number.isSafeInteger(node.value)) return mistyped('int', 'a whole number');
+      const { min = -Infinity, max = Infinity } = spec;
+      if (node.value >= min && node.value <= max) return node.value;
+      const range = max === Infinity ? `at least ${min}` : `between ${min} and ${max}`;
+      return refuse(`is ${node.value}, but must be ${range}`);
+    }
+    case 'duration':
+      if (node.kind !== 'string') return mistyped('string', "a duration such as '30s'");
+      return decodeDuration(where, node, spec.min ?? 0, errors);
+    case 'amount': {
+      const text = node.kind === 'number' || node.kind === 'string' ? String(node.value) : '';
+      return AMOUNT.test(text) ? text : mistyped('string', "a count or a percentage, such as 3 or '25%'");
+    }
+    case 'strings':
+      return decodeStrings(where, node, errors);
+    case 'map':
+      return decodeMap(where, node, errors);
+    case 'block':
+      return decodeBlock(where, spec.fields, node, errors);
+    case 'blocks':
+      return runAtOnce(decodeBlocks(where, spec.blocks, node, errors));
+    default:
+      return unreachable(spec);
+  }
+}
+
+function noChoice(text: string, choices: readonly string[]): string {
+  const guess = nearest(text, choices);
+  const hint = guess === undefined ? '' : `, did you mean '${guess}'?`;
+  return `is '${text}', which is none of ${choices.join(', ')}${hint}`;
+}
+
+function decodeDuration(
+  where: string,
+  { at, value: text }: JsonNode & { readonly kind: 'string' },
+  min: number,
+  errors: DecodeError[],
+): number | undefined {
+  try {
+    const ms = parseDuration(text);
+    if (ms >= min) return ms;
+    errors.push(decodeError(at, `'${where}' is ${text}, but must be at least ${formatDuration(min)}`));
+  } catch (error) {
+    const go = messageOf(error);
+    errors.push({
+      code: 'ERR_DURATION',
+      at,
+      text: `'${where}' is no duration: ${go.replace(/^time: /, '')}`,
+      go,
+      hint: "write it like '300ms', '5s' or '1h30m'",
+    });
+  }
+  return undefined;
+}
+
+function decodeStrings(where: string, node: JsonNode, errors: DecodeError[]): readonly string[] | undefined {
+  if (node.kind !== 'array') {
+    const go = `'${where}': source data must be an array or slice, got ${goKind(node)}`;
+    errors.push({ ...wrongType(where, '', 'a list of texts', node), go });
+    return undefined;
+  }
+  return node.items.map((item, index) => textOf(`${where}[${index}]`, item, errors));
+}
+
+function decodeMap(
+  where: string,
+  node: JsonNode,
+  errors: DecodeError[],
+): ReadonlyMap<string, string> | undefined {
+  const entries = entriesOf(where, 'an object of texts', node, errors);
+  return (
+    entries && new Map(entries.map(({ key, value }) => [key, textOf(`${where}[${key}]`, value, errors)]))
+  );
+}
+
+/** Inside a list or an object of texts `null` is an empty one, as in Go. */
+function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
+  if (node.kind === 'string') return node.value;
+  if (node.kind !== 'null' && errors.length < MAX_MISTAKES)
+    errors.push(wrongType(where, 'string', 'a text', node));
+  return '';
+}
+
+/** Named things: each a block of its own. */
+export function* decodeBlocks(
+  where: string,
+  { noun, fields, check }: BlocksFacts,
+  node: JsonNode,
+  errors: DecodeError[],
+): Steps<ReadonlyMap<string, Block> | undefined> {
+  const entries = entriesOf(where, 'an object', node, errors);
+  if (entries === undefined) return undefined;
+  const blocks = new Map<string, Block>();
+  for (const { at, key, value } of entries) {
+    if (errors.length >= MAX_MISTAKES) break;
+    const name = `${where}.${key}`;
+    if (!NAME.test(key)) errors.push(decodeError(at, badName(name, noun)));
+    const before = errors.length;
+    const block = decodeBlock(name, fields, value, errors) ?? new Map<string, BlockValue>();
+    const problem = errors.length === before ? check?.(block) : undefined;
+    if (problem !== undefined) errors.push(decodeError(at, `'${name}': ${problem}`));
+    blocks.set(key, block);
+    yield;
+  }
+  return blocks;
+}
+
+function badName(where: string, noun: string): string {
+  return `'${where}': the name of a ${noun} has up to 64 letters, digits, '_', '-' and '.', and starts with none of the last two`;
+}
+
+/** The fields a block states; their names match in any case. */
+function decodeBlock(
+  where: string,
+  fields: BlockFields,
+  node: JsonNode,
+  errors: DecodeError[],
+): Block | undefined {
+  const entries = entriesOf(where, 'an object', node, errors);
+  if (entries === undefined) return undefined;
+  const block = new Map<string, BlockValue>();
+  for (const entry of entries) {
+    if (errors.length >= MAX_MISTAKES) break;
+    const name = entry.key.toLowerCase();
+    const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
+    if (field === undefined) {
+      errors.push(decodeError(entry.at, unknownField(where, entry.key, Object.keys(fields))));
+    } else if (!isAbsent(field, entry.value)) {
+      const value = decodeValue(`${where}.${name}`, field, entry.value, errors);
+      if (value !== undefined) block.set(name, value);
+    }
+  }
+  return block;
+}
+
+function unknownField(where: string, name: string, known: readonly string[]): string {
+  const guess = nearest(name.toLowerCase(), known);
+  const hint = guess === undefined ? `; it knows ${known.join(', ')}` : `, did you mean '${guess}'?`;
+  return `'${where}': unknown key '${name}'${hint}`;
+}
+
+/** The members of an object. */
+export function entriesOf(
+  where: string,
+  wanted: string,
+  node: JsonNode,
+  errors: DecodeError[],
+): readonly JsonEntry[] | undefined {
+  if (node.kind === 'object') return node.entries;
+  errors.push({
+    ...wrongType(where, '', wanted, node),
+    go: `'${where}' expected a map, got '${goKind(node)}'`,
+  });
+  return undefined;
+}
+
+const KIND_LABELS: Readonly<Record<JsonNode['kind'], string>> = {
+  object: 'an object',
+  array: 'a list',
+  string: 'a text',
+  number: 'a number',
+  bool: 'a boolean',
+  null: 'null',
+};
+
+function wrongType(where: string, goType: string, wanted: string, node: JsonNode): DecodeError {
+  const value = goValue(where, node);
+  const got = node.kind === 'number' ? `the number ${value}` : KIND_LABELS[node.kind];
+  return {
+    code: 'ERR_CONFIG_DECODE',
+    at: node.at,
+    text: `'${where}' must be ${wanted}, not ${got}`,
+    ...(wanted === 'a text' &&
+      (node.kind === 'number' || node.kind === 'bool') && { hint: 'put it in quotes' }),
+    go: `'${where}' expected type '${goType}', got unconvertible type '${goTypeOf(node)}', value: '${value}'`,
+  };
+}
+
+/** What Go calls the kind of a value. */
+export function goKind(node: JsonNode): string {
+  switch (node.kind) {
+    case 'object':
+      return 'map';
+    case 'array':
+      return 'slice';
+    case 'number':
+      return 'float64';
+    case 'null':
+      return 'invalid';
+    default:
+      return node.kind;
+  }
+}
+
+function goTypeOf(node: JsonNode): string {
+  if (node.kind === 'object') return 'map[string]interface {}';
+  return node.kind === 'array' ? '[]interface {}' : goKind(node);
+}
+
+/** The value as Go prints it; a secret of the wrong type is still a secret. */
+function goValue(where: string, node: JsonNode): string {
+  if (isSecret(where)) return '***';
+  switch (node.kind) {
+    case 'object':
+      return `map[${node.entries.map(({ key, value }) => `${key}:${goValue(key, value)}`).join(' ')}]`;
+    case 'array':
+      return `[${node.items.map((item) => goValue('', item)).join(' ')}]`;
+    case 'null':
+      return '<nil>';
+    default:
+      return String(node.value);
+  }
+}
+
+function isSecret(where: string): boolean {
+  const key = findKey(where);
+  return key === undefined ? NAMES_A_SECRET.test(where) : specOf(key).masked === true;
+}

@@ -1,0 +1,105 @@
+import type { BlockFields, KeySpec, ValueType } from '../../base/config-spec.ts';
+import { NAME } from '../../base/text.ts';
+import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
+
+/** A JSON Schema of configuration files, made from the same table as everything else about them. */
+
+export type Schema = { readonly [name: string]: unknown };
+
+/** Go's durations: `300ms`, `1m30s`; a bare number only if it is 0. */
+const DURATION = {
+  type: 'string',
+  pattern: '^$|^[+-]?(0|((\\d+\\.?\\d*|\\.\\d+)(ns|us|µs|μs|ms|s|m|h))+)$',
+} as const;
+
+const AMOUNT = { type: ['string', 'integer', 'number'], pattern: '^\\d+(\\.\\d+)?%?$', minimum: 0 } as const;
+
+/** The whole schema (draft 2020-12). Keys stand in lower case, as the reference has them; an agent takes any case. */
+export function configSchema(): Schema {
+  const properties: Record<string, unknown> = {
+    $schema: { type: 'string', description: 'Where the schema of this file is, for editors.' },
+  };
+  const groups = new Map<string, Record<string, Schema>>();
+  for (const key of CONFIG_KEYS) {
+    const dot = key.indexOf('.');
+    if (dot < 0) {
+      properties[key] = keySchema(key);
+      continue;
+    }
+    const name = key.slice(0, dot);
+    const group = groups.get(name) ?? {};
+    group[key.slice(dot + 1)] = keySchema(key);
+    groups.set(name, group);
+    properties[name] = { type: 'object', properties: group, additionalProperties: false };
+  }
+  return {
+    $schema: 'https://json-schema.org/draft/2020-12/schema',
+    title: 'Configuration of a cluster membership agent',
+    description: 'Also takes any configuration file of Serf.',
+    type: 'object',
+    properties,
+    additionalProperties: false,
+  };
+}
+
+function keySchema(key: ConfigKey): Schema {
+  const spec = specOf(key);
+  const { choices, anyCase = false } = spec;
+  const type = choices === undefined ? valueSchema(valueTypeOf(key)) : choiceSchema(choices, anyCase);
+  return { description: spec.doc, ...type, ...defaultOf(spec) };
+}
+
+/** Where case does not matter, editors still offer the words as the reference has them. */
+function choiceSchema(choices: readonly string[], anyCase: boolean): Schema {
+  if (!anyCase) return { enum: ['', ...choices] };
+  const word = (text: string): string =>
+    text.replace(/[a-z]/gi, (c) => `[${c.toUpperCase()}${c.toLowerCase()}]`);
+  return { anyOf: [{ enum: choices }, { type: 'string', pattern: `^(|${choices.map(word).join('|')})$` }] };
+}
+
+function blockSchema(fields: BlockFields): Schema {
+  const properties = Object.entries(fields).map(
+    ([name, field]) => [name, { description: field.doc, ...valueSchema(field) }] as const,
+  );
+  return { type: 'object', properties: Object.fromEntries(properties), additionalProperties: false };
+}
+
+function valueSchema(value: ValueType): Schema {
+  switch (value.type) {
+    case 'string':
+      return value.choices === undefined ? { type: 'string' } : { enum: value.choices };
+    case 'bool':
+      return { type: 'boolean' };
+    case 'int':
+    case 'number': {
+      const { min, max } = value;
+      const bounds = {
+        ...(min !== undefined && { minimum: min }),
+        ...(max !== undefined && { maximum: max }),
+      };
+      return { type: value.type === 'int' ? 'integer' : 'number', ...bounds };
+    }
+    case 'duration':
+      return DURATION;
+    case 'amount':
+      return AMOUNT;
+    case 'strings':
+      return { type: 'array', items: { type: 'string' } };
+    case 'map':
+      return { type: 'object', additionalProperties: { type: 'string' } };
+    case 'block':
+      return blockSchema(value.fields);
+    case 'blocks':
+      return {
+        type: 'object',
+        propertyNames: { pattern: NAME.source },
+        additionalProperties: blockSchema(value.blocks.fields),
+      };
+  }
+}
+
+function defaultOf(spec: KeySpec): Schema {
+  if (spec.defaultText !== undefined || spec.masked === true) return {};
+  if (spec.type === 'bool' || spec.type === 'int') return { default: spec.default };
+  return spec.type === 'string' && spec.default !== '' ? { default: spec.default } : {};
+}

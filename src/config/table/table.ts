@@ -1,0 +1,80 @@
+import { assert } from '../../base/assert.ts';
+import type { ConfigTypes, KeySpec, ValueType } from '../../base/config-spec.ts';
+import { SERVICE_KEYS } from '../../checks/config-keys.ts';
+import { DUTY_KEYS } from '../../duties/config.ts';
+import { HANDLER_KEYS } from '../../handlers/config.ts';
+import { SECRET_VARIABLES } from '../../handlers/input/environment.ts';
+import { RENDERER_KEYS } from '../../render/config.ts';
+import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, RPC_KEYS } from './keys-agent.ts';
+import { JOIN_KEYS, MEMBER_KEYS } from './keys-members.ts';
+import { ENCRYPTION_KEYS, NETWORK_KEYS, NODE_KEYS } from './keys-node.ts';
+
+/** Keys by what they are about, as help shows their flags. */
+const GROUPS = {
+  Node: NODE_KEYS,
+  Network: NETWORK_KEYS,
+  Encryption: ENCRYPTION_KEYS,
+  Cluster: { ...JOIN_KEYS, ...MEMBER_KEYS },
+  Events: { ...EVENT_KEYS, ...HANDLER_KEYS, ...RENDERER_KEYS },
+  Service: { ...SERVICE_KEYS, ...DUTY_KEYS },
+  RPC: RPC_KEYS,
+  HTTP: HTTP_KEYS,
+  'Log and metrics': LOG_KEYS,
+  'Restart and exit': LIFE_KEYS,
+} as const;
+
+/**
+ * Every configuration key (agent.md 9.2): the one source of defaults, flags, the file format, merging, messages and
+ * the reference page. Keys are spelled as in JSON files; a dot stands for a nested object.
+ */
+const CONFIG_TABLE = {
+  ...GROUPS.Node,
+  ...GROUPS.Network,
+  ...GROUPS.Encryption,
+  ...GROUPS.Cluster,
+  ...GROUPS.Events,
+  ...GROUPS.Service,
+  ...GROUPS.RPC,
+  ...GROUPS.HTTP,
+  ...GROUPS['Log and metrics'],
+  ...GROUPS['Restart and exit'],
+} as const satisfies Readonly<Record<string, KeySpec>>;
+
+export type ConfigKey = keyof typeof CONFIG_TABLE;
+
+/** A whole configuration: each key with a value of its type. */
+export type ConfigValues = { readonly [K in ConfigKey]: ConfigTypes[(typeof CONFIG_TABLE)[K]['type']] };
+
+/** Every key, in the order of the table. */
+export const CONFIG_KEYS = Object.keys(CONFIG_TABLE) as readonly ConfigKey[];
+
+/** The row of `key`, with its precise type widened so that rows can be handled alike. */
+export function specOf(key: ConfigKey): KeySpec {
+  return CONFIG_TABLE[key];
+}
+
+/** What the value of `key` may be. Bounds and choices are judged later, in Serf's order and words. */
+export function valueTypeOf(key: ConfigKey): ValueType {
+  const { type, blocks } = specOf(key);
+  if (type === 'duration') return { type, min: -Infinity };
+  if (type !== 'blocks') return { type };
+  assert(blocks !== undefined, `the table says what blocks '${key}' holds`);
+  return { type, blocks };
+}
+
+/** The heading that `key` stands under. */
+export function groupOf(key: ConfigKey): string {
+  return Object.entries(GROUPS).find(([, keys]) => Object.hasOwn(keys, key))?.[0] ?? '';
+}
+
+/** The key spelled `text` in any case, as JSON files may. */
+export function findKey(text: string): ConfigKey | undefined {
+  const lower = text.toLowerCase();
+  return CONFIG_KEYS.find((key) => key === lower);
+}
+
+/** Environment variables that hold secrets of the agent. */
+export const SECRET_NAMES: readonly string[] = [
+  ...SECRET_VARIABLES,
+  ...CONFIG_KEYS.flatMap((key) => (specOf(key).masked ? (specOf(key).env ?? []) : [])),
+];

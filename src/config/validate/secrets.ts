@@ -1,0 +1,70 @@
+import { type Stats, statSync } from 'node:fs';
+import { CodedError } from '../../base/errors.ts';
+import { EncodingError } from '../../system/decode-text.ts';
+import { readTextAsync } from '../../system/read-text.ts';
+import { fileErrorText } from '../read/file.ts';
+import type { MergedConfig } from '../read/merge.ts';
+import { CONFIG_KEYS, specOf } from '../table/table.ts';
+
+/** A key is a line; more is some other file named by mistake. */
+const MAX_SECRET_BYTES = 4096;
+
+/** Read or write permission for users outside owner and group. */
+const OPEN_TO_ALL = 0o006;
+
+/**
+ * Reads a secret that is the only line of a file. The file must be out of reach for everybody but its owner and
+ * group; a pipe has no mode worth judging.
+ *
+ * @param key the configuration key that names the file, for messages
+ * @throws CodedError `ERR_SECRET_FILE`; the text never holds the content
+ */
+export async function readSecretFile(key: string, path: string): Promise<string> {
+  const fail = (why: string, cause?: unknown): CodedError =>
+    new CodedError('ERR_SECRET_FILE', `Invalid ${key}: ${why}`, { cause });
+  let text: string;
+  try {
+    const stats = statSync(path);
+    if (stats.size > MAX_SECRET_BYTES) throw fail(`${path} is larger than ${MAX_SECRET_BYTES} bytes`);
+    const error = stats.isFile() ? openToAll(path, stats) : undefined;
+    if (error !== undefined) throw fail(error);
+    text = (await readTextAsync(path, MAX_SECRET_BYTES)).trim();
+  } catch (error) {
+    if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
+    throw fail(fileErrorText(path, error), error);
+  }
+  if (text === '') throw fail(`${path} is empty`);
+  if (/[\r\n]/.test(text)) throw fail(`${path} holds more than one line`);
+  return text;
+}
+
+/** What is wrong when users outside owner and group can read or write a file of secrets; undefined when they cannot. */
+export function openToAll(path: string, { mode }: Pick<Stats, 'mode'>): string | undefined {
+  if ((mode & OPEN_TO_ALL) === 0) return undefined;
+  const shown = (mode & 0o777).toString(8).padStart(4, '0');
+  return `${path} is open to every user (mode ${shown}); run: chmod 600 ${path}`;
+}
+
+/**
+ * Warnings about secrets that stand in a configuration file every user can read. Serf takes such files, so they are
+ * not refused.
+ */
+export function sharedSecretNotes({ origins }: Pick<MergedConfig, 'origins'>): readonly string[] {
+  return CONFIG_KEYS.flatMap((key) => {
+    const path = origins.get(key)?.at(-1)?.place?.path;
+    if (specOf(key).masked !== true || path === undefined || !isOpenToAll(path)) return [];
+    return [
+      `Warning: '${path}' holds '${key}' and every user can read it; chmod 600 it, or use '${key}_file'`,
+    ];
+  });
+}
+
+function isOpenToAll(path: string): boolean {
+  try {
+    const stats = statSync(path);
+    return stats.isFile() && (stats.mode & OPEN_TO_ALL) !== 0;
+  } catch {
+    // Gone since it was read.
+    return false;
+  }
+}

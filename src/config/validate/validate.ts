@@ -1,0 +1,191 @@
+import { CodedError } from '../../base/errors.ts';
+import type { Address } from '../../base/machine.ts';
+import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../checks/config.ts';
+import { checkDutyTagSize, dutySpecs } from '../../duties/config.ts';
+import { type SpecSources, supervisedSpecs } from '../../handlers/config.ts';
+import { parseHandlerSpec } from '../../handlers/spec.ts';
+import { rendererSpecSteps } from '../../render/config.ts';
+import { PROFILES, type ProfileName } from '../../swim/config.ts';
+import { mapSteps, runInSlices } from '../../system/time-slices.ts';
+import { parseCidr } from '../address.ts';
+import type { ConfigHost } from '../host.ts';
+import type { Diagnostic } from '../read/diagnostic.ts';
+import type { MergedConfig, Refusal } from '../read/merge.ts';
+import { programNotes } from '../read/permissions.ts';
+import type { AgentSettings, CheckedConfig } from '../settings.ts';
+import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
+import { httpSettings } from './http.ts';
+import { checkInterface, checkMdns } from './interface.ts';
+import { checkJoinEntries } from './join-entries.ts';
+import { sharedSecretNotes } from './secrets.ts';
+import {
+  advertisedAddress,
+  badNumber,
+  bindAddress,
+  encryptionKey,
+  openGossipNotes,
+  openPortNotes,
+  parseFacility,
+  parseLabel,
+  parseLogFormat,
+  parseLogLevel,
+  parseMetricsAddress,
+  parseOthers,
+  parseProfile,
+  raiseIntervals,
+  rpcKey,
+  snapshotPathOf,
+  socketGroup,
+  tagsOf,
+} from './values.ts';
+
+/** Settings, or everything that is wrong with them. */
+export type CheckResult = CheckedConfig | (Refusal & { readonly notes: readonly string[] });
+
+const UNBOUND: Address = { ip: '0.0.0.0', port: 0 };
+
+/**
+ * Checks a merged configuration in Serf's order (agent.md 9.3) and turns its texts into values. Finds every mistake, each with
+ * the source that states it.
+ */
+export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promise<CheckResult> {
+  const notes: string[] = [];
+  const checks = new Checks(merged);
+  for (const key of CONFIG_KEYS) checks.run([key], undefined, () => badNumber(key, merged));
+  const handlers = await checks.map('event_handlers', merged.values.event_handlers, parseHandlerSpec);
+  checks.run(['interface'], undefined, () => checkInterface(merged.values.interface, host));
+  checks.run(['mdns.interface', 'mdns.disable_ipv4', 'mdns.disable_ipv6'], undefined, () =>
+    checkMdns(merged.values, host),
+  );
+  for (const key of ['start_join', 'retry_join', 'anchors'] as const)
+    checks.run([key], undefined, () => checkJoinEntries(key, merged.values, notes));
+  const tags = tagsOf(merged.values, notes);
+  const values = raiseIntervals(merged.values, notes);
+  const snapshotPath = snapshotPathOf(values);
+  if (values.rejoin_after_leave && snapshotPath === '') {
+    notes.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
+  }
+  const sources = { host: cachedUsers(host), timeoutMs: values.handler_timeout, secretNames: SECRET_NAMES };
+  const ownChecks = checks.run(['checks', 'tags'], [], () => checkedChecks(values, tags, sources));
+  const otherTags = new Map([...tags, ...tagsOfChecks(ownChecks)]);
+  const settings: AgentSettings = {
+    config: { ...merged, values },
+    nodeName: values.node_name === '' ? host.hostName() : values.node_name,
+    handlers,
+    supervised: (
+      await checks.map('handlers', values.handlers, (one) => supervisedSpecs(new Map([one]), sources))
+    ).flat(),
+    duties: checks.run(['duties'], [], () => checkedDuties(values, otherTags, sources)),
+    checks: ownChecks,
+    renderers: await checks.wait(['renderers'], [], runInSlices(rendererSpecSteps(values.renderers))),
+    tags,
+    snapshotPath,
+    logLevel: checks.run(['log_level'], 'INFO', () => parseLogLevel(values.log_level)),
+    logFormat: checks.run(['log_format'], 'text', () => parseLogFormat(values.log_format)),
+    bind: await checks.wait(['bind', 'interface'], UNBOUND, bindAddress(values, host, notes)),
+    advertise: await checks.wait(['advertise'], undefined, advertisedAddress(values, host)),
+    encryptKey: await checks.wait(['encrypt_key', 'encrypt_key_file'], undefined, encryptionKey(values)),
+    profile: checks.run(['profile'], 'lan', () => parseProfile(values.profile)),
+    label: checks.run(['label'], '', () => parseLabel(values.label)),
+    cidrsAllowed: await checks.map('cidrs_allowed', values.cidrs_allowed, parseCidr),
+    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values)),
+    rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
+    rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
+    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpSettings(values)),
+    syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
+    statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),
+    statsite: checks.run(['statsite_addr'], undefined, () =>
+      parseMetricsAddress('statsite', values.statsite_addr),
+    ),
+  };
+  notes.push(
+    ...sharedSecretNotes(merged),
+    ...openPortNotes(values, settings.rpcAuth),
+    ...openGossipNotes(settings),
+  );
+  const allNotes = [...notes, ...(await runInSlices(programNotes(settings)))];
+  return checks.refusal(allNotes) ?? { settings, notes: allNotes };
+}
+
+/** Each lookup runs `getent` synchronously, and hundreds of checks may name the same user. */
+function cachedUsers(host: ConfigHost): SpecSources['host'] {
+  const users = new Map<string, ReturnType<ConfigHost['user']>>();
+  return {
+    user: (name) => {
+      if (!users.has(name)) users.set(name, host.user(name));
+      return users.get(name);
+    },
+  };
+}
+
+/** Checks, with tags that nobody else sets. */
+function checkedChecks(
+  values: ConfigValues,
+  tags: ReadonlyMap<string, string>,
+  sources: SpecSources,
+): AgentSettings['checks'] {
+  const found = checkSpecs(values.checks, sources);
+  checkTheirTags(found, tags, values.protocol);
+  return found;
+}
+
+/** Duties, with room for what this node says of them. */
+function checkedDuties(
+  values: ConfigValues,
+  tags: ReadonlyMap<string, string>,
+  sources: SpecSources,
+): AgentSettings['duties'] {
+  // A profile that is none is a mistake of its own.
+  const { probeIntervalMs } = PROFILES[values.profile as ProfileName] ?? PROFILES.lan;
+  const duties = dutySpecs(values.duties, { ...sources, probeIntervalMs });
+  checkDutyTagSize(duties, tags, values.protocol);
+  return duties;
+}
+
+/** Runs checks one after another and keeps what each refuses. */
+class Checks {
+  readonly #merged: MergedConfig;
+  readonly #diagnostics: Diagnostic[] = [];
+  #first: CodedError | undefined;
+
+  constructor(merged: MergedConfig) {
+    this.#merged = merged;
+  }
+
+  /** What `work` returns, or `otherwise` when it refuses; `keys` are what it looks at. */
+  run<T>(keys: readonly ConfigKey[], otherwise: T, work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      this.#refused(keys, error);
+      return otherwise;
+    }
+  }
+
+  wait<T>(keys: readonly ConfigKey[], otherwise: T, work: Promise<T>): Promise<T> {
+    return work.catch((error: unknown) =>
+      this.run(keys, otherwise, () => {
+        throw error;
+      }),
+    );
+  }
+
+  /** Converts the entries of a list or map, which may be thousands, without blocking the event loop. */
+  map<T, U>(key: ConfigKey, items: Iterable<T>, convert: (item: T) => U): Promise<readonly U[]> {
+    return this.wait([key], [], runInSlices(mapSteps(items, convert)));
+  }
+
+  refusal(notes: readonly string[]): CheckResult | undefined {
+    return this.#first && { error: this.#first, faults: this.#diagnostics, notes };
+  }
+
+  #refused(keys: readonly ConfigKey[], error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+    this.#first ??= error;
+    const origins = keys.flatMap((key) => this.#merged.origins.get(key) ?? []);
+    const origin = origins.find(({ source }) => source !== 'default');
+    const place = origin?.place;
+    const source = origin === undefined || place !== undefined ? undefined : origin.at;
+    this.#diagnostics.push({ code: error.code, text: error.message, place, source });
+  }
+}

@@ -1,0 +1,252 @@
+import { ipBytes, ipText, isMappedV4 } from '../../base/address.ts';
+import { assert } from '../../base/assert.ts';
+import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
+import { WireError } from '../../base/errors.ts';
+
+/**
+ * The part of DNS that finding agents needs (RFC 1035, 6762, 6763): messages of questions and five types of records, and
+ * their bytes. Messages come from anybody in the network.
+ */
+
+/** Numbers of record types. */
+export const DnsType = { a: 1, ptr: 12, txt: 16, aaaa: 28, srv: 33, any: 255 } as const;
+
+/** The longest message of multicast DNS (RFC 6762, 17). */
+export const MAX_DNS_BYTES = 9_000;
+/** Questions and records of one message; an agent's own answer has four. */
+export const MAX_DNS_ENTRIES = 256;
+/** Limits of DNS names (RFC 1035, 2.3.4). */
+export const MAX_LABEL_BYTES = 63;
+export const MAX_NAME_BYTES = 255;
+/** Pointers followed for one name; an honest name needs one. */
+const MAX_POINTERS = 16;
+/** A text of a TXT record has one length byte. */
+const MAX_TEXT_BYTES = 255;
+
+const HEADER_BYTES = 12;
+/** Bits of the header's second word. */
+const Flag = { response: 0x8000, authoritative: 0x0400, truncated: 0x0200 } as const;
+/** The Internet class. */
+const CLASS_IN = 1;
+/** Of a question's class: a direct answer is preferred. */
+const CLASS_TOP_BIT = 0x8000;
+const POINTER = 0xc0;
+
+/** What Serf announces (agent.md 12). */
+const TTL_SECONDS = 120;
+const SRV_PRIORITY = 10;
+const SRV_WEIGHT = 1;
+
+/** Names are texts of labels with dots between and none at the end; invalid UTF-8 survives as in `textOfBytes`. */
+export interface DnsQuestion {
+  readonly name: string;
+  readonly type: number;
+  readonly directPreferred: boolean;
+}
+
+export type DnsRecord =
+  | { readonly type: 'ptr'; readonly name: string; readonly target: string }
+  | { readonly type: 'srv'; readonly name: string; readonly target: string; readonly port: number }
+  | { readonly type: 'address'; readonly name: string; readonly ip: string }
+  | { readonly type: 'txt'; readonly name: string; readonly texts: readonly string[] };
+
+export interface DnsMessage {
+  readonly id: number;
+  readonly response: boolean;
+  readonly opcode: number;
+  readonly rcode: number;
+  readonly truncated: boolean;
+  readonly questions: readonly DnsQuestion[];
+  /** Of all three sections, in order; records of other types are left out. */
+  readonly records: readonly DnsRecord[];
+}
+
+/** The message as bytes, its records in the answer section, authoritative if it is a response. Names must fit. */
+export function encodeDns(message: DnsMessage): Uint8Array {
+  const flags =
+    (message.response ? Flag.response | Flag.authoritative : 0) |
+    (message.opcode << 11) |
+    (message.truncated ? Flag.truncated : 0) |
+    message.rcode;
+  const { questions, records } = message;
+  return Buffer.concat([
+    ...[message.id, flags, questions.length, records.length, 0, 0].map(uint16),
+    ...questions.flatMap(({ name, type, directPreferred }) => [
+      encodeName(name),
+      uint16(type),
+      uint16(CLASS_IN | (directPreferred ? CLASS_TOP_BIT : 0)),
+    ]),
+    ...records.flatMap((record) => {
+      const [type, data] = recordData(record);
+      const numbers = [type, CLASS_IN, 0, TTL_SECONDS, data.length].map(uint16);
+      return [encodeName(record.name), ...numbers, data];
+    }),
+  ]);
+}
+
+function recordData(record: DnsRecord): readonly [type: number, data: Uint8Array] {
+  switch (record.type) {
+    case 'ptr':
+      return [DnsType.ptr, encodeName(record.target)];
+    case 'srv': {
+      const numbers = [SRV_PRIORITY, SRV_WEIGHT, record.port].map(uint16);
+      return [DnsType.srv, Buffer.concat([...numbers, encodeName(record.target)])];
+    }
+    case 'address': {
+      const bytes = ipBytes(record.ip);
+      assert(bytes !== undefined, 'an address record holds an IP address');
+      const data = isMappedV4(bytes) ? bytes.subarray(12) : bytes;
+      return [data.length === 4 ? DnsType.a : DnsType.aaaa, data];
+    }
+    case 'txt':
+      return [DnsType.txt, Buffer.concat(record.texts.map((text) => counted(text, MAX_TEXT_BYTES)))];
+  }
+}
+
+function encodeName(name: string): Uint8Array {
+  const labels = name.split('.');
+  assert(nameSize(name) <= MAX_NAME_BYTES && !labels.includes(''), 'a DNS name is whole and fits its limit');
+  return Buffer.concat([...labels.map((label) => counted(label, MAX_LABEL_BYTES)), Uint8Array.of(0)]);
+}
+
+/** Bytes of `name` on the wire. */
+export function nameSize(name: string): number {
+  return bytesOfText(name).length + 2;
+}
+
+/** A text with its length in front. */
+function counted(text: string, limit: number): Uint8Array {
+  const bytes = bytesOfText(text);
+  assert(bytes.length <= limit, 'a text of DNS fits its limit');
+  return Buffer.concat([Uint8Array.of(bytes.length), bytes]);
+}
+
+function uint16(value: number): Uint8Array {
+  return Uint8Array.of(value >> 8, value & 0xff);
+}
+
+/**
+ * Reads a message. Records of types not known here are skipped.
+ *
+ * @throws WireError `dns-size`, `dns-truncated`, `dns-entries`, `dns-name` or `dns-record`
+ */
+export function decodeDns(bytes: Uint8Array): DnsMessage {
+  if (bytes.length > MAX_DNS_BYTES) fail('dns-size', `a DNS message of ${bytes.length} bytes`);
+  if (bytes.length < HEADER_BYTES) fail('dns-truncated', 'a DNS message ends early');
+  const reader = new Reader(bytes);
+  const id = reader.uint16();
+  const flags = reader.uint16();
+  const questionCount = reader.uint16();
+  const recordCount = reader.uint16() + reader.uint16() + reader.uint16();
+  const entries = questionCount + recordCount;
+  if (entries > MAX_DNS_ENTRIES) fail('dns-entries', `a DNS message of ${entries} entries`);
+  const questions = Array.from({ length: questionCount }, () => readQuestion(reader));
+  const records = Array.from({ length: recordCount }, () => readRecord(reader));
+  return {
+    id,
+    response: (flags & Flag.response) !== 0,
+    opcode: (flags >> 11) & 0xf,
+    rcode: flags & 0xf,
+    truncated: (flags & Flag.truncated) !== 0,
+    questions,
+    records: records.filter((record) => record !== undefined),
+  };
+}
+
+function readQuestion(reader: Reader): DnsQuestion {
+  const name = reader.name();
+  const type = reader.uint16();
+  return { name, type, directPreferred: (reader.uint16() & CLASS_TOP_BIT) !== 0 };
+}
+
+function readRecord(reader: Reader): DnsRecord | undefined {
+  const name = reader.name();
+  const type = reader.uint16();
+  // Class and lifetime: what is found is used at once and not kept.
+  reader.take(6);
+  const length = reader.uint16();
+  const end = reader.at + length;
+  const record = readData(reader, name, type, end);
+  if (record === undefined) reader.take(length);
+  else if (reader.at !== end) fail('dns-record', 'a DNS record of another length than its data');
+  return record;
+}
+
+function readData(reader: Reader, name: string, type: number, end: number): DnsRecord | undefined {
+  switch (type) {
+    case DnsType.ptr:
+      return { type: 'ptr', name, target: reader.name() };
+    case DnsType.srv: {
+      // Priority and weight do not matter: every agent found is as good as another.
+      reader.take(4);
+      const port = reader.uint16();
+      return { type: 'srv', name, port, target: reader.name() };
+    }
+    case DnsType.a:
+    case DnsType.aaaa:
+      return { type: 'address', name, ip: ipText(reader.take(type === DnsType.a ? 4 : 16)) ?? '' };
+    case DnsType.txt: {
+      const texts: string[] = [];
+      while (reader.at < end) texts.push(textOfBytes(reader.take(reader.uint8())));
+      return { type: 'txt', name, texts };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Takes values from the front. */
+class Reader {
+  readonly #bytes: Uint8Array;
+  at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  uint8(): number {
+    return this.take(1)[0] as number;
+  }
+
+  uint16(): number {
+    return (this.uint8() << 8) | this.uint8();
+  }
+
+  /** A view of the next `length` bytes. */
+  take(length: number): Uint8Array {
+    const start = this.at;
+    this.at += length;
+    if (this.at > this.#bytes.length) fail('dns-truncated', 'a DNS message ends early');
+    return this.#bytes.subarray(start, this.at);
+  }
+
+  /** A name, whose end may be a pointer to an earlier one; each pointer leads further back, so none can loop. */
+  name(): string {
+    const labels: string[] = [];
+    let size = 1;
+    let pointers = 0;
+    let resumeAt: number | undefined;
+    let furthest = this.at;
+    for (let head = this.uint8(); head !== 0; head = this.uint8()) {
+      if (head >= POINTER) {
+        const target = ((head & ~POINTER) << 8) | this.uint8();
+        pointers += 1;
+        if (target >= furthest || pointers > MAX_POINTERS)
+          fail('dns-name', 'a DNS name with a wrong pointer');
+        resumeAt ??= this.at;
+        furthest = target;
+        this.at = target;
+        continue;
+      }
+      size += head + 1;
+      if (head > MAX_LABEL_BYTES || size > MAX_NAME_BYTES) fail('dns-name', 'a DNS name that is too long');
+      labels.push(textOfBytes(this.take(head)));
+    }
+    this.at = resumeAt ?? this.at;
+    return labels.join('.');
+  }
+}
+
+function fail(code: string, message: string): never {
+  throw new WireError(code, message);
+}

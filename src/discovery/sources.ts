@@ -1,0 +1,215 @@
+import type { SrvRecord } from 'node:dns';
+import { Resolver } from 'node:dns/promises';
+import { constants } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { hostPort } from '../base/address.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import {
+  cloudAutoJoinError,
+  isCloudAutoJoin,
+  MAX_JOIN_ENTRIES,
+  splitJoinEntry,
+} from '../runtime/network/resolve.ts';
+import { decodeText } from '../system/decode-text.ts';
+import { codeOf } from '../system/errors.ts';
+import type { Environment } from '../system/programs.ts';
+import { type ProgramEnd, runProgram } from '../system/programs.ts';
+import { diagnoseCommand } from '../system/scripts/script-diagnostics.ts';
+import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
+
+/** Where join addresses come from besides being written out. Each is looked up anew for every attempt. */
+const SCHEMES = ['srv+', 'file:', 'exec:'] as const;
+
+type Scheme = (typeof SCHEMES)[number];
+
+export interface SourceOptions {
+  readonly signal: AbortSignal;
+  /** Addresses that are known already, such as those heard by multicast DNS. */
+  readonly discovered?: readonly string[];
+  /** Environment of commands. */
+  readonly env: Environment;
+  /** Finds SRV records; absent, the name servers of the system do. */
+  readonly lookupService?: ServiceLookup;
+}
+
+/** Join addresses, and whole sentences about sources that gave none. */
+export interface Expanded {
+  readonly addresses: readonly string[];
+  readonly problems: readonly string[];
+}
+
+/** True for an entry that names a source rather than an address. */
+export function isSource(entry: string): boolean {
+  return schemeOf(entry.trim()) !== undefined;
+}
+
+/**
+ * Replaces every source by the addresses it gives now; addresses stay as they are, in place. A source that fails stops
+ * no other.
+ *
+ * @throws CodedError `ERR_JOIN_SOURCE` when nothing but problems came of it
+ */
+export async function expandSources(entries: readonly string[], options: SourceOptions): Promise<Expanded> {
+  const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options)));
+  const problems = results.flatMap((result, i) => {
+    const entry = entries[i] ?? '';
+    if (isCloudAutoJoin(entry)) return cloudAutoJoinError(entry);
+    return result.status === 'fulfilled'
+      ? []
+      : `Failed to get join addresses from ${entry}: ${messageOf(result.reason)}`;
+  });
+  const named = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  const found = [...named, ...(options.discovered ?? [])];
+  if (found.length === 0 && problems.length > 0) throw new CodedError('ERR_JOIN_SOURCE', problems.join('; '));
+  return { addresses: [...new Set(found)].slice(0, MAX_JOIN_ENTRIES), problems };
+}
+
+async function expand(entry: string, options: SourceOptions): Promise<readonly string[]> {
+  const scheme = schemeOf(entry);
+  if (scheme === undefined) return isCloudAutoJoin(entry) ? [] : splitJoinEntry(entry);
+  const place = entry.slice(scheme.length).trim();
+  if (place === '') throw new CodedError('ERR_JOIN_SOURCE', `nothing follows '${scheme}'`);
+  const found = await lookUp(scheme, place, options);
+  const nested = found.find(isSource);
+  if (nested === undefined) return found;
+  const text = `it names another source, ${nested}; only addresses are taken from it`;
+  throw new CodedError('ERR_JOIN_SOURCE', text);
+}
+
+async function lookUp(scheme: Scheme, place: string, options: SourceOptions): Promise<readonly string[]> {
+  switch (scheme) {
+    case 'srv+':
+      return await lookUpService(
+        place,
+        options.lookupService ?? searching(systemServiceLookup, await systemSearchList(options.env)),
+      );
+    case 'file:':
+      return addressesIn(await readSource(place));
+    case 'exec:':
+      return addressesIn(await runSource(place, options));
+  }
+}
+
+function schemeOf(entry: string): Scheme | undefined {
+  return SCHEMES.find((scheme) => entry.startsWith(scheme));
+}
+
+/** Records of one service that are contacted. */
+export const MAX_SERVICE_RECORDS = 64;
+/** Wait for one name server, and how many times. */
+const LOOKUP_TIMEOUT_MS = 3_000;
+const LOOKUP_TRIES = 2;
+
+/** Finds the SRV records of a service. */
+export type ServiceLookup = (
+  service: string,
+) => Promise<readonly Pick<SrvRecord, 'name' | 'port' | 'priority'>[]>;
+
+/** Asks the name servers of the system, read from its configuration anew each time. */
+const systemServiceLookup: ServiceLookup = (service) =>
+  new Resolver({ timeout: LOOKUP_TIMEOUT_MS, tries: LOOKUP_TRIES }).resolveSrv(service);
+
+/** Completes a service name with each search domain, and returns the first records found. */
+export function searching(lookup: ServiceLookup, list: SearchList): ServiceLookup {
+  return async (service) => {
+    let failure: unknown;
+    for (const name of namesToQuery(service, list)) {
+      // After a timeout the other domains would probably time out too, so only the name itself is still tried.
+      if (codeOf(failure) === 'ETIMEOUT' && name !== service) continue;
+      try {
+        const records = await lookup(name);
+        if (records.length > 0) return records;
+      } catch (error) {
+        if (codeOf(failure) !== 'ETIMEOUT') failure = error;
+      }
+    }
+    if (failure !== undefined) throw failure;
+    return [];
+  };
+}
+
+/** `host:port` of every place that offers the service, those of the lowest priority number first. */
+export async function lookUpService(service: string, lookup: ServiceLookup): Promise<readonly string[]> {
+  const records = [...(await lookup(service))].sort((a, b) => a.priority - b.priority);
+  const places = records
+    .filter(({ name }) => name !== '' && name !== '.')
+    .slice(0, MAX_SERVICE_RECORDS)
+    .map(({ name, port }) => hostPort({ ip: name, port }));
+  if (places.length > 0) return places;
+  throw new CodedError('ERR_JOIN_SOURCE', `no such service is offered; check the SRV record of ${service}`);
+}
+
+/** Bytes of a file or a command's output that are taken as join addresses; more is a mistake, not a list of seeds. */
+export const MAX_SOURCE_BYTES = 64 * 1024;
+
+/** Join addresses separated by any whitespace; `#` starts a comment that ends with its line. */
+export function addressesIn(text: string): readonly string[] {
+  return text.replace(/#.*/g, '').match(/\S+/g) ?? [];
+}
+
+/** The text of a file of join addresses. Rejects when it cannot be read, is no regular file or is too large. */
+async function readSource(path: string): Promise<string> {
+  // A pipe without a writer would keep all other entries waiting.
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const stats = await file.stat();
+    if (!stats.isFile()) throw new CodedError('ERR_JOIN_SOURCE', `${path} is no regular file`);
+    if (stats.size > MAX_SOURCE_BYTES) {
+      const text = `${path} has ${stats.size} bytes, at most ${MAX_SOURCE_BYTES} are read`;
+      throw new CodedError('ERR_JOIN_SOURCE', text);
+    }
+    const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
+    return decodeText(buffer.subarray(0, bytesRead));
+  } finally {
+    await file.close();
+  }
+}
+
+/** Longest run of a command that tells join addresses. */
+const COMMAND_TIMEOUT_MS = 10_000;
+/** The end of what a failed command wrote to standard error, for the message. */
+const ERROR_TAIL_CHARS = 200;
+
+interface CommandOptions {
+  readonly signal: AbortSignal;
+  readonly env: Environment;
+  readonly timeoutMs?: number;
+}
+
+/**
+ * The standard output of `/bin/sh -c command`. Rejects when the exit code is not 0, and when the command had to be ended: it
+ * took too long, wrote too much, or the signal aborted.
+ */
+export async function runSource(command: string, options: CommandOptions): Promise<string> {
+  const { timeoutMs = COMMAND_TIMEOUT_MS } = options;
+  const argv = ['/bin/sh', '-c', command];
+  const end = await runProgram({
+    ...options,
+    argv,
+    timeoutMs,
+    keepBytes: MAX_SOURCE_BYTES,
+    needsAll: true,
+    realPipes: true,
+  });
+  const failure = failureOf(command, end, timeoutMs);
+  if (failure !== undefined) throw new CodedError('ERR_JOIN_SOURCE', failure);
+  return end.stdout;
+}
+
+function failureOf(
+  command: string,
+  { exit, why, stderr }: ProgramEnd,
+  timeoutMs: number,
+): string | undefined {
+  if (why === 'timeout') return `it took longer than ${timeoutMs / 1_000}s and was killed`;
+  if (why === 'too-much') return `it wrote more than ${MAX_SOURCE_BYTES} bytes and was killed`;
+  if (why === 'stopped') return 'the agent stops';
+  if (exit.type === 'error') return exit.message;
+  if (exit.type === 'code' && exit.code === 0) return undefined;
+  const how = exit.type === 'signal' ? `signal ${exit.signal}` : `exit code ${exit.code}`;
+  const hint = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
+  const details = [stderr.trim().slice(-ERROR_TAIL_CHARS), hint ?? '']
+    .filter((text) => text !== '')
+    .join('; ');
+  return `it ended with ${how}${details && `: ${details}`}`;
+}

@@ -1,0 +1,258 @@
+import type { AgentContext } from '../agent/context.ts';
+import type { AgentTags } from '../agent/parts/agent-tags.ts';
+import { clusterFacts } from '../agent/parts/cluster.ts';
+import { type DutyList, type DutyPhase, dutiesOf } from '../api/duties.ts';
+import { bytesOfText, textOfBytes } from '../base/bytes.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import type { AgentSettings } from '../config/settings.ts';
+import type { QueryEvent } from '../events/event.ts';
+import type { HandlerRunner } from '../handlers/runner.ts';
+import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
+import { repeat, sleep, within } from '../system/timers.ts';
+import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
+import type { Duty } from './core/duty.ts';
+import { DutyNotifier } from './notifier.ts';
+import { DutyStateFile } from './state-file.ts';
+
+/** Who was seen lately is written down so often: a restart in a partition must know how large the cluster is. */
+const SAVE_INTERVAL_MS = 60_000;
+/** How long an agent that ends waits for its programs, and for others to hear that the duties are free. */
+const RELEASE_MS = 10_000;
+const RELEASE_POLL_MS = 50;
+
+/** What there is once the node runs. */
+interface Running {
+  readonly context: AgentContext;
+  readonly handlers: Pick<HandlerRunner, 'begin'>;
+}
+
+/** What the agent has for each duty. */
+interface DutyEntry {
+  readonly notifier: DutyNotifier;
+  /** As it was last noted. */
+  phase: DutyPhase;
+}
+
+/** The duties of this agent: looks at the cluster, tells the programs, announces the tags, and remembers over a restart. */
+export class DutyManager {
+  readonly #duties: Duties;
+  readonly #parts: Pick<AgentContext, 'world' | 'log' | 'history'>;
+  readonly #tags: Pick<AgentTags, 'keep' | 'flush'>;
+  readonly #file: DutyStateFile;
+  /** By name; that of a duty no longer configured still hears of its loss. */
+  readonly #programs = new Map<string, SupervisedSpec | undefined>();
+  readonly #entries = new Map<Duty, DutyEntry>();
+  readonly #abortController = new AbortController();
+  #running: Running | undefined;
+  #isPolling = false;
+  #written = '';
+  #writtenAt = 0;
+  /** Why others cannot see the tags, where there was no room for them. */
+  #unseen = '';
+  #released: Promise<void> | undefined;
+
+  /** Made before the node runs, so that its first word says what it goes on with. */
+  constructor(
+    settings: AgentSettings,
+    parts: Pick<AgentContext, 'world' | 'log' | 'history'>,
+    tags: Pick<AgentTags, 'keep' | 'flush'>,
+  ) {
+    const { state_dir: directory } = settings.config.values;
+    const { world, log } = parts;
+    this.#parts = parts;
+    this.#tags = tags;
+    this.#file = new DutyStateFile(directory, world.now, (text) => log.write('WARN', 'agent', oneLine(text)));
+    const rules = this.#read(settings);
+    this.#duties = new Duties(performance.now(), rules, rules.length === 0 ? undefined : this.#file.read());
+    this.#announce();
+  }
+
+  /** The node runs. */
+  begin(running: Running): void {
+    this.#running = running;
+    this.#startPolling();
+  }
+
+  /** An agent without duties need not wake for them. */
+  #startPolling(): void {
+    if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
+    this.#isPolling = true;
+    repeat(() => this.evaluate(), POLL_INTERVAL_MS, this.#abortController.signal);
+  }
+
+  /** Something may have changed. Costs nothing without duties. */
+  evaluate(): void {
+    if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
+      return;
+    const { context } = this.#running;
+    const { cluster, world } = context;
+    const { name: self } = cluster.localMember();
+    this.#duties.evaluate(performance.now(), {
+      ...clusterFacts(context),
+      self,
+      wall: world.now().getTime(),
+    });
+    this.#follow();
+  }
+
+  /** A reload has changed the configuration. */
+  configure(settings: AgentSettings): void {
+    if (this.#released !== undefined) return;
+    this.#duties.configure(performance.now(), this.#read(settings));
+    this.#startPolling();
+    this.#follow();
+  }
+
+  /** Every duty of the cluster, and how this agent stands to those that it offers. It looks before it answers. */
+  list(): DutyList {
+    this.evaluate();
+    const { cluster } = this.#running?.context ?? {};
+    const duties = dutiesOf(cluster?.members() ?? []).map((record) => {
+      const duty = this.#duties.get(record.name);
+      if (duty === undefined) return record;
+      const { phase, epoch, why } = duty;
+      return { ...record, here: { phase, epoch, why } };
+    });
+    return { node: cluster?.localMember().name ?? '', duties };
+  }
+
+  /**
+   * Takes a duty over from whoever owns it: that one sees the claim, lets go, and then it is ours.
+   *
+   * @throws CodedError `ERR_DUTY` when that cannot be
+   */
+  take(name: string): void {
+    this.evaluate();
+    const why = this.#duties.take(name);
+    if (why !== undefined) throw new CodedError('ERR_DUTY', why);
+    this.#follow();
+    if (this.#unseen === '') return;
+    const text = `others could not see that this node takes it: ${this.#unseen}`;
+    // Nobody would let go for it, and it would come into force at any time later.
+    this.#duties.get(name)?.withdraw(text);
+    this.#follow();
+    throw new CodedError('ERR_DUTY', text);
+  }
+
+  /** Another member asks this one to take a duty over. */
+  answer({ id, payload, sourceNode }: QueryEvent): void {
+    const name = textOfBytes(payload ?? new Uint8Array());
+    const { log } = this.#parts;
+    let error = '';
+    try {
+      this.take(name);
+    } catch (thrown) {
+      error = messageOf(thrown);
+    }
+    const outcome = error === '' ? 'it is claimed' : `refused, ${error}`;
+    log.write('INFO', 'agent', oneLine(`${sourceNode} wants duty '${name}' to move here: ${outcome}`));
+    try {
+      this.#running?.context.cluster.respond(id, bytesOfText(JSON.stringify({ error })));
+    } catch (thrown) {
+      log.write(
+        'WARN',
+        'agent',
+        oneLine(`No answer to ${sourceNode}: ${messageOf(withoutRefusalPrefix(thrown))}`),
+      );
+    }
+  }
+
+  /** Gives every duty up, because the agent leaves or ends; resolves when others know, or time is up. */
+  release(): Promise<void> {
+    this.#released ??= this.#release();
+    return this.#released;
+  }
+
+  /** Waits for no program any more. */
+  abandon(): void {
+    this.#abortController.abort();
+    for (const { notifier } of this.#entries.values()) notifier.abandon();
+  }
+
+  async #release(): Promise<void> {
+    const { all } = this.#duties;
+    const hadAny = all.some(({ phase }) => phase !== 'free');
+    if (this.#running === undefined || !hadAny) {
+      this.abandon();
+      return;
+    }
+    this.#duties.retire('the agent ends');
+    this.#follow();
+    const { signal } = this.#abortController;
+    const given = async (): Promise<void> => {
+      while (!signal.aborted && all.some(({ phase }) => phase !== 'free'))
+        await sleep(RELEASE_POLL_MS, { signal });
+      await this.#tags.flush().catch(() => undefined);
+    };
+    await within(RELEASE_MS, given());
+    this.abandon();
+  }
+
+  #read({ duties }: AgentSettings) {
+    for (const { rule, program } of duties) this.#programs.set(rule.name, program);
+    return duties.map(({ rule }) => rule);
+  }
+
+  /** Does what follows from the state of the duties. */
+  #follow(): void {
+    if (this.#running === undefined) return;
+    const { all } = this.#duties;
+    // First, so that a claim is remembered before anything is done for it.
+    this.#saveState();
+    for (const duty of all) {
+      const entry = this.#entries.get(duty) ?? this.#newEntry(duty, this.#running);
+      this.#recordChange(duty, entry);
+      entry.notifier.wake();
+    }
+    for (const duty of this.#entries.keys()) if (!all.includes(duty)) this.#entries.delete(duty);
+    this.#announce();
+  }
+
+  #newEntry(duty: Duty, { context, handlers }: Running): DutyEntry {
+    const program = (): SupervisedSpec | undefined => this.#programs.get(duty.rule.name);
+    const notifier = new DutyNotifier({ duty, context, handlers, program, onNotified: () => this.#follow() });
+    const entry: DutyEntry = { notifier, phase: 'free' };
+    this.#entries.set(duty, entry);
+    return entry;
+  }
+
+  /** Tells log and history who begins and ends to own what. */
+  #recordChange({ rule: { name }, phase, epoch, why }: Duty, entry: DutyEntry): void {
+    const before = entry.phase;
+    if (before === phase) return;
+    entry.phase = phase;
+    const { log, history } = this.#parts;
+    if (phase === 'owning') {
+      log.write('INFO', 'agent', oneLine(`Duty '${name}' is ours with epoch ${epoch}: ${why}`));
+      history.duty(name, `acquired: ${why}`);
+    } else if (before === 'owning') {
+      log.write('INFO', 'agent', oneLine(`Duty '${name}' is given up: ${why}`));
+      history.duty(name, `lost: ${why}`);
+    }
+  }
+
+  #saveState(): void {
+    const now = performance.now();
+    const memory = this.#duties.savedState(now);
+    const held = JSON.stringify([...memory.held]);
+    if (held === this.#written && now - this.#writtenAt < SAVE_INTERVAL_MS) return;
+    this.#written = held;
+    this.#writtenAt = now;
+    this.#file.write(memory);
+  }
+
+  #announce(): void {
+    try {
+      this.#tags.keep('duties', this.#duties.tags);
+      this.#unseen = '';
+    } catch (error) {
+      const isKnown = this.#unseen !== '';
+      this.#unseen = messageOf(error);
+      if (isKnown) return;
+      const text = `Others cannot see the duties of this node: ${this.#unseen}`;
+      this.#parts.log.write('ERR', 'agent', oneLine(text));
+    }
+  }
+}

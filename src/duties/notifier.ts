@@ -1,0 +1,111 @@
+import type { AgentContext } from '../agent/context.ts';
+import type { HandlerRun } from '../handlers/context.ts';
+import { dutyWork } from '../handlers/input/duty.ts';
+import { backoffAfter } from '../handlers/kinds/retry.ts';
+import type { HandlerRunner } from '../handlers/runner.ts';
+import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import { sleep } from '../system/timers.ts';
+import type { Duty, DutyTransition } from './core/duty.ts';
+
+/** A program that cannot hear of a loss is not waited for any longer: the duty must go on elsewhere. */
+const MAX_LOSS_ATTEMPTS = 3;
+/** Between TERM and KILL when the agent has to end at once. */
+const ABANDON_GRACE_MS = 500;
+const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 };
+
+export interface NotifierParts {
+  readonly duty: Duty;
+  readonly context: AgentContext;
+  readonly handlers: Pick<HandlerRunner, 'begin'>;
+  /** The program as it is configured now. */
+  readonly program: () => SupervisedSpec | undefined;
+  /** The program has heard something. */
+  readonly onNotified: () => void;
+}
+
+/** Tells the program of one duty what is so, one thing at a time, again and again until it has heard. */
+export class DutyNotifier {
+  readonly #parts: NotifierParts;
+  #isNotifying = false;
+  #run:
+    | { readonly transition: DutyTransition; readonly run: HandlerRun; readonly graceMs: number }
+    | undefined;
+  /** Ends the pause before another try. */
+  #wake = new AbortController();
+  #backoffFor: DutyTransition | undefined;
+  /** The agent cannot wait. */
+  #isAbandoned = false;
+
+  constructor(parts: NotifierParts) {
+    this.#parts = parts;
+  }
+
+  /** The duty may have news. What is no longer so need not be heard to its end. */
+  wake(): void {
+    const { duty } = this.#parts;
+    if (!this.#isNotifying) {
+      if (duty.pendingTransition !== undefined) void this.#notify();
+      return;
+    }
+    const { transition, run, graceMs } = this.#run ?? {};
+    if (transition === 'acquired' && duty.pendingTransition === 'lost') run?.stop(graceMs ?? 0);
+    if (this.#backoffFor !== undefined && duty.pendingTransition !== this.#backoffFor) this.#wake.abort();
+  }
+
+  /** Waits for nothing more. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    this.#run?.run.stop(ABANDON_GRACE_MS);
+    this.#wake.abort();
+  }
+
+  async #notify(): Promise<void> {
+    const { duty, onNotified } = this.#parts;
+    this.#isNotifying = true;
+    let failures = 0;
+    for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned; ) {
+      duty.beginNotify();
+      const isDelivered = await this.#runProgram(transition, failures + 1);
+      failures = isDelivered ? 0 : failures + 1;
+      const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS;
+      if (isGivenUp)
+        this.#log('ERR', `'lost' was not heard ${failures} times; what was begun for it may go on here`);
+      if ((isDelivered || isGivenUp) && duty.pendingTransition === transition) {
+        duty.endNotify(transition);
+        failures = 0;
+        onNotified();
+      }
+      const next = duty.pendingTransition;
+      if (next !== transition) failures = 0;
+      if (failures > 0 && next !== undefined) await this.#backOff(next, failures);
+      transition = duty.pendingTransition;
+    }
+    this.#isNotifying = false;
+  }
+
+  async #runProgram(transition: DutyTransition, attempt: number): Promise<boolean> {
+    const { duty, context, handlers, program } = this.#parts;
+    const spec = program();
+    if (spec === undefined) return true;
+    const self = context.cluster.localMember();
+    const work = dutyWork({ name: duty.rule.name, transition, epoch: duty.epoch, self });
+    const run = handlers.begin(spec, work, attempt === 1 ? 'event' : 'retry', attempt);
+    this.#run = { transition, run, graceMs: spec.stopGraceMs };
+    const { ok } = await run.done;
+    this.#run = undefined;
+    return ok;
+  }
+
+  async #backOff(transition: DutyTransition, failures: number): Promise<void> {
+    this.#wake = new AbortController();
+    this.#backoffFor = transition;
+    await sleep(backoffAfter(failures, RETRY, 0.5), { signal: this.#wake.signal, ref: false });
+    this.#backoffFor = undefined;
+  }
+
+  #log(level: 'ERR', text: string): void {
+    const { name } = this.#parts.duty.rule;
+    this.#parts.context.log.write(level, 'agent', oneLine(`Duty '${name}': ${text}`));
+  }
+}

@@ -1,0 +1,66 @@
+import { join } from 'node:path';
+import { messageOf } from '../base/errors.ts';
+import { parseRecentlySeen } from '../policy/recent-members.ts';
+import { StateFile } from '../system/state-file.ts';
+import type { DutyState } from './core/duties.ts';
+
+/** In the state directory. */
+const FILE = 'duties.json';
+
+/** What the next start should know of duties. Trouble with the file is told once, and stops nothing. */
+export class DutyStateFile {
+  readonly #file: StateFile | undefined;
+  readonly #now: () => Date;
+  readonly #warn: (text: string) => void;
+  #isFailing = false;
+
+  /** @param directory the state directory; empty for none */
+  constructor(directory: string, now: () => Date, warn: (text: string) => void) {
+    this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
+    this.#now = now;
+    this.#warn = warn;
+  }
+
+  read(): DutyState | undefined {
+    try {
+      const found = this.#file?.read();
+      return found && parseState(found.values[0], this.#now().getTime());
+    } catch (error) {
+      this.#reportError(error);
+      return undefined;
+    }
+  }
+
+  write({ held, seen }: DutyState): void {
+    const content = { at: this.#now().getTime(), held: Object.fromEntries(held), seen };
+    try {
+      this.#file?.write(() => [content]);
+      this.#isFailing = false;
+    } catch (error) {
+      this.#reportError(error);
+    }
+  }
+
+  #reportError(error: unknown): void {
+    if (this.#isFailing) return;
+    this.#isFailing = true;
+    this.#warn(`${this.#file?.path}: ${messageOf(error)}; after a restart this node gives its duties away`);
+  }
+}
+
+/** What a file holds; nothing of what is not as it was written. A clock that was set back makes nothing younger. */
+function parseState(found: unknown, now: number): DutyState | undefined {
+  const { at, held, seen } = (found ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof at !== 'number' || typeof held !== 'object' || held === null || !Array.isArray(seen)) {
+    return undefined;
+  }
+  const agoMs = Math.max(0, now - at);
+  return {
+    held: new Map(
+      Object.entries(held).filter(
+        (entry): entry is [string, number] => Number.isSafeInteger(entry[1]) && entry[1] > 0,
+      ),
+    ),
+    seen: parseRecentlySeen(seen, agoMs),
+  };
+}

@@ -1,0 +1,149 @@
+import { bytesOfText } from '../base/bytes.ts';
+import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { shellWord } from '../base/text.ts';
+import type { ConfigHost } from '../config/host.ts';
+import { type EventFilter, parseEventFilter } from '../events/filter.ts';
+import { policyOf } from '../policy/config-keys.ts';
+import { viewFilter } from '../policy/view.ts';
+import { FIELDS_OF_KINDS, HANDLER_FIELDS } from './config-keys.ts';
+import type { HandlerUser, SupervisedSpec } from './supervised.ts';
+
+/** From the blocks of `handlers` to what runs them: texts compiled, defaults filled in, users looked up. */
+
+export interface SpecSources {
+  readonly host: Pick<ConfigHost, 'user'>;
+  /** `handler_timeout`. */
+  readonly timeoutMs: number;
+  /** Variables with keys of the agent, which nobody may ask for. */
+  readonly secretNames: readonly string[];
+}
+
+type Handler = Stated<typeof HANDLER_FIELDS>;
+
+/** @throws CodedError `ERR_HANDLER_SPEC` naming the handler */
+export function supervisedSpecs(
+  blocks: ReadonlyMap<string, Block>,
+  sources: SpecSources,
+): readonly SupervisedSpec[] {
+  return [...blocks].map(([name, block]) => {
+    try {
+      return supervisedSpec(name, block, sources);
+    } catch (error) {
+      throw new CodedError('ERR_HANDLER_SPEC', `Invalid handler '${name}': ${messageOf(error)}`, {
+        cause: error,
+      });
+    }
+  });
+}
+
+function supervisedSpec(name: string, block: Block, sources: SpecSources): SupervisedSpec {
+  const handler = stated(HANDLER_FIELDS, block);
+  const { kind, run, retry } = handler;
+  const command = run === undefined ? (handler.command ?? []) : ['/bin/sh', '-c', run];
+  const user = userOf(handler, sources.host);
+  const timeoutMs = handler.timeout ?? sources.timeoutMs;
+  return {
+    name,
+    kind,
+    command,
+    shown: run ?? command.map(shellWord).join(' '),
+    filters: filtersOf(handler),
+    members: viewFilter(handler.members),
+    timeoutMs,
+    stopGraceMs: handler.stop_grace,
+    queue: handler.queue,
+    retry: {
+      attempts: retry.attempts ?? (kind === 'classic' ? 1 : 0),
+      backoffMs: retry.backoff,
+      maxBackoffMs: retry.max_backoff,
+      jitter: retry.jitter,
+    },
+    concurrency: handler.concurrency,
+    user,
+    directory: handler.directory,
+    environment: environmentOf(handler, sources.secretNames),
+    rerunInterrupted: handler.rerun_interrupted,
+    policy: policyOf(handler),
+    acknowledge: handler.acknowledge,
+    inFlight: handler.in_flight,
+    fingerprint: JSON.stringify([plain(block), user ?? null, timeoutMs]),
+  };
+}
+
+function filtersOf({ events }: Handler): readonly EventFilter[] {
+  return events.flatMap((entry) => {
+    const filters = parseEventFilter(entry);
+    if (!('invalid' in filters)) return filters;
+    throw new CodedError('ERR_HANDLER_SPEC', `events holds '${filters.invalid}', which is no event`);
+  });
+}
+
+function userOf({ user: name }: Handler, host: Pick<ConfigHost, 'user'>): HandlerUser | undefined {
+  if (name === undefined) return undefined;
+  const user = host.user(name);
+  if (user !== undefined) return user;
+  throw new CodedError('ERR_HANDLER_SPEC', `user '${name}' does not exist on this system`);
+}
+
+function environmentOf(
+  { environment: { inherit, set = new Map() } }: Handler,
+  secretNames: readonly string[],
+): SupervisedSpec['environment'] {
+  const secret = inherit?.find((name) => secretNames.includes(name));
+  if (secret !== undefined) {
+    throw new CodedError(
+      'ERR_HANDLER_SPEC',
+      `environment.inherit names ${secret}, which holds a key of the agent and is never handed down`,
+    );
+  }
+  const bad = [...set.keys()].find((name) => name === '' || name.includes('=') || name.includes('\0'));
+  if (bad !== undefined) {
+    throw new CodedError('ERR_HANDLER_SPEC', `environment.set: '${bad}' cannot be the name of a variable`);
+  }
+  return { inherit, set };
+}
+
+/** A block as plain arrays, in the order of its names, so that only a change of meaning changes its text. */
+function plain(value: unknown): unknown {
+  if (!(value instanceof Map)) return value;
+  return [...value]
+    .map(([key, inner]) => [String(key), plain(inner)] as const)
+    .sort(([a], [b]) => Buffer.compare(bytesOfText(a), bytesOfText(b)));
+}
+
+function checkHandler(block: Block): string | undefined {
+  const handler = stated(HANDLER_FIELDS, block);
+  const { run, command, kind } = handler;
+  if ((run === undefined) === (command === undefined)) return "give either 'run' or 'command'";
+  if ((run ?? command?.[0] ?? '').trim() === '') return "'run' or 'command' is empty";
+  for (const field of block.keys()) {
+    const kinds = FIELDS_OF_KINDS[field];
+    if (kinds !== undefined && !kinds.includes(kind)) {
+      return `'${field}' is for kind ${kinds.join(' or ')}, and this one is ${kind}`;
+    }
+  }
+  if (kind === 'state' && handler.retry.attempts !== undefined) {
+    return "'retry.attempts' is not for kind state, which is tried until it succeeds";
+  }
+  if (kind !== 'state' && handler.members.statuses !== undefined)
+    return "'members.statuses' is for kind state";
+  if (kind !== 'state' && handler.members.service !== 'any') return "'members.service' is for kind state";
+  try {
+    filtersOf(handler);
+    viewFilter(handler.members);
+    policyOf(handler);
+  } catch (error) {
+    return messageOf(error);
+  }
+  return undefined;
+}
+
+/** The key of supervised handlers. */
+export const HANDLER_KEYS = {
+  handlers: {
+    ...BLOCKS,
+    doc: 'Supervised handlers, by name; see [handlers.md](handlers.md).',
+    blocks: { noun: 'handler', fields: HANDLER_FIELDS, check: checkHandler },
+  },
+} as const satisfies Readonly<Record<string, KeySpec>>;

@@ -1,0 +1,25 @@
+import type { AgentContext } from '../agent/context.ts';
+import type { HealthProblem } from '../api/health.ts';
+import { ipText } from '../base/address.ts';
+import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.ts';
+
+/** Reports an automatically chosen address that belongs to a container bridge. An address that the operator set is accepted. */
+export function bridgeProblems(
+  { cluster, settings }: Pick<AgentContext, 'cluster' | 'settings'>,
+  addresses = hostAddresses,
+): readonly HealthProblem[] {
+  const { advertise, bind } = settings();
+  if (advertise !== undefined || !['0.0.0.0', '::'].includes(bind.ip)) return [];
+  const ip = ipText(cluster.localMember().addr) ?? '';
+  let bridge: string | undefined;
+  try {
+    bridge = containerBridgeOf(ip, addresses());
+  } catch {
+    // The system cannot list its interfaces without a free file descriptor.
+  }
+  if (bridge === undefined) return [];
+  const text = `this node advertises ${ip}, the address of the container bridge ${bridge}, which other hosts usually cannot reach`;
+  const next =
+    'set -advertise or -bind to an address that the other members can reach, and restart the agent';
+  return [{ what: 'advertise', severity: 'warning', text, next }];
+}

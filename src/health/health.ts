@@ -1,0 +1,214 @@
+import type { AgentContext } from '../agent/context.ts';
+import { hasNoJoinTargets } from '../agent/parts/cluster.ts';
+import type { CheckRecord } from '../api/checks.ts';
+import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
+import type { HealthProblem, HealthRecord } from '../api/health.ts';
+import type { MaintRecord } from '../api/maintenance.ts';
+import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { listed } from '../history/format.ts';
+import type { Renderers } from '../render/feature.ts';
+import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
+import { bridgeProblems } from './bridge-address.ts';
+import type { NetworkMonitor } from './network-monitor.ts';
+
+/** What is looked at to say how the agent is. */
+export interface HealthSources extends Pick<AgentContext, 'cluster' | 'settings'> {
+  readonly network: Pick<NetworkMonitor, 'problems'>;
+  readonly renderers: Pick<Renderers, 'reports'>;
+  readonly handlers: () => readonly HandlerRecord[];
+  readonly checks: () => readonly CheckRecord[];
+  readonly maintenance: { readonly record: MaintRecord };
+  /** Changed keys that wait for a restart. */
+  readonly needsRestart: () => readonly string[];
+}
+
+const NETWORK_STEPS = {
+  address: "look at the interface: 'ip address', and the log of its network manager",
+  peers: "look at the path to the others: 'ip route', the firewall, UDP and TCP on the port of gossip",
+} as const;
+
+/** For what waits for the first word of the cluster. */
+const SETTLING_STEP =
+  'nothing to do, unless it lasts: then see whether this node reaches the others over TCP';
+
+/** How the agent is at this moment. Texts name no command and show no output: people may read them who may see neither. */
+export function healthOf(sources: HealthSources): HealthRecord {
+  const { cluster } = sources;
+  const score = Number(cluster.stats().get('health_score') ?? 0);
+  const problems = [
+    ...lifeProblems(sources),
+    ...networkProblems(sources),
+    ...bridgeProblems(sources),
+    ...blockedDatagrams(sources),
+    ...flappingLinks(sources),
+    ...serviceProblems(sources),
+    ...slowness(score, sources),
+    ...fileProblems(sources),
+    ...handlerProblems(sources),
+    ...snapshotProblems(sources),
+    ...stateProblems(),
+    ...settingProblems(sources),
+  ];
+  const isCritical = problems.some(({ severity }) => severity === 'critical');
+  return {
+    node: cluster.localMember().name,
+    status: isCritical ? 'critical' : problems.length > 0 ? 'warning' : 'ok',
+    live: cluster.state !== 'shutdown',
+    // Not for want of others: of two nodes the last one must go on serving when the other has died.
+    ready: cluster.state === 'alive' && !sources.network.problems().has('address'),
+    score,
+    problems,
+  };
+}
+
+function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
+  if (cluster.state === 'alive') return [];
+  const text =
+    cluster.state === 'leaving' ? 'this node leaves the cluster' : 'this node has left the cluster';
+  return [{ what: 'state', severity: 'critical', text, next: 'start the agent again if it is to come back' }];
+}
+
+function networkProblems({ cluster, settings, network }: HealthSources): readonly HealthProblem[] {
+  const found = [...network.problems()].map(([what, text]): HealthProblem => {
+    return { what, severity: 'critical', text, next: NETWORK_STEPS[what] };
+  });
+  const incompatible = incompatiblePeers(cluster);
+  if (incompatible.length > 0) return [...found, ...incompatible];
+  // Failed members from the snapshot are listed before any peer has answered.
+  const hasMetNobody = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
+  const isAlone = hasMetNobody && !hasNoJoinTargets(cluster, settings());
+  if (found.length > 0 || !isAlone) return found;
+  const text = 'this node has found no other member yet';
+  const next =
+    'see whether the addresses it is to join are right, and whether firewalls let the gossip port through, UDP and TCP';
+  return [{ what: 'alone', severity: 'warning', text, next }];
+}
+
+/** What keeps this node out of service: others send it nothing while it lasts. */
+function serviceProblems({ checks, maintenance }: HealthSources): readonly HealthProblem[] {
+  const { on, by, reason } = maintenance.record;
+  const why = reason ? `: ${reason}` : '';
+  const next = "'reeve maint off' ends it";
+  const text = `this node is in maintenance, by ${by}${why}`;
+  const failing = checks().filter(({ verdict }) => verdict === 'failing');
+  return [
+    ...(on ? [{ what: 'maint', severity: 'warning', text, next } as const] : []),
+    ...failing.map(
+      ({ name, last }): HealthProblem => ({
+        what: 'check',
+        severity: 'warning',
+        text: `check '${name}' fails: ${last?.text}`,
+        next: `'reeve checks ${name}' shows what it printed`,
+      }),
+    ),
+  ];
+}
+
+/** Such members seem well, and are called failed as soon as TCP does not reach them for a moment. */
+function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] {
+  const { detours } = cluster.peerHealth();
+  const found = cluster
+    .members()
+    .filter(({ name, status }) => status === 'alive' && detours.get(name) === 'tcp')
+    .map(({ name }) => name);
+  if (found.length === 0) return [];
+  const text = `only TCP gets through between this node and ${listed(found)}, UDP does not`;
+  const next =
+    'let UDP through on the port of gossip, both ways: see the firewall of this host, and of theirs';
+  return [{ what: 'udp', severity: 'warning', text, next }];
+}
+
+/** Such members may be listed as alive, and are in no file. */
+function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
+  const { flapping } = cluster.peerHealth();
+  if (flapping.size === 0) return [];
+  const text = `the link to ${listed([...flapping])} comes and goes: handlers and renderers count that as failed until it is steady`;
+  const next = "look at the network there; once it is mended, 'reeve join' on that host ends the wait";
+  return [{ what: 'flapping', severity: 'warning', text, next }];
+}
+
+/** Members that are down cost as much of the score as a slow host does. */
+function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
+  if (score === 0) return [];
+  const { suspects } = cluster.peerHealth();
+  const missing = cluster
+    .members()
+    .filter(({ name, status }) => status === 'failed' || suspects.has(name))
+    .map(({ name }) => name);
+  const load = "look at the load of this host: 'top', 'vmstat 1'";
+  const [text, next] =
+    missing.length === 0
+      ? ['this node is too slow, or its network is bad', load]
+      : [
+          `${listed(missing)} gave no answer, or this node is too slow to hear it`,
+          `see 'reeve why'; if they are well, ${load}`,
+        ];
+  return [
+    {
+      what: 'score',
+      severity: 'warning',
+      text: `${text}: its health score is ${score}, and 0 is well`,
+      next,
+    },
+  ];
+}
+
+function fileProblems({ renderers }: HealthSources): readonly HealthProblem[] {
+  return renderers.reports().flatMap(({ name, holds, attempts }): HealthProblem[] => {
+    const [hold] = holds;
+    const common = { what: 'renderer', severity: 'warning' } as const;
+    if (hold !== undefined) {
+      const next =
+        hold.guard === 'settle'
+          ? SETTLING_STEP
+          : `'reeve render ${name} -dry-run -diff' shows what waits, 'reeve handlers approve ${name}' lets it go ahead`;
+      return [{ ...common, text: `the file of renderer '${name}' is held: ${hold.text}`, next }];
+    }
+    if (attempts.at(-1)?.outcome !== 'failed') return [];
+    const next = `see 'reeve handlers log ${name}'`;
+    return [{ ...common, text: `renderer '${name}' could not bring its file up to date`, next }];
+  });
+}
+
+function handlerProblems({ handlers }: HealthSources): readonly HealthProblem[] {
+  return handlers().flatMap(({ name, kind, holds, last }): HealthProblem[] => {
+    const common = { what: 'handler', severity: 'warning' } as const;
+    // The name of such a handler is its command.
+    const isNamed = kind !== 'script' && kind !== 'module';
+    const who = `handler '${isNamed ? name : shownHandler(name)}'`;
+    const [hold] = holds;
+    if (hold !== undefined) {
+      const next = hold.startsWith('settle:') ? SETTLING_STEP : "see 'reeve handlers', then approve it";
+      return [{ ...common, text: `${who} is held: ${hold}`, next }];
+    }
+    if (last?.state !== 'failed') return [];
+    const next = isNamed ? `see 'reeve handlers log ${name}'` : "see 'reeve handlers'";
+    return [{ ...common, text: `the last run of ${who} failed`, next }];
+  });
+}
+
+/** `systemctl reload` cannot say what it left for later. */
+function settingProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
+  const keys = needsRestart();
+  if (keys.length === 0) return [];
+  const text = `changed settings wait for a restart: ${keys.join(', ')}`;
+  return [
+    { what: 'settings', severity: 'warning', text, next: "restart this agent: 'systemctl restart reeve'" },
+  ];
+}
+
+function stateProblems(): readonly HealthProblem[] {
+  return newerStateFiles().map((file) => ({
+    what: 'state',
+    severity: 'warning',
+    ...describeNewerFile(file),
+  }));
+}
+
+function snapshotProblems({ cluster }: HealthSources): readonly HealthProblem[] {
+  if (cluster.counters().get('snapshot-behind') !== 1) return [];
+  const text = 'the snapshot cannot be written, so a restart may not find the cluster again';
+  return [
+    { what: 'snapshot', severity: 'warning', text, next: "see the agent's log, and 'df' of its directory" },
+  ];
+}

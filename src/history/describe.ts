@@ -1,0 +1,80 @@
+import { HEALTH_TAG, MAINT_TAG } from '../api/service.ts';
+import { plural } from '../base/text.ts';
+import { span } from './format.ts';
+import type { Fact } from './journal.ts';
+
+/** What an entry says of itself: a phrase that follows the name of the member, event or handler. */
+export function describeEntry(fact: Fact, self: string): string | undefined {
+  switch (fact.type) {
+    case 'join':
+      return `at ${fact.address}`;
+    case 'leave':
+      if (fact.proof === 'told') return 'has left, as others say';
+      return fact.proof === 'force-leave' ? 'declared gone by force-leave' : 'left in good order';
+    case 'failed':
+      return describeDeath(fact, self);
+    case 'update':
+      return describeUpdate(fact);
+    case 'suspect':
+    case 'confirm':
+      return describeSuspicion(fact, self);
+    case 'refute':
+      return 'objects: it lives';
+    case 'accused':
+      return `${fact.by} doubts that this node lives; it objects`;
+    case 'speaks':
+      return 'is held for dead, and its packets still arrive';
+    case 'stalled':
+      return `nothing ran here for ${span(fact.tookMs ?? 0)}: a busy host, or a pause`;
+    case 'event':
+      return fact.size === 0 ? 'no payload' : `${fact.size} bytes`;
+    case 'query':
+      return `asked by ${fact.by}`;
+    case 'handler':
+    case 'renderer':
+      return describeRun(fact);
+    default:
+      return fact.text;
+  }
+}
+
+function describeDeath({ node, proof, by, confirmations = 0, tookMs }: Fact, self: string): string {
+  switch (proof) {
+    case 'process-gone':
+      return by === self ? 'its host answers, its process is gone' : `${by} found its process gone`;
+    case 'silent':
+      return `${by} says so, and it gives this node no answer`;
+    case 'timeout': {
+      const others = confirmations === 0 ? '' : `, confirmed by ${plural(confirmations, 'other')}`;
+      return `no sign of life for ${span(tookMs ?? 0)} after the first doubt${others}`;
+    }
+    default:
+      return by === node ? 'it said itself that it stops' : `${by} says so`;
+  }
+}
+
+function describeUpdate({ changed = [], address, tags = {} }: Fact): string {
+  const descriptions: Readonly<Record<string, string>> = {
+    [MAINT_TAG]: tags[MAINT_TAG] ? `in maintenance: ${tags[MAINT_TAG]}` : 'out of maintenance',
+    [HEALTH_TAG]: tags[HEALTH_TAG] ? `its checks: ${tags[HEALTH_TAG]}` : 'no checks any more',
+  };
+  const rest = changed.filter((tag) => !Object.hasOwn(descriptions, tag));
+  const what = [
+    ...changed.flatMap((tag) => (Object.hasOwn(descriptions, tag) ? [descriptions[tag] ?? ''] : [])),
+    ...(rest.length === 0 ? [] : [`${rest.length === 1 ? 'tag' : 'tags'} ${rest.join(', ')}`]),
+    ...(address === undefined ? [] : [`address ${address}`]),
+  ];
+  return what.length === 0 ? 'versions' : what.join('; ');
+}
+
+function describeSuspicion({ type, by, asked, tcp }: Fact, self: string): string {
+  if (by !== self) return type === 'suspect' ? `${by} gets no answer` : `${by} gets no answer either`;
+  if (asked === undefined) return "another member's list has it as suspected or failed";
+  const others = asked === 0 ? '' : `, nor to ${plural(asked, 'other')} that tried`;
+  return `gives no answer${others}${tcp === 'refused' ? '; its host refuses connections' : ''}`;
+}
+
+function describeRun({ ok, exit, duration_ms: ms, event }: Fact): string {
+  const how = ok === true ? 'ok' : `failed${exit === undefined ? '' : ` (${exit})`}`;
+  return `${how} on ${event}${ms === undefined ? '' : `, ${span(ms)}`}`;
+}

@@ -1,0 +1,110 @@
+import type { AgentContext } from '../agent/context.ts';
+import type { Explanation } from '../api/history.ts';
+import { hostPort, ipText } from '../base/address.ts';
+import { splitHostPort } from '../base/host-port.ts';
+import { distance } from '../coordinates/coordinate.ts';
+import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { Renderers } from '../render/feature.ts';
+import { probePort } from '../system/tcp-probe.ts';
+import { capital } from './format.ts';
+import type { WhyFacts } from './why/facts.ts';
+import { explain, lastConflictOf } from './why/why.ts';
+
+/** How long the port of a member that is gone has for an answer: somebody waits. */
+const ANSWER_MS = 500;
+
+type Parts = {
+  readonly network: Pick<NetworkMonitor, 'problems'>;
+  readonly renderers: Pick<Renderers, 'reports'>;
+};
+type Context = Pick<AgentContext, 'cluster' | 'history' | 'settings' | 'world'>;
+
+/** What ports answer just now. */
+type Answers = Pick<WhyFacts, 'port' | 'rivalPort'>;
+
+/**
+ * As `explainMember`, once a member that is gone and a second node of its name have been looked at: what was seen at the time may
+ * not say whether they are there.
+ */
+export async function examineMember(context: Context, parts: Parts, node: string): Promise<Explanation> {
+  const member = context.cluster.members().find(({ name }) => name === node);
+  const isGone = member?.status === 'failed' || member?.status === 'left';
+  const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
+    if (address === undefined) return undefined;
+    const { host: ip, port } = splitHostPort(address);
+    return probePort({ ip, port: Number(port) }, ANSWER_MS);
+  };
+  const [port, rivalPort] = await Promise.all([
+    ask(isGone ? addressOf(member) : undefined),
+    ask(lastConflictOf(node, context.history.journal, context.world.now())?.address),
+  ]);
+  return explainMember(context, parts, node, { port, rivalPort });
+}
+
+function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
+  return hostPort({ ip: ipText(addr) ?? '', port });
+}
+
+/**
+ * Explains the status of a member, or of a name that is none; what keeps this node alone, and which files still have a member that
+ * is gone.
+ */
+export function explainMember(
+  context: Context,
+  parts: Parts,
+  node: string,
+  answers: Answers = {},
+): Explanation {
+  const found = explainStatus(context, parts.network, node, answers);
+  const incompatible = incompatiblePeers(context.cluster);
+  const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
+  return {
+    ...found,
+    sentences: [
+      ...incompatible.map(({ text }) => `${capital(text)}.`),
+      ...found.sentences,
+      ...held.map(
+        ({ target, holds }) => `${target} here still lists it, because it is held: ${holds[0]?.text}.`,
+      ),
+    ],
+    next: [
+      ...incompatible.map(({ next }) => capital(next)),
+      ...held.map(
+        ({ name, target }) =>
+          `Is ${node} really gone? This takes it out of ${target}: reeve handlers approve ${name}`,
+      ),
+      ...found.next,
+    ],
+  };
+}
+
+function explainStatus(
+  { cluster, history, settings, world }: Context,
+  network: Parts['network'],
+  node: string,
+  answers: Answers,
+): Explanation {
+  const hasCoordinates = !settings().config.values.disable_coordinates;
+  const own = hasCoordinates ? cluster.coordinate() : undefined;
+  const roundTripMs = (name: string): number | undefined => {
+    const other = own === undefined ? undefined : cluster.coordinate(name);
+    return own === undefined || other === undefined ? undefined : distance(own, other) * 1_000;
+  };
+  return explain({
+    node,
+    self: cluster.localMember().name,
+    now: world.now(),
+    members: cluster.members().map((member) => ({
+      name: member.name,
+      status: member.status,
+      tags: member.tags,
+      address: addressOf(member),
+      rttMs: roundTripMs(member.name),
+    })),
+    history: history.journal,
+    problems: [...network.problems().values()],
+    ...answers,
+  });
+}

@@ -1,0 +1,267 @@
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import { type RunRecord, shownHandler } from '../api/handlers.ts';
+import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
+import type { Verdict } from '../api/service.ts';
+import { hostPort, ipText } from '../base/address.ts';
+import type { AgentSettings } from '../config/settings.ts';
+import type { ClusterEvent, MemberInfo } from '../events/event.ts';
+import type { Finding } from '../serf/findings.ts';
+import type { Unanswered } from '../swim/findings.ts';
+import { RecordFile } from '../system/record-file.ts';
+import { describeEntry } from './describe.ts';
+import { clock } from './format.ts';
+import { type Fact, Journal } from './journal.ts';
+import { HistoryRateLimiter } from './rate-limit.ts';
+
+/** What the agent sees and does, on its way into the history. */
+
+/** In the state directory. */
+const FILE = 'history.jsonl';
+/** Members that were here before a restart are found again within this time, and are no news then. */
+const RETURN_MS = 60_000;
+/** Two nodes of one name go on claiming it; that is told again after this time. */
+const CONFLICT_REPEAT_MS = 5 * 60_000;
+
+export interface HistoryParts {
+  readonly settings: AgentSettings;
+  readonly now: () => Date;
+  readonly warn: (text: string) => void;
+}
+
+/** Writes the history of one agent. Whoever has something to tell calls it as it happens; nothing here throws or waits. */
+export class HistoryRecorder {
+  readonly journal: Journal;
+  readonly #self: string;
+  readonly #now: () => Date;
+  readonly #startedAt: number;
+  readonly #rateLimiter = new HistoryRateLimiter();
+  /** Handlers and renderers that a guard holds. */
+  readonly #held = new Set<string>();
+  #hasLeft = false;
+  readonly #conflicts = new Map<string, number>();
+
+  constructor({ settings, now, warn }: HistoryParts) {
+    const { state_dir: directory, history_size: entries, history_age: ageMs } = settings.config.values;
+    const path = join(directory, FILE);
+    const file = new RecordFile({ path, what: 'history', isRecord: isEntry, warn });
+    this.journal = new Journal({ entries, ageMs }, directory === '' ? undefined : file, now);
+    this.#self = settings.nodeName;
+    this.#now = now;
+    this.#startedAt = now().getTime();
+    const text = lastEnd(this.journal.entries(), now());
+    this.#add({ type: 'start', ...(text === undefined ? {} : { text }) });
+  }
+
+  /** The agent stops. */
+  async stop(): Promise<void> {
+    this.#rateLimiter.close();
+    this.#add({
+      type: 'stop',
+      text: this.#hasLeft ? 'after it left the cluster' : 'without leaving the cluster',
+    });
+    await this.journal.close();
+  }
+
+  /** For the node. */
+  readonly finding = (finding: Finding): void => {
+    switch (finding.type) {
+      case 'join':
+      case 'leave':
+      case 'failed':
+      case 'update':
+      case 'reap':
+        if (finding.member.name !== this.#self) this.#member(finding);
+        else if (finding.type === 'leave') this.#hasLeft = true;
+        return;
+      case 'suspect':
+      case 'confirm': {
+        const { type, node, by, unanswered } = finding;
+        this.#add({ type, node, by, ...(unanswered && tried(unanswered)) });
+        return;
+      }
+      case 'refute':
+      case 'speaks':
+        this.#add(finding);
+        return;
+      case 'stalled':
+        this.#add({ type: 'stalled', tookMs: Math.round(finding.lateMs) });
+        return;
+      case 'accused':
+        // Whoever can send us a datagram can accuse us as often as he likes.
+        this.#limited(finding.type, true, () => ({ ...finding, node: this.#self }));
+        return;
+      case 'conflict':
+        this.#conflict(finding);
+        return;
+      case 'vote': {
+        const how = finding.isWon ? 'this node keeps its name' : 'this node loses its name, and ends';
+        this.#add({
+          type: 'conflict',
+          node: this.#self,
+          text: `by the vote of the members ${how} ${finding.score}`,
+        });
+        return;
+      }
+    }
+  };
+
+  /** User events and queries; what happens to members comes as findings. */
+  event(event: ClusterEvent): void {
+    if (event.type !== 'user' && event.type !== 'query') return;
+    const { type, name, payload } = event;
+    const size = payload?.length ?? 0;
+    if (type === 'user') this.#limited('event', true, () => ({ name, size }));
+    else this.#limited(type, true, () => ({ name, size, by: event.sourceNode }));
+  }
+
+  /** A run of a handler or renderer is over. Nothing that it printed is kept here: others read this. */
+  run({ handler, kind, state, exit, step, duration_ms, event }: RunRecord): void {
+    if (kind === 'check') return;
+    const ok = state === 'ok';
+    this.#limited(kind ?? 'handler', ok, () => {
+      const how = step === undefined ? safeExit(exit) : `${step} failed`;
+      return {
+        name: shownHandler(handler),
+        ok,
+        event,
+        ...(how !== undefined && { exit: state === 'interrupted' ? 'the agent ended before it' : how }),
+        ...(duration_ms !== undefined && { duration_ms }),
+      };
+    });
+  }
+
+  /** What guards hold back changes; an empty text is nothing. */
+  held(kind: 'handler' | 'renderer', name: string, text: string): void {
+    const key = `${kind} ${name}`;
+    if (text !== '') this.#held.add(key);
+    else if (!this.#held.delete(key)) return;
+    this.#add({
+      type: text === '' ? 'release' : 'hold',
+      name,
+      text: text === '' ? `${kind} goes on` : `${kind}: ${text}`,
+    });
+  }
+
+  /** The maintenance of this node begins or ends; what others do is seen by their tags. */
+  maint(text: string, by?: string): void {
+    this.#add({ type: 'maint', node: this.#self, text, ...(by !== undefined && { by }) });
+  }
+
+  /** This node begins or ends to own a duty. */
+  duty(name: string, text: string): void {
+    this.#add({ type: 'duty', node: this.#self, name, text });
+  }
+
+  /** A check says something else than before; nothing that it printed is in `text`. */
+  check(name: string, verdict: Verdict, text: string): void {
+    this.#add({
+      type: 'check',
+      node: this.#self,
+      name,
+      ok: verdict !== 'failing',
+      text: `${verdict}: ${text}`,
+    });
+  }
+
+  /** This node's own network fails, or works again. */
+  network(isWell: boolean, text: string): void {
+    this.#add({ type: isWell ? 'network-ok' : 'network', text });
+  }
+
+  #member(finding: Extract<Finding, { readonly member: MemberInfo }>): void {
+    const { type, member } = finding;
+    const { name: node } = member;
+    const address = hostPort({ ip: ipText(member.addr) ?? '', port: member.port });
+    const tags = Object.fromEntries(member.tags);
+    switch (type) {
+      case 'join':
+        if (!this.#isFoundAgain(node, address)) this.#add({ type, node, address, tags });
+        return;
+      case 'update': {
+        const { before } = finding;
+        const names = new Set([...before.tags.keys(), ...member.tags.keys()]);
+        const changed = [...names].filter((tag) => before.tags.get(tag) !== member.tags.get(tag)).sort();
+        const hasMoved = before.port !== member.port || before.addr.join() !== member.addr.join();
+        this.#add({ type, node, tags, changed, ...(hasMoved && { address }) });
+        return;
+      }
+      case 'reap':
+        this.#add({ type, node, text: finding.why });
+        return;
+      default: {
+        const { death } = finding;
+        const details = type === 'failed' ? death : death && { by: death.by };
+        const proof = finding.isLate === true ? 'told' : 'force-leave';
+        this.#add({ type, node, ...(death === undefined ? { proof } : details) });
+      }
+    }
+  }
+
+  /** Known before the last restart, and still there. */
+  #isFoundAgain(node: string, address: string): boolean {
+    const known = this.journal.statusOf(node);
+    if (known?.type !== 'join' || known.address !== address) return false;
+    return Date.parse(known.at) < this.#startedAt && this.#now().getTime() - this.#startedAt < RETURN_MS;
+  }
+
+  #conflict({ node, address, rival }: Extract<Finding, { readonly type: 'conflict' }>): void {
+    const key = `${node} ${hostPort(rival)}`;
+    const now = this.#now().getTime();
+    if (now - (this.#conflicts.get(key) ?? 0) < CONFLICT_REPEAT_MS) return;
+    if (this.#conflicts.size > 100) this.#conflicts.clear();
+    this.#conflicts.set(key, now);
+    const text = `both ${hostPort(address)} and ${hostPort(rival)} use this name`;
+    this.#add({ type: 'conflict', node, address: hostPort(rival), text });
+  }
+
+  /** Successes are only counted when there are many at once; failures have a count of their own. */
+  #limited(type: Fact['type'], ok: boolean, details: () => Omit<Fact, 'type'>): void {
+    const more = (left: number): void =>
+      void this.#add({ type, ok, text: `${left} more of these within 10 seconds` });
+    if (this.#rateLimiter.admits(`${type} ${ok}`, more)) this.#add({ type, ...details() });
+  }
+
+  #add(fact: Fact): void {
+    const text = fact.text ?? describeEntry(fact, this.#self);
+    this.journal.add(text === undefined ? fact : { ...fact, text });
+  }
+}
+
+/** What this node tried. */
+function tried({
+  sent,
+  asked,
+  unreached,
+  tcp,
+}: Unanswered): Pick<Fact, 'asked' | 'unreached' | 'tcp' | 'unsent'> {
+  return { asked, unreached, ...(tcp !== undefined && { tcp }), ...(!sent && { unsent: true }) };
+}
+
+/** How the run before ended, as far as its history tells; undefined for the first run. */
+function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefined {
+  const last = entries.at(-1);
+  if (last === undefined) return undefined;
+  const end = entries.findLast(({ type }) => type === 'start' || type === 'stop');
+  if (end?.type === 'stop') return `the last run ended in order at ${clock(end.at, now)}`;
+  const bootedAt = new Date(now.getTime() - uptime() * 1_000);
+  const why =
+    bootedAt.toISOString() > last.at ? `, and this host was started at ${clock(bootedAt, now)}` : '';
+  return `the last run ended without a word after ${clock(last.at, now)}${why}`;
+}
+
+/** What a program may put into the text of its end is left out. */
+function safeExit(exit: string | undefined): string | undefined {
+  return /^(?:exit status \d+|signal: [\w ]+|ended [\w. ]+|replaced|created|unchanged|confirmed|in-place)/.exec(
+    exit ?? '',
+  )?.[0];
+}
+
+const isText = (value: unknown): boolean => value === undefined || typeof value === 'string';
+
+function isEntry(json: unknown): json is HistoryEntry {
+  if (typeof json !== 'object' || json === null) return false;
+  const { id, at, type, node, by, name, text, address } = json as Readonly<Record<string, unknown>>;
+  if (!Number.isSafeInteger(id) || typeof at !== 'string' || Number.isNaN(Date.parse(at))) return false;
+  return HISTORY_TYPES.some((known) => known === type) && [node, by, name, text, address].every(isText);
+}

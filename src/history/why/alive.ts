@@ -1,0 +1,219 @@
+import type { Explanation, HistoryEntry } from '../../api/history.ts';
+import { plural, shellWord } from '../../base/text.ts';
+import { capital, clock, listed, span } from '../format.ts';
+import {
+  hostOf,
+  type KnownMember,
+  type PartialExplanation,
+  timeOf,
+  WHY_ENDED,
+  type WhyContext,
+} from './facts.ts';
+import { explainService } from './service.ts';
+
+/** What happened longer ago has nothing to do with how a member is now. */
+const RECENT_MS = 60 * 60_000;
+const DAY_MS = 24 * RECENT_MS;
+/** Failures within a day that make a member an unsteady one. */
+const FLAPPING_FAILURES = 3;
+/** Members doubted by one that make it the one at fault. */
+const MIN_SUSPECTED_MEMBERS = 2;
+/** So many failed members, and more than live, say something about this node. */
+const MANY_FAILED = 2;
+/**
+ * A member that was cut off brings back what it believed. Whoever hears that first repeats it under its own name, and is not at
+ * fault.
+ */
+const REJOIN_WINDOW_MS = 3_000;
+
+const NOTHING: PartialExplanation = { sentences: [], next: [] };
+
+/** How a live member is, and what was said of it and by it. */
+export function explainLiving(facts: WhyContext, member: KnownMember): Explanation {
+  const { node, self, now, history } = facts;
+  const joined = history.statusOf(node);
+  const since = joined?.type === 'join' ? ` since ${clock(joined.at, now)}` : '';
+  const plain = node === self ? `${node} is this node, and alive.` : `${node} is alive${since}.`;
+  const stalled = stalls(facts);
+  const found = [
+    suspectedNow(facts, member),
+    explainIsolation(facts),
+    stalled,
+    restarts(facts),
+    explainService(facts, member) ?? NOTHING,
+    explainOwnSuspicions(facts, member),
+    returns(facts, member),
+    // Who did not run could not answer.
+    stalled === NOTHING ? explainRefutations(facts) : NOTHING,
+  ];
+  const sentences = found.flatMap((one) => one.sentences);
+  const next = found.flatMap((one) => one.next);
+  // One that is back within a second was never gone for others.
+  const ask = `Its own agent knows whether it was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
+  return {
+    verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,
+    sentences: sentences.length === 0 ? ['Nothing on record speaks against it.'] : sentences,
+    next: sentences.length === 0 && node !== self ? [ask] : next,
+  };
+}
+
+/** A doubt that is not settled yet. */
+function suspectedNow(
+  { node, self, memberHistory, now }: WhyContext,
+  { address }: KnownMember,
+): PartialExplanation {
+  const last = memberHistory.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
+  if (last?.type !== 'suspect') return NOTHING;
+  const since = span(now.getTime() - timeOf(last));
+  return {
+    verdict: `${node} is alive, but suspected since ${clock(last.at, now)} (${since} ago).`,
+    sentences: [
+      `${last.by === self ? 'This node' : last.by} got no answer from it. It is called failed unless it objects soon.`,
+    ],
+    next: [`Ask again in a few seconds, or look at the host now: ping ${hostOf(address)}`],
+  };
+}
+
+/** This node holds most of the others for failed. They may say the same of it. */
+function explainIsolation({ node, self, members }: WhyContext): PartialExplanation {
+  const others = members.filter(({ name }) => name !== self);
+  const failed = others.filter(({ status }) => status === 'failed');
+  const alive = others.filter(({ status }) => status === 'alive');
+  if (node !== self || failed.length < MANY_FAILED || failed.length <= alive.length) return NOTHING;
+  return {
+    verdict: `${node} is this node, and alive, but it reaches only ${alive.length} of ${plural(others.length, 'other member')}.`,
+    sentences: ['That many rarely fail at once: it is more likely this node, or its site, that is cut off.'],
+    next: [
+      'Ask from the other side: reeve members on one of the hosts that are failed here',
+      "Look at this host's network: whether packets get out and in at the agent's port, UDP and TCP",
+    ],
+  };
+}
+
+/** This very process was kept from running. */
+function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
+  const since = new Date(now.getTime() - RECENT_MS).toISOString();
+  const found = node === self ? history.entries({ types: ['stalled'], since }) : [];
+  const last = found.at(-1);
+  if (last === undefined) return NOTHING;
+  const longest = Math.max(...found.map(({ tookMs = 0 }) => tookMs));
+  const often =
+    found.length === 1
+      ? `Until ${clock(last.at, now)} this agent did not run for ${span(longest)}.`
+      : `Within the last hour this agent was kept from running ${found.length} times, for up to ${span(longest)}, last until ${clock(last.at, now)}.`;
+  return {
+    verdict: `${node} is this node, and alive, but it was kept from running.`,
+    sentences: [often, 'Others cannot tell that from a failure.'],
+    next: [
+      'Look at this host: a virtual machine that was paused or moved, a stopped process, a full CPU, swapping',
+    ],
+  };
+}
+
+/** This agent was started lately, and not for the first time. */
+function restarts({ node, self, history, now }: WhyContext): PartialExplanation {
+  const runs = node === self ? history.entries({ types: ['start', 'stop'] }) : [];
+  const last = runs.findLast(({ type }) => type === 'start');
+  if (last?.text === undefined || now.getTime() - timeOf(last) > RECENT_MS) return NOTHING;
+  const starts = runs.filter((one) => one.type === 'start' && now.getTime() - timeOf(one) <= RECENT_MS);
+  const often = starts.length === 1 ? '' : `, and ${plural(starts.length, 'time')} within the last hour`;
+  const hasStopped = runs[runs.indexOf(last) - 1]?.type === 'stop';
+  return {
+    sentences: [`This agent was started at ${clock(last.at, now)}${often}. ${capital(last.text)}.`],
+    next: hasStopped ? [] : [WHY_ENDED],
+  };
+}
+
+/** It doubted several that objected: the fault is its own. */
+function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): PartialExplanation {
+  const { node, self, now } = facts;
+  const suspicions = refutedSuspicions(facts).filter(({ by }) => by === node);
+  const suspected = [...new Set(suspicions.flatMap((entry) => entry.node ?? []))];
+  const [first] = suspicions;
+  if (suspected.length < MIN_SUSPECTED_MEMBERS || first === undefined) return NOTHING;
+  const names = suspected.map((name) => (name === self ? 'this node' : name));
+  return {
+    verdict: `${node} is alive, but it had trouble to hear others that are well.`,
+    sentences: [
+      `From ${clock(first.at, now)} on it got no answer from ${listed(names)}, who ${names.length === 2 ? 'both' : 'all'} said that they live.`,
+    ],
+    next: [
+      `Look at ${node} itself (${hostOf(address)}), not at those that it doubted: a pause, a full CPU, swapping, its network. There, reeve why ${shellWord(node)} tells more`,
+    ],
+  };
+}
+
+/** It was failed, and is back. */
+function returns(
+  { node, self, memberHistory, now }: WhyContext,
+  { address }: KnownMember,
+): PartialExplanation {
+  const from = now.getTime() - DAY_MS;
+  const about = memberHistory.filter((entry) => timeOf(entry) >= from);
+  const failures = about.filter(({ type }) => type === 'failed');
+  const last = failures.at(-1);
+  const back = about.find(({ type, id }) => type === 'join' && id > (last?.id ?? Number.POSITIVE_INFINITY));
+  if (last === undefined || back === undefined || node === self) return NOTHING;
+  const gone = span(timeOf(back) - timeOf(last));
+  const sentence = `It was failed from ${clock(last.at, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
+  const ask = `Its own agent knows whether it was restarted, paused or cut off: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
+  if (failures.length < FLAPPING_FAILURES) return { sentences: [sentence], next: [ask] };
+  return {
+    verdict: `${node} is alive, but not steadily: it failed ${failures.length} times within a day.`,
+    sentences: [`The last time: ${sentence}`],
+    next: [`See when: reeve history -node=${shellWord(node)} -since=24h`, ask],
+  };
+}
+
+/** Others doubted it within the last hour, and it objected in time. */
+function explainRefutations(facts: WhyContext): PartialExplanation {
+  const { node, self, members, now } = facts;
+  const suspicions = refutedSuspicions(facts).filter((entry) => entry.node === node);
+  const last = suspicions.at(-1);
+  if (last === undefined) return NOTHING;
+  const names = [...new Set(suspicions.flatMap(({ by }) => by ?? []))];
+  const who = listed(names.map((name) => (name === self ? 'this node' : name)));
+  const at = clock(last.at, now);
+  const text =
+    suspicions.length === 1
+      ? `At ${at} ${who} got no answer from it. It said that it lives.`
+      : `${who === 'this node' ? 'This node' : who} got no answer from it ${suspicions.length} times within the last hour, last at ${at}. It said each time that it lives.`;
+  if (names.length > 1) {
+    const where = node === self ? 'this host' : `the host of ${node}`;
+    return {
+      sentences: [text],
+      next: [`Several had trouble to reach it: look at the load and the network of ${where}`],
+    };
+  }
+  const isGone = members.some(({ name, status }) => name === names[0] && status === 'failed');
+  const problem = isGone
+    ? ` ${names[0]} is failed now, so the fault was there.`
+    : ' Nobody else had trouble with it.';
+  return { sentences: [text + problem], next: [] };
+}
+
+/** Doubts of the last hour that their member objected to in time. */
+function refutedSuspicions({ history, now }: WhyContext): readonly HistoryEntry[] {
+  const since = new Date(now.getTime() - RECENT_MS).toISOString();
+  const found: HistoryEntry[] = [];
+  /** By member: who doubts it and got no objection yet. */
+  const open = new Map<string, HistoryEntry[]>();
+  let joinedAt = Number.NEGATIVE_INFINITY;
+  for (const entry of history.entries({
+    since,
+    types: ['join', 'suspect', 'confirm', 'refute', 'accused', 'failed'],
+  })) {
+    const { type, node = '' } = entry;
+    if (type === 'join') joinedAt = timeOf(entry);
+    const isSuspicion = type === 'accused' || type === 'suspect' || type === 'confirm';
+    if (type === 'join' || (isSuspicion && timeOf(entry) - joinedAt < REJOIN_WINDOW_MS)) continue;
+    if (type === 'accused') found.push(entry);
+    else if (type === 'suspect') open.set(node, [entry]);
+    else if (type === 'confirm') open.get(node)?.push(entry);
+    else {
+      if (type === 'refute') found.push(...(open.get(node) ?? []));
+      open.delete(node);
+    }
+  }
+  return found;
+}

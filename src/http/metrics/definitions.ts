@@ -1,0 +1,274 @@
+import { readdirSync } from 'node:fs';
+import { outOfService, VERDICTS } from '../../api/service.ts';
+import { VERSION } from '../../base/release.ts';
+import { VIEW_STATUSES } from '../../events/event.ts';
+import type { HttpBackend } from '../backend.ts';
+import { redactHandlers, redactRenderers } from '../redact.ts';
+
+/** What `/metrics` tells of the moment of a scrape, by Prometheus' conventions. */
+
+/** Failed members that are named; a partition could fail thousands at once. */
+const MAX_NAMED_MEMBERS = 100;
+
+const MS_PER_SECOND = 1_000;
+
+/** One value, with a text for each label of its figure. */
+type Value = readonly [value: number, ...labels: string[]];
+
+/** One name with all its values. */
+export interface MetricFamily {
+  readonly name: string;
+  readonly type: 'counter' | 'gauge';
+  readonly help: string;
+  readonly labels: readonly string[];
+  readonly values: readonly Value[];
+}
+
+function gauge(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  values: readonly Value[],
+): MetricFamily {
+  return { name, type: 'gauge', help, labels, values };
+}
+
+/** `name` ends in `_total`. */
+function counter(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  values: readonly Value[],
+): MetricFamily {
+  return { name, type: 'counter', help, labels, values };
+}
+
+/** Everything but histograms. The names are always the same; of values there may be none. */
+export function metricsOf(backend: HttpBackend): readonly MetricFamily[] {
+  return [
+    ...memberMetrics(backend),
+    ...protocolMetrics(backend),
+    ...workMetrics(backend),
+    ...processMetrics(),
+  ];
+}
+
+function memberMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const { members } = backend.nodeMetrics();
+  const health = backend.health();
+  const alive = members.filter(({ status }) => status === 'alive');
+  const failed = members.filter(({ status }) => status === 'failed');
+  return [
+    gauge(
+      'reeve_members',
+      'Members as this node sees them.',
+      ['status'],
+      VIEW_STATUSES.map((status) => [members.filter((member) => member.status === status).length, status]),
+    ),
+    gauge(
+      'reeve_failed_member',
+      `1 for each member that has failed; at most ${MAX_NAMED_MEMBERS} are named.`,
+      ['member'],
+      failed.slice(0, MAX_NAMED_MEMBERS).map(({ name }) => [1, name]),
+    ),
+    gauge(
+      'reeve_out_of_service',
+      'Live members that are in maintenance or fail their checks.',
+      ['why'],
+      (['maintenance', 'failing'] as const).map((why) => [
+        alive.filter((member) => outOfService(member) === why).length,
+        why,
+      ]),
+    ),
+    gauge(
+      'reeve_check_status',
+      'What each check of this node says: 0 passing, 1 warning, 2 failing.',
+      ['check'],
+      backend
+        .checks()
+        .flatMap(({ name, verdict }) => (verdict === null ? [] : [[VERDICTS.indexOf(verdict), name]])),
+    ),
+    gauge(
+      'reeve_agents',
+      'Live members by the program they run.',
+      ['agent'],
+      counted(alive.map(({ agent = 'other' }) => [agent])),
+    ),
+    gauge(
+      'reeve_ready',
+      '1 while this node is a member that others can rely on.',
+      [],
+      [[health.ready ? 1 : 0]],
+    ),
+    gauge('reeve_health_score', 'Health of this node by Lifeguard: 0 is well.', [], [[health.score]]),
+    gauge(
+      'reeve_problems',
+      'What reeve health would tell.',
+      ['severity', 'what'],
+      counted(health.problems.map(({ severity, what }) => [severity, what])),
+    ),
+  ];
+}
+
+/** How often each set of labels is there. */
+function counted(all: readonly (readonly string[])[]): readonly Value[] {
+  const counts = new Map<string, Value>();
+  for (const labels of all) {
+    const key = labels.join('\0');
+    counts.set(key, [(counts.get(key)?.[0] ?? 0) + 1, ...labels]);
+  }
+  return [...counts.values()];
+}
+
+function protocolMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const { counters, stats, loads } = backend.nodeMetrics();
+  const of = (name: string): number => counters.get(name) ?? 0;
+  const dropped = [...counters].filter(([name]) => name.startsWith('drop:'));
+  const queue = (what: string): string => what.replaceAll(' ', '_');
+  return [
+    counter(
+      'reeve_member_events_total',
+      'Changes of members that this node has seen.',
+      ['event'],
+      ['join', 'left', 'failed', 'update', 'flap'].map((event) => [of(`serf.member.${event}`), event]),
+    ),
+    counter('reeve_user_events_total', 'User events received.', [], [[of('serf.events')]]),
+    counter('reeve_queries_total', 'Queries received.', [], [[of('serf.queries')]]),
+    counter(
+      'reeve_probes_total',
+      'Members asked whether they are alive.',
+      ['result'],
+      ['succeeded', 'failed'].map((result) => [of(`probe:${result}`), result]),
+    ),
+    counter(
+      'reeve_refutations_total',
+      'Times this node was called dead and objected.',
+      [],
+      [[of('refuted')]],
+    ),
+    counter(
+      'reeve_datagrams_total',
+      'Datagrams of gossip.',
+      ['direction'],
+      ['received', 'sent'].map((direction) => [of(`datagrams-${direction}`), direction]),
+    ),
+    counter(
+      'reeve_datagram_bytes_total',
+      'Bytes of these datagrams.',
+      ['direction'],
+      ['received', 'sent'].map((direction) => [of(`datagram-bytes-${direction}`), direction]),
+    ),
+    counter(
+      'reeve_dropped_total',
+      'What was dropped, by reason.',
+      ['reason'],
+      dropped.map(([name, count]) => [count, name.slice('drop:'.length)]),
+    ),
+    gauge(
+      'reeve_queue_length',
+      'How full queues and tables are.',
+      ['queue'],
+      loads.map(({ what, size }) => [size, queue(what)]),
+    ),
+    gauge(
+      'reeve_queue_limit',
+      'What they hold at most.',
+      ['queue'],
+      loads.map(({ what, limit }) => [limit, queue(what)]),
+    ),
+    gauge(
+      'reeve_lamport_time',
+      "This node's logical clocks.",
+      ['clock'],
+      ['member', 'event', 'query'].map((clock) => [Number(stats.get(`${clock}_time`) ?? 0), clock]),
+    ),
+  ];
+}
+
+/** Handlers and renderers. */
+function workMetrics(backend: HttpBackend): readonly MetricFamily[] {
+  const handlers = redactHandlers(backend.handlers());
+  const renderers = redactRenderers(backend.renderers());
+  const all = [
+    ...handlers.map((handler) => ({ what: 'handler', ...handler })),
+    ...renderers.map((renderer) => ({ what: 'renderer', ...renderer })),
+  ];
+  const ended = all.flatMap(({ what, name, last }) => (last === null ? [] : [{ what, name, ...last }]));
+  const labels = ['kind', 'name'];
+  return [
+    counter(
+      'reeve_runs_total',
+      'Runs of handlers, and renders that changed or failed.',
+      labels,
+      all.map(({ what, name, runs }) => [runs, what, name]),
+    ),
+    counter(
+      'reeve_run_failures_total',
+      'Those that failed.',
+      labels,
+      all.map(({ what, name, failures }) => [failures, what, name]),
+    ),
+    gauge(
+      'reeve_last_run_ok',
+      '1 when the last run was a success.',
+      labels,
+      ended.map(({ what, name, ok }) => [ok ? 1 : 0, what, name]),
+    ),
+    gauge(
+      'reeve_last_run_duration_seconds',
+      'How long the last run took.',
+      labels,
+      ended.map(({ what, name, duration_ms: ms }) => [(ms ?? 0) / MS_PER_SECOND, what, name]),
+    ),
+    gauge(
+      'reeve_held',
+      'Guards that hold a handler or a renderer back.',
+      labels,
+      all.map(({ what, name, holds }) => [holds.length, what, name]),
+    ),
+    gauge(
+      'reeve_handler_queue_length',
+      'Events that wait for a handler.',
+      ['name'],
+      handlers.map(({ name, queued }) => [queued, name]),
+    ),
+    counter(
+      'reeve_handler_dropped_total',
+      'Events that a handler missed because its queue was full.',
+      ['name'],
+      handlers.map(({ name, dropped }) => [dropped, name]),
+    ),
+  ];
+}
+
+/** Names that dashboards know from every program. */
+function processMetrics(): readonly MetricFamily[] {
+  const { user, system } = process.cpuUsage();
+  const startedAt = Date.now() / MS_PER_SECOND - process.uptime();
+  return [
+    gauge('reeve_build_info', 'Always 1.', ['version', 'node'], [[1, VERSION, process.versions.node]]),
+    gauge('reeve_time_seconds', "This host's clock.", [], [[Date.now() / MS_PER_SECOND]]),
+    counter('process_cpu_seconds_total', 'Processor time used.', [], [[(user + system) / 1e6]]),
+    gauge(
+      'process_resident_memory_bytes',
+      'Memory in use.',
+      [],
+      optional(() => process.memoryUsage.rss()),
+    ),
+    gauge('process_start_time_seconds', 'When this agent was started.', [], [[startedAt]]),
+    gauge('process_open_fds', 'Open files and sockets.', [], optional(openFiles)),
+  ];
+}
+
+/** Without a free descriptor the system tells some figures to nobody. */
+function optional(read: () => number): readonly Value[] {
+  try {
+    return [[read()]];
+  } catch {
+    return [];
+  }
+}
+
+function openFiles(): number {
+  return readdirSync('/proc/self/fd').length;
+}

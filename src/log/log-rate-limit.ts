@@ -1,0 +1,118 @@
+import type { Millis } from '../base/machine.ts';
+import { escapeForTerminal } from '../base/terminal-escape.ts';
+import type { TraceLevel, TraceRecord } from '../base/trace.ts';
+
+/** Lines of one kind let through per window. Who asks for debugging wants many, but not a full disk. */
+const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 100, WARN: 20, ERR: 20 } as const;
+const WINDOW_MS = 10_000;
+/** What members do is written in full, also when a large cluster comes at once; only who goes on for long is cut short. */
+const INFO_BURST = 10_000;
+const INFO_PER_WINDOW = 1_000;
+/** Any user of the host can connect as often as he likes, whatever he may do then. */
+const VISIT = 'Accepted client';
+
+interface Kind {
+  readonly record: TraceRecord;
+  /** Lines let through at once, and later in each window. */
+  readonly limit: number;
+  readonly perWindow: number;
+  since: Millis;
+  /** Those that count against the limit; each window forgives as many as it lets through. */
+  lines: number;
+  suppressed: number;
+}
+
+/**
+ * Keeps hostile or broken peers from filling the disk: complaints of one kind are counted instead of written once
+ * there are many of them, and so are clients that come and go. What members do (INFO) has far more room.
+ */
+export class LogRateLimiter {
+  readonly #kinds: Readonly<Record<TraceLevel | 'news', Map<string, Kind>>> = {
+    news: new Map(),
+    TRACE: new Map(),
+    DEBUG: new Map(),
+    INFO: new Map(),
+    WARN: new Map(),
+    ERR: new Map(),
+  };
+  /** When the first window is over in which lines were held back. */
+  #dueAt: Millis = Number.POSITIVE_INFINITY;
+
+  /** True when the record should be written. */
+  admits(now: Millis, record: TraceRecord): boolean {
+    const { level, source, message, text } = record;
+    const isInfo = level === 'INFO' && !message.startsWith(VISIT);
+    // A record without `text` has its details in `message`, so only its source tells its kind.
+    const key = text === undefined ? source : message;
+    const kinds = this.#kinds[isInfo ? 'news' : level];
+    let kind = kinds.get(key);
+    if (kind === undefined) {
+      const perWindow = isInfo ? INFO_PER_WINDOW : LINES_PER_WINDOW[level];
+      const limit = isInfo ? INFO_BURST : perWindow;
+      kind = { record, limit, perWindow, since: now, lines: 0, suppressed: 0 };
+      kinds.set(key, kind);
+    }
+    if (kind.suppressed === 0 && now - kind.since >= WINDOW_MS) refill(now, kind);
+    if (kind.lines < kind.limit) {
+      kind.lines += 1;
+      return true;
+    }
+    if (kind.suppressed === 0) this.#dueAt = Math.min(this.#dueAt, kind.since + WINDOW_MS);
+    kind.suppressed += 1;
+    return false;
+  }
+
+  /** Takes how many lines of each kind were held back, once its window is over. */
+  takeSuppressed(now: Millis): readonly { readonly record: TraceRecord; readonly count: number }[] {
+    if (now < this.#dueAt) return [];
+    this.#dueAt = Number.POSITIVE_INFINITY;
+    const over: { readonly record: TraceRecord; readonly count: number }[] = [];
+    for (const kind of Object.values(this.#kinds).flatMap((kinds) => [...kinds.values()])) {
+      if (kind.suppressed === 0) continue;
+      if (now < kind.since + WINDOW_MS) {
+        this.#dueAt = Math.min(this.#dueAt, kind.since + WINDOW_MS);
+        continue;
+      }
+      over.push({ record: kind.record, count: kind.suppressed });
+      refill(now, kind);
+      kind.suppressed = 0;
+    }
+    return over;
+  }
+}
+
+function refill(now: Millis, kind: Kind): void {
+  const windows = Math.floor((now - kind.since) / WINDOW_MS);
+  kind.lines = Math.max(0, kind.lines - windows * kind.perWindow);
+  kind.since = now;
+}
+
+/** Go's layout `2006/01/02 15:04:05`, in local time. */
+export function logTime(date: Date): string {
+  const two = (value: number): string => String(value).padStart(2, '0');
+  const day = `${date.getFullYear()}/${two(date.getMonth() + 1)}/${two(date.getDate())}`;
+  return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+}
+
+/** `2026/11/20 20:17:46 [INFO] agent: text` (agent.md 11). */
+export function logLine(time: string, level: TraceLevel, source: string, text: string): string {
+  return `${time} [${level}] ${source}: ${visible(text)}`;
+}
+
+/** Characters shown of a text that quotes a peer: a name can have sixty thousand, and 512 lines are kept for monitors. */
+export const QUOTING_LINE_CHARS = 2048;
+
+/** Nearly all lines have nothing else, and need no closer look. */
+const PRINTABLE = /^[ -~]*$/;
+
+/** Text as one line: what a peer sends must not look like a line of ours, nor fill the log. */
+export function oneLine(text: string): string {
+  const shown = text.length > QUOTING_LINE_CHARS ? `${text.slice(0, QUOTING_LINE_CHARS)}…` : text;
+  return PRINTABLE.test(shown) ? shown : shown.replaceAll('\r', '\\r').replaceAll('\n', '\\n');
+}
+
+function visible(text: string): string {
+  if (PRINTABLE.test(text)) return text;
+  const shown = escapeForTerminal(text);
+  return shown.endsWith('\n') ? shown.slice(0, -1) : shown;
+}

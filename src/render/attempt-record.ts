@@ -1,0 +1,106 @@
+import type { CommandRecord, RenderAttempt } from '../api/renderers.ts';
+import { formatDuration } from '../base/duration.ts';
+import { plural } from '../base/text.ts';
+import type { Action, ActionReason } from '../policy/governor-types.ts';
+
+/** How many members a record names. The others are only counted. */
+const MAX_NAMES = 8;
+
+/** What is known of an attempt when it begins. */
+export interface AttemptStart {
+  /** The renderer's name. */
+  readonly name: string;
+  readonly reason: ActionReason;
+  /** 1, or more when earlier ones failed. */
+  readonly attempt: number;
+  readonly at: Date;
+  /** The view and what is new in it, in a few words. */
+  readonly about: string;
+}
+
+/** How it ended. */
+export interface AttemptEnd {
+  readonly ok: boolean;
+  /** The agent ended before the commands did. */
+  readonly interrupted: boolean;
+  /** For people: what happened to the file, and how long each command took. */
+  readonly text: string;
+  /** The command that failed. */
+  readonly step: string | undefined;
+  /** What it printed; of an attempt that succeeded, what all commands did. */
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Keeps attempts; the agent has one record for handlers and renderers. */
+export interface AttemptRecorder {
+  /** `saved` resolves once the beginning would survive the agent, or when that takes too long; it never rejects. */
+  begin(start: AttemptStart): {
+    readonly saved: Promise<void> | undefined;
+    readonly end: (end: AttemptEnd) => void;
+  };
+}
+
+type AttemptFacts = Pick<AttemptStart, 'name' | 'at'> & { readonly action: Action };
+
+/**
+ * The record of one attempt. It is made before anything is done, so that an agent that dies leaves a trace. An attempt that
+ * finds the file up to date is recorded at its end. A resync that does so is not recorded at all, because a quiet night must
+ * not push everything else out of the record.
+ */
+export class AttemptRecord {
+  readonly #recorder: AttemptRecorder | undefined;
+  readonly #facts: AttemptFacts;
+  #end: ((end: AttemptEnd) => void) | undefined;
+
+  constructor(recorder: AttemptRecorder | undefined, facts: AttemptFacts) {
+    this.#recorder = recorder;
+    this.#facts = facts;
+  }
+
+  async begin(): Promise<void> {
+    const { name, action, at } = this.#facts;
+    const { reason, attempt } = action;
+    const note = this.#recorder?.begin({ name, reason, attempt, at, about: aboutText(action) });
+    this.#end = note?.end;
+    await note?.saved;
+  }
+
+  end(attempt: RenderAttempt): void {
+    if (this.#end === undefined) {
+      if (attempt.outcome === 'unchanged' && attempt.reason === 'resync') return;
+      void this.begin();
+    }
+    this.#end?.(endOf(attempt));
+  }
+}
+
+/** `render 3 members, generation 7: +web-3 -web-1 ~web-2`. */
+function aboutText({ view, change }: Action): string {
+  const names = [
+    ...change.added.map(({ name }) => `+${name}`),
+    ...change.removed.map(({ name }) => `-${name}`),
+    ...change.changed.map(({ name }) => `~${name}`),
+  ];
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
+  const changed = names.length === 0 ? '' : `: ${names.slice(0, MAX_NAMES).join(' ')}${more}`;
+  return `render ${plural(view.members.length, 'member')}, generation ${view.generation}${changed}`;
+}
+
+function endOf({ outcome, code, error, commands }: RenderAttempt): AttemptEnd {
+  const failed = commands.find(({ ok }) => !ok);
+  const shown = failed === undefined ? commands : [failed];
+  const steps = commands.map((one) => `${one.step} ${one.outcome} in ${formatDuration(one.durationMs)}`);
+  return {
+    ok: error === undefined,
+    interrupted: code === 'ERR_RENDER_STOPPED',
+    text: error ?? [outcome, ...steps].join(', '),
+    step: failed?.step,
+    stdout: joined(shown, ({ stdout }) => stdout),
+    stderr: joined(shown, ({ stderr }) => stderr),
+  };
+}
+
+function joined(commands: readonly CommandRecord[], output: (command: CommandRecord) => string): string {
+  return commands.map(output).join('');
+}

@@ -1,0 +1,142 @@
+import { isAbsolute } from 'node:path';
+import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { DEFAULT_RETRY } from '../policy/config.ts';
+import { policyOf } from '../policy/config-keys.ts';
+import { viewFilter } from '../policy/view.ts';
+import { mapSteps, runAtOnce, type Steps } from '../system/time-slices.ts';
+import { RENDERER_FIELDS } from './config-keys.ts';
+import { commandError, type ManagedBlock, type RendererSpec, type Step } from './spec.ts';
+import { exclusionReason, fieldRules } from './template/grammar.ts';
+
+/** From the blocks of `renderers` to what keeps their files: texts compiled, defaults filled in. */
+
+type Renderer = Stated<typeof RENDERER_FIELDS>;
+
+/** @throws CodedError `ERR_RENDERER` naming the renderer */
+export function rendererSpecs(blocks: ReadonlyMap<string, Block>): readonly RendererSpec[] {
+  return runAtOnce(rendererSpecSteps(blocks));
+}
+
+/** `rendererSpecs` as an interruptible computation. */
+export function* rendererSpecSteps(blocks: ReadonlyMap<string, Block>): Steps<readonly RendererSpec[]> {
+  const specs = yield* mapSteps(blocks, ([name, block]) => {
+    try {
+      return rendererSpec(name, block);
+    } catch (error) {
+      throw new CodedError('ERR_RENDERER', `Invalid renderer '${name}': ${messageOf(error)}`, {
+        cause: error,
+      });
+    }
+  });
+  refuseSharedTargets(specs);
+  return specs;
+}
+
+/** @throws CodedError `ERR_RENDERER` or `ERR_CONFIG_RANGE`, without the renderer's name */
+function rendererSpec(name: string, block: Block): RendererSpec {
+  const renderer = stated(RENDERER_FIELDS, block);
+  const fields = fieldRules(renderer.fields ?? new Map());
+  return {
+    name,
+    template: absolute(renderer, 'template'),
+    target: absolute(renderer, 'target'),
+    mode: modeOf(renderer.mode),
+    inPlace: renderer.in_place,
+    block: renderer.block && managedBlock(name, renderer.block),
+    unique: renderer.unique,
+    domain: renderer.domain,
+    fields,
+    vars: renderer.vars ?? new Map(),
+    commands: {
+      check: commandOf(renderer, 'check'),
+      reload: commandOf(renderer, 'reload'),
+      verify: commandOf(renderer, 'verify'),
+    },
+    leaveOutRejected: renderer.leave_out_rejected,
+    timeoutMs: renderer.timeout,
+    policy: {
+      filter: { ...viewFilter(renderer.members), refuse: (member) => exclusionReason(fields, member) },
+      ...policyOf(renderer),
+      retry: DEFAULT_RETRY,
+    },
+    fingerprint: JSON.stringify(block, mapsAsLists),
+  };
+}
+
+function absolute(renderer: Renderer, field: 'template' | 'target'): string {
+  const path = renderer[field] ?? '';
+  if (path === '') throw invalid(`it has no '${field}'`);
+  if (!isAbsolute(path)) throw invalid(`'${field}' is '${path}': write an absolute path`);
+  return path;
+}
+
+function modeOf(text: string): number {
+  if (/^0?[0-7]{3,4}$/.test(text)) return Number.parseInt(text, 8);
+  throw invalid(`'mode' is '${text}': write it in octal, such as 0644`);
+}
+
+function managedBlock(name: string, block: NonNullable<Renderer['block']>): ManagedBlock {
+  const { comment, unique, domain } = block;
+  const lead = comment === '' ? '' : `${comment} `;
+  const begin = (block.begin ?? `${lead}BEGIN reeve ${name}`).trimEnd();
+  const end = (block.end ?? `${lead}END reeve ${name}`).trimEnd();
+  for (const line of [begin, end]) {
+    if (line === '' || /[\r\n\0]/.test(line))
+      throw invalid("'block.begin' and 'block.end' are one line each");
+  }
+  if (begin === end) throw invalid("'block.begin' and 'block.end' must differ");
+  return { begin, end, comment, unique, domain };
+}
+
+function commandOf(renderer: Renderer, step: Step): readonly string[] | undefined {
+  const argv = renderer[step];
+  const problem = argv === undefined ? undefined : commandError(step, argv);
+  if (problem === undefined) return argv;
+  throw invalid(`'${step}' ${problem}`);
+}
+
+/** Two renderers of one file would undo each other; blocks of their own may share it. */
+function refuseSharedTargets(specs: readonly RendererSpec[]): void {
+  const targets = new Map<string, { first: RendererSpec; byMarker: Map<string, RendererSpec> }>();
+  for (const spec of specs) {
+    const target = targets.get(spec.target) ?? { first: spec, byMarker: new Map<string, RendererSpec>() };
+    targets.set(spec.target, target);
+    const { first, byMarker } = target;
+    const markers = spec.block === undefined ? [] : [`begin ${spec.block.begin}`, `end ${spec.block.end}`];
+    const isWholeFile = first.block === undefined || spec.block === undefined;
+    const other = isWholeFile ? first : markers.map((marker) => byMarker.get(marker)).find(Boolean);
+    for (const marker of markers) byMarker.set(marker, spec);
+    if (other === undefined || other === spec) continue;
+    throw invalid(
+      `Renderers '${other.name}' and '${spec.name}' both keep ${spec.target}: give each a 'block' with markers of its own`,
+    );
+  }
+}
+
+/** Maps have no JSON of their own. */
+function mapsAsLists(_key: string, value: unknown): unknown {
+  return value instanceof Map ? [...value] : value;
+}
+
+function invalid(text: string): CodedError {
+  return new CodedError('ERR_RENDERER', text);
+}
+
+function checkRenderer(block: Block): string | undefined {
+  try {
+    rendererSpec('', block);
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+/** The key of renderers. */
+export const RENDERER_KEYS = {
+  renderers: {
+    ...BLOCKS,
+    doc: 'Files kept in step with the cluster, by name; see [renderers.md](renderers.md).',
+    blocks: { noun: 'renderer', fields: RENDERER_FIELDS, check: checkRenderer },
+  },
+} as const satisfies Readonly<Record<string, KeySpec>>;

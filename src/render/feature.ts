@@ -1,0 +1,227 @@
+import { join } from 'node:path';
+import type { AgentContext } from '../agent/context.ts';
+import { steadyFacts } from '../agent/parts/cluster.ts';
+import { GuardStateFile } from '../agent/parts/guard-state.ts';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
+import { bytesOfText } from '../base/bytes.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import type { RunHistory } from '../handlers/record/history.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import type { Environment } from '../system/programs.ts';
+import { repeat } from '../system/timers.ts';
+import type { AttemptRecorder } from './attempt-record.ts';
+import type { RenderContext } from './context.ts';
+import { OwnWrites } from './file/siblings.ts';
+import { summaryOf } from './report.ts';
+import { type PreparedRenderer, prepareRenderer, RendererRunner } from './runner.ts';
+import type { RendererSpec } from './spec.ts';
+
+/**
+ * Variables of the agent that a renderer's commands see: what programs need to run at all. Nothing else is handed down,
+ * so that no secret can be.
+ */
+const INHERITED_VARIABLES = [
+  'PATH',
+  'HOME',
+  'USER',
+  'LOGNAME',
+  'LANG',
+  'LC_ALL',
+  'TZ',
+  'TMPDIR',
+  'XDG_RUNTIME_DIR',
+  'DBUS_SESSION_BUS_ADDRESS',
+];
+
+/** Where programs are when the agent has no PATH of its own. */
+const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+/** How long a check, reload or verify may go on when the agent stops gracefully, and when it stops at once. */
+const STOP_WAIT_MS = 5_000;
+const ABORT_WAIT_MS = 500;
+
+/** How soon a template that could not be read is tried again. */
+const TEMPLATE_RETRY_MS = 15_000;
+
+/** The agent's renderers, in the order of the configuration. */
+export class Renderers {
+  readonly #context: RenderContext;
+  #runners: readonly RendererRunner[] = [];
+  /** Renderers without a good template, and what is wrong. */
+  readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
+  readonly #ended = new AbortController();
+
+  /** @param history where attempts are kept */
+  constructor(context: AgentContext, history: RunHistory) {
+    this.#context = renderContext(context, history);
+  }
+
+  /** Begins to keep the files. One whose template is missing or has a mistake waits for it, and holds up no other. */
+  async start(specs: readonly RendererSpec[]): Promise<void> {
+    for (const spec of specs) this.#waiting.set(spec.name, { spec, reason: '' });
+    await this.#startWaiting();
+    if (this.#waiting.size > 0) {
+      repeat(() => void this.#startWaiting(), TEMPLATE_RETRY_MS, this.#ended.signal);
+    }
+  }
+
+  async #startWaiting(): Promise<void> {
+    for (const [name, waiting] of this.#waiting) {
+      try {
+        const runner = new RendererRunner(await prepareRenderer(waiting.spec), this.#context);
+        // A reload or the agent's end may have come in between.
+        if (this.#waiting.get(name) !== waiting || this.#ended.signal.aborted) continue;
+        this.#waiting.delete(name);
+        this.#runners = [...this.#runners, runner];
+        await runner.start();
+      } catch (error) {
+        const reason = messageOf(error);
+        if (reason === waiting.reason) continue;
+        waiting.reason = reason;
+        this.#context.log('ERR', `${reason}; its file is not written until the template is right`);
+      }
+    }
+  }
+
+  /** The members may have changed. */
+  wake(): void {
+    for (const runner of this.#runners) runner.wake();
+  }
+
+  /** Swaps the set: those that stay render anew, removed ones end and leave their files as they are. */
+  async replace(prepared: readonly PreparedRenderer[]): Promise<void> {
+    this.#waiting.clear();
+    const known = new Map(this.#runners.map((runner) => [runner.spec.name, runner]));
+    const fresh: RendererRunner[] = [];
+    this.#runners = prepared.map((one) => {
+      const runner = known.get(one.spec.name);
+      // Another target is another file: nothing that was learnt about the old one is true of it.
+      if (runner !== undefined && runner.spec.target === one.spec.target) {
+        known.delete(one.spec.name);
+        runner.replace(one);
+        return runner;
+      }
+      const made = new RendererRunner(one, this.#context);
+      fresh.push(made);
+      return made;
+    });
+    await Promise.all([...known.values()].map((runner) => runner.stop(STOP_WAIT_MS)));
+    for (const runner of fresh) await runner.start();
+  }
+
+  /** A line for each, by name, for statistics. */
+  summaries(): ReadonlyMap<string, string> {
+    return new Map(this.reports().map((report) => [report.name, summaryOf(report)]));
+  }
+
+  reports(): readonly RendererRecord[] {
+    return this.#runners.map((runner) => runner.report());
+  }
+
+  /**
+   * The renderer called `name`.
+   *
+   * @throws CodedError `ERR_RENDERER_UNKNOWN`
+   */
+  find(name: string): RendererRunner {
+    const found = this.#runners.find((runner) => runner.spec.name === name);
+    if (found !== undefined) return found;
+    const waiting = this.#waiting.get(name);
+    if (waiting !== undefined) throw new CodedError('ERR_TEMPLATE', waiting.reason);
+    const known = this.#runners.map((runner) => runner.spec.name).join(', ');
+    const hint = known === '' ? 'this agent has none' : `this agent has ${known}`;
+    throw new CodedError('ERR_RENDERER_UNKNOWN', `No renderer '${name}'; ${hint}`);
+  }
+
+  has(name: string): boolean {
+    return this.#runners.some((runner) => runner.spec.name === name);
+  }
+
+  /** What a render would do. */
+  async preview(name: string): Promise<PreviewRecord> {
+    const runner = this.find(name);
+    const found = await runner.preview();
+    return { ...found, holds: runner.report().holds };
+  }
+
+  /** Renders now, unless a guard holds it. */
+  async run(name: string): Promise<RenderRunRecord> {
+    const runner = this.find(name);
+    const attempt = await runner.renderNow();
+    const { holds } = runner.report();
+    return attempt === undefined ? { holds } : { attempt, holds };
+  }
+
+  /** Lets a held renderer go ahead once: false when nothing holds it, undefined when there is none of this name. */
+  approve(name: string): boolean | undefined {
+    return this.#runners.find((runner) => runner.spec.name === name)?.approve();
+  }
+
+  /** What each of them counted, summed. */
+  counters(): ReadonlyMap<string, number> {
+    const sums = new Map<string, number>();
+    for (const runner of this.#runners) {
+      for (const [name, count] of runner.counters) {
+        sums.set(`render:${name}`, (sums.get(`render:${name}`) ?? 0) + count);
+      }
+    }
+    return sums;
+  }
+
+  /** Ends them all; a command that runs may finish first, for a moment only unless the end is graceful. */
+  async stop(graceful: boolean): Promise<void> {
+    this.#ended.abort();
+    const graceMs = graceful ? STOP_WAIT_MS : ABORT_WAIT_MS;
+    await Promise.all(this.#runners.map((runner) => runner.stop(graceMs)));
+  }
+}
+
+/** The environment of commands. */
+export function commandEnvironment(env: Environment): Readonly<Record<string, string>> {
+  const out: Record<string, string> = { PATH: DEFAULT_PATH };
+  for (const name of INHERITED_VARIABLES) {
+    const value = env[name];
+    if (value !== undefined) out[name] = value;
+  }
+  return out;
+}
+
+function renderContext(context: AgentContext, history: RunHistory): RenderContext {
+  const { world, log, metrics, cluster, settings, history: recorder } = context;
+  return {
+    self: () => cluster.localMember(),
+    facts: () => steadyFacts(context),
+    isStaying: () => cluster.state === 'alive',
+    log: (level, text) => log.write(level, 'agent', oneLine(text)),
+    date: world.now,
+    spare: (name) => {
+      const directory = settings().config.values.state_dir;
+      return directory === '' ? undefined : join(directory, 'render', name);
+    },
+    specs: () => settings().renderers,
+    ownWrites: new OwnWrites(),
+    env: commandEnvironment(world.env),
+    recorder: attemptRecorder(history),
+    metrics,
+    onHold: (kind, name, text) => recorder.held(kind, name, text),
+    memory: new GuardStateFile(context, 'renderer'),
+  };
+}
+
+/** Keeps the attempts of renderers in the record of handler runs, so that there is one place to look. */
+export function attemptRecorder(history: RunHistory): AttemptRecorder {
+  return {
+    begin({ name, reason, attempt, at, about }) {
+      const start = { handler: name, kind: 'renderer', cause: reason, attempt, at, about } as const;
+      const { id, saved } = history.begin(start);
+      return {
+        saved,
+        end({ ok, interrupted, text, step, stdout, stderr }) {
+          const output = bytesOfText(stdout);
+          const errors = bytesOfText(stderr);
+          history.end(name, id, { ok, interrupted, exit: text, step, output, errors }, 'renderer');
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,161 @@
+import { CodedError } from '../../base/errors.ts';
+import type { Millis, OperationId } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
+import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
+import { ADDRESS_REUSED } from '../../swim/exchange/dialer.ts';
+import type { SerfContext } from '../context.ts';
+import type { MemberStatuses } from '../members/statuses.ts';
+import type { NameConflict } from '../queries/conflict.ts';
+import type { ReconnectTargets } from './reconnect-targets.ts';
+
+/** Joins that may wait for the one under way: one of every client the RPC port serves, for Serf lets any number wait. */
+export const MAX_WAITING_JOINS = 512;
+
+interface Join {
+  readonly operation: OperationId;
+  readonly targets: readonly JoinTarget[];
+  /** Whether events from before the join are unwanted. */
+  readonly ignoreOld: boolean;
+  /** Asked for by a user who may not do everything: operators' joins do not wait for it. */
+  readonly isGuest?: boolean | undefined;
+}
+
+/** Joins that run one after another. */
+interface Lane {
+  readonly waiting: Join[];
+  current: Join | undefined;
+}
+
+interface JoinResult {
+  contacted: number;
+  readonly failures: JoinFailure[];
+}
+
+/** Joins that the host asks for. */
+export class Joins {
+  readonly #context: SerfContext;
+  readonly #statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>;
+  readonly #conflict: Pick<NameConflict, 'rival' | 'forgetRival'>;
+  readonly #wanted: Pick<ReconnectTargets, 'nameAt'>;
+  readonly #running = new Set<Join>();
+  readonly #operators: Lane = { waiting: [], current: undefined };
+  readonly #unprivileged: Lane = { waiting: [], current: undefined };
+
+  constructor(
+    context: SerfContext,
+    statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>,
+    conflict: Pick<NameConflict, 'rival' | 'forgetRival'>,
+    wanted: Pick<ReconnectTargets, 'nameAt'>,
+  ) {
+    this.#context = context;
+    this.#statuses = statuses;
+    this.#conflict = conflict;
+    this.#wanted = wanted;
+  }
+
+  /**
+   * Whether events from before an exchange of states are unwanted now; undefined while no join of ours runs. The operator's
+   * join decides if there is one.
+   */
+  get ignoresOld(): boolean | undefined {
+    if (this.#running.size === 0) return undefined;
+    return this.#operators.current?.ignoreOld ?? [...this.#running].some(({ ignoreOld }) => ignoreOld);
+  }
+
+  get load(): QueueUsage {
+    const size = this.#operators.waiting.length + this.#unprivileged.waiting.length;
+    return { what: 'waiting joins', size, limit: 2 * MAX_WAITING_JOINS };
+  }
+
+  /** An operator's join. One runs at a time, because ignoring old events concerns the whole node (serf.md 8.1). */
+  start(now: Millis, join: Join): void {
+    const lane = join.isGuest === true ? this.#unprivileged : this.#operators;
+    if (lane.waiting.length >= MAX_WAITING_JOINS) {
+      const text = `${MAX_WAITING_JOINS} joins are waiting already; try again later`;
+      throw new CodedError('ERR_JOIN_BUSY', text);
+    }
+    lane.waiting.push(join);
+    this.#startNext(now, lane);
+  }
+
+  /**
+   * Contacts places where members should be, to be called again and again while they are missing. No join intent
+   * follows, no operator's join waits for it, and all places are contacted at once, so that dead ones keep none waiting.
+   */
+  reach(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void {
+    const { effects, isStaying, swim } = this.#context;
+    if (!isStaying) {
+      effects.settle(operation, { type: 'aborted' });
+      return;
+    }
+    // Older events are not for a node that has never met anybody.
+    const ignoreOld = this.#statuses.members.size <= 1 || swim.members.heardAt === undefined;
+    const groups = targets.map((target) => [this.#withExpectedName(now, target)]);
+    this.#run(now, { operation, targets, ignoreOld }, groups, (_at, result) => {
+      for (const { code, text } of result.failures)
+        if (code === ADDRESS_REUSED)
+          this.#context.log('WARN', 'Not joining a reused address', `Not joining: ${text}`);
+      effects.settle(operation, { type: 'joined', ...result });
+    });
+  }
+
+  /** A configured address at which a member has failed may have passed to its replacement, or to another cluster. */
+  #withExpectedName(now: Millis, target: JoinTarget): JoinTarget {
+    const name = this.#wanted.nameAt(now, target.address);
+    return name === undefined ? target : { ...target, name, allowsReplacement: true };
+  }
+
+  /** Gives up on every join: the node stops. */
+  abort(): void {
+    const joins = [
+      ...this.#running,
+      ...this.#operators.waiting.splice(0),
+      ...this.#unprivileged.waiting.splice(0),
+    ];
+    this.#running.clear();
+    for (const { operation } of joins) this.#context.effects.settle(operation, { type: 'aborted' });
+  }
+
+  #startNext(now: Millis, lane: Lane): void {
+    if (lane.current !== undefined) return;
+    const join = lane.waiting.shift();
+    if (join === undefined) return;
+    lane.current = join;
+    this.#conflict.forgetRival();
+    this.#run(now, join, [join.targets], (at, result) => {
+      lane.current = undefined;
+      if (result.contacted > 0) this.#statuses.announceJoin(at);
+      const { rival } = this.#conflict;
+      const outcome = { type: 'joined', ...result, ...(rival === undefined ? {} : { rival }) } as const;
+      this.#context.effects.settle(join.operation, outcome);
+      this.#startNext(at, lane);
+    });
+  }
+
+  /** Contacts the targets of each group one after another; the groups do not wait for each other. */
+  #run(
+    now: Millis,
+    join: Join,
+    groups: readonly (readonly JoinTarget[])[],
+    ended: (now: Millis, result: JoinResult) => void,
+  ): void {
+    const { swim, operations } = this.#context;
+    const result: JoinResult = { contacted: 0, failures: [] };
+    let pending = groups.length;
+    const end = (at: Millis): void => {
+      if (pending === 0 && this.#running.delete(join)) ended(at, result);
+    };
+    this.#running.add(join);
+    for (const targets of groups) {
+      const operation = operations.begin((at, outcome) => {
+        if (outcome.type !== 'joined') return;
+        result.contacted += outcome.contacted;
+        result.failures.push(...outcome.failures);
+        pending -= 1;
+        end(at);
+      });
+      swim.join(now, operation, targets);
+    }
+    end(now);
+  }
+}

@@ -1,0 +1,134 @@
+import { hostPort, ipText } from '../../base/address.ts';
+import type { Address, Millis } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
+import type { Random } from '../../base/random.ts';
+import type { ClusterEvent } from '../../events/event.ts';
+import type { PreviousNode } from '../config.ts';
+
+/**
+ * Why a member is wanted:
+ * - `failed`: it failed and is still listed.
+ * - `lost`: it failed and was then reaped, or an earlier run knew it and this one has not met it. Serf forgets such
+ *   members, so two halves of a cluster that were apart for longer than the reap time would stay apart.
+ * - `claimed`: somebody at another address uses its name. It may have moved there.
+ */
+export type ReconnectReason = 'failed' | 'lost' | 'claimed';
+
+export interface ReconnectTarget extends PreviousNode {
+  readonly why: ReconnectReason;
+  readonly since: Millis;
+  /** When it is tried next. */
+  tryAt: Millis;
+}
+
+/** How often failed and lost members are tried: four times a minute, so that three tries may get lost on the way. */
+export const RECONNECT_PING_INTERVAL_MS = 15_000;
+const SECOND_MS = 1_000;
+const MINUTE_MS = 60 * SECOND_MS;
+
+interface RetrySchedule {
+  /** How many are remembered; the one wanted for longest gives way. */
+  readonly limit: number;
+  /** For how long. */
+  readonly keepMs: Millis;
+  readonly everyMs: Millis;
+  /** How many nodes of the cluster try the same member in that time, on average. */
+  readonly seekers: number;
+}
+
+export const RETRY_SCHEDULES = {
+  failed: { limit: 128, keepMs: Number.POSITIVE_INFINITY, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
+  // After a week somebody else may have the address.
+  lost: { limit: 128, keepMs: 7 * 24 * 60 * MINUTE_MS, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
+  // A claim that still holds is repeated with every push/pull. The first node that takes it tells the others.
+  claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, seekers: 4 },
+} as const satisfies Record<ReconnectReason, RetrySchedule>;
+
+/** The members that should be here and are not: why, where, since when, and when to try again. */
+export class ReconnectTargets {
+  readonly #random: Random;
+  /** By name; the one wanted for longest first. */
+  readonly #lists: Readonly<Record<ReconnectReason, Map<string, ReconnectTarget>>> = {
+    failed: new Map(),
+    lost: new Map(),
+    claimed: new Map(),
+  };
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  get loads(): QueueUsage[] {
+    const { lost, claimed } = this.#lists;
+    return [
+      { what: 'lost members', size: lost.size, limit: RETRY_SCHEDULES.lost.limit },
+      { what: 'claimed names', size: claimed.size, limit: RETRY_SCHEDULES.claimed.limit },
+    ];
+  }
+
+  get isEmpty(): boolean {
+    return Object.values(this.#lists).every(({ size }) => size === 0);
+  }
+
+  /** The first try comes at any moment of the interval, so that those lost together are not tried together. */
+  add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode): void {
+    const list = this.#lists[why];
+    const { limit, everyMs } = RETRY_SCHEDULES[why];
+    const tryAt = list.get(name)?.tryAt ?? now + everyMs * this.#random.float();
+    list.delete(name);
+    list.set(name, { name, address, why, since: now, tryAt });
+    const [first] = list.keys();
+    if (list.size > limit && first !== undefined) list.delete(first);
+  }
+
+  /** Everybody wanted for one reason. */
+  all(now: Millis, why: ReconnectReason): ReconnectTarget[] {
+    const list = this.#lists[why];
+    for (const [name, { since }] of list) if (now - since > RETRY_SCHEDULES[why].keepMs) list.delete(name);
+    return [...list.values()];
+  }
+
+  /** Those whose turn it is; each has its next turn one interval later. */
+  due(now: Millis): ReconnectTarget[] {
+    const members = [...this.all(now, 'claimed'), ...this.all(now, 'lost'), ...this.all(now, 'failed')];
+    const due = members.filter(({ tryAt }) => tryAt <= now);
+    for (const member of due) member.tryAt = now + RETRY_SCHEDULES[member.why].everyMs;
+    return due;
+  }
+
+  /** The name of the failed or lost member that was last seen at an address. */
+  nameAt(now: Millis, place: Address): string | undefined {
+    const members = [...this.all(now, 'lost'), ...this.all(now, 'failed')];
+    return members.findLast(({ address }) => hostPort(address) === hostPort(place))?.name;
+  }
+
+  has({ why, name }: ReconnectTarget): boolean {
+    return this.#lists[why].has(name);
+  }
+
+  /** Takes a member off the list of one reason; true when it was there. */
+  drop(why: ReconnectReason, name: string): boolean {
+    return this.#lists[why].delete(name);
+  }
+
+  /** Follows what happens to members. Who has left or was removed by force is wanted no more. */
+  see(now: Millis, event: ClusterEvent): void {
+    if (!('members' in event)) return;
+    for (const { name, addr, port, status } of event.members) {
+      this.drop('failed', name);
+      this.drop('lost', name);
+      const member = { name, address: { ip: ipText(addr) ?? '', port } };
+      if (event.type === 'member-failed') this.add(now, 'failed', member);
+      else if (event.type === 'member-reap' && status === 'failed') this.add(now, 'lost', member);
+      else this.drop('claimed', name);
+      if (event.type === 'member-join') this.#dropAddress(member.address);
+    }
+  }
+
+  /** Whoever is at an address now answers for it; the member that was there is not to be found there. */
+  #dropAddress(place: Address): void {
+    const text = hostPort(place);
+    for (const { name, address } of this.#lists.lost.values())
+      if (hostPort(address) === text) this.drop('lost', name);
+  }
+}

@@ -1,0 +1,190 @@
+import { hostPort, ipText } from '../../base/address.ts';
+import type { Millis } from '../../base/machine.ts';
+import { type Random, shuffle } from '../../base/random.ts';
+import type { PreviousNode } from '../config.ts';
+import type { SerfContext, SwimSettled } from '../context.ts';
+import type { RememberedFailures } from '../members/remembered.ts';
+import type { SerfMemberView } from '../members/table.ts';
+import {
+  RECONNECT_PING_INTERVAL_MS,
+  RETRY_SCHEDULES,
+  type ReconnectTarget,
+  type ReconnectTargets,
+} from './reconnect-targets.ts';
+
+/** How often those whose turn it is are picked. */
+export const PING_TICK_MS = 1_000;
+/** Joins with members that answered a ping under way at one time; whoever answers meanwhile is pinged again. */
+const MAX_CONCURRENT_JOINS = 4;
+
+/** What the log says of a member that answered. */
+const ANSWERED = {
+  failed: 'Lost member answers, joining',
+  lost: 'Lost member answers, joining',
+  claimed: 'Failed member answers at another address, joining',
+} as const;
+
+/**
+ * Finds members again. Each wanted member is pinged at its own pace, which costs one small datagram, and whoever answers
+ * is joined. Beside that run Serf's own reconnects (serf.md 8.5), which need no datagrams, and at the start the search
+ * for the members of an earlier run (serf.md 8.6). No join intent follows from any of these.
+ */
+export class Reconnector {
+  readonly #context: SerfContext;
+  readonly #members: SerfMemberView;
+  readonly #targets: ReconnectTargets;
+  readonly #remembered: Pick<RememberedFailures, 'isDormant'>;
+  #joins = 0;
+
+  constructor(
+    context: SerfContext,
+    members: SerfMemberView,
+    targets: ReconnectTargets,
+    remembered: Pick<RememberedFailures, 'isDormant'>,
+  ) {
+    this.#remembered = remembered;
+    this.#context = context;
+    this.#members = members;
+    this.#targets = targets;
+  }
+
+  start(now: Millis): void {
+    const { config, random } = this.#context;
+    this.#schedulePings(now);
+    this.#context.every(now, 'reconnect', config.reconnectIntervalMs, (due) => this.#reconnect(due));
+    const { alive, failed } = config.previousNodes;
+    if (alive.length + failed.length === 0) return;
+    const shuffled = [...alive];
+    shuffle(shuffled, random);
+    const previous = this.#others([...shuffled, ...failed.slice(0, RETRY_SCHEDULES.lost.limit)]);
+    for (const node of previous)
+      if (this.#members.get(node.name) === undefined) this.#targets.add(now, 'lost', node);
+    this.#rejoin(now, previous);
+  }
+
+  #schedulePings(now: Millis): void {
+    const pause = this.#targets.isEmpty ? RECONNECT_PING_INTERVAL_MS : PING_TICK_MS;
+    this.#context.deadlines.set('seek', now + pause, (due) => this.#pingDue(due));
+  }
+
+  /** Pings those whose turn it is. */
+  #pingDue(now: Millis): void {
+    const { swim, random, counters, isStaying } = this.#context;
+    if (!isStaying) return;
+    const present = this.#present;
+    for (const member of this.#targets.due(now)) {
+      if (member.why === 'claimed' && !this.#isFree(now, member.name)) continue;
+      if (random.float() * present >= RETRY_SCHEDULES[member.why].seekers) continue;
+      counters.add('seek:pings');
+      swim.contact(now, member.address, member.name, (at) => this.#answered(at, member));
+    }
+    this.#schedulePings(now);
+  }
+
+  #answered(now: Millis, member: ReconnectTarget): void {
+    const { counters, isStaying } = this.#context;
+    counters.add('seek:answers');
+    if (!isStaying || !this.#targets.has(member) || this.#joins >= MAX_CONCURRENT_JOINS) return;
+    if (member.why === 'claimed') this.#targets.drop('claimed', member.name);
+    const message = ANSWERED[member.why];
+    this.#log(member, message, `${message}: ${member.name} ${hostPort(member.address)}`);
+    this.#joins += 1;
+    this.#join(now, member, () => {
+      this.#joins -= 1;
+    });
+  }
+
+  /** Whether SWIM would now let a failed member's name move to another address (memberlist.md 3.2 row 7b). */
+  #isFree(now: Millis, name: string): boolean {
+    if (this.#members.get(name)?.status !== 'failed') return false;
+    const { swim, config } = this.#context;
+    const known = swim.members.get(name);
+    if (known === undefined || known.status === 'left') return true;
+    const reclaimMs = config.swim.deadNodeReclaimTimeMs;
+    return known.status === 'dead' && reclaimMs > 0 && now - known.since > reclaimMs;
+  }
+
+  /** Serf's own rule: one failed member in each interval, over TCP. Lost members have their turn in the same way. */
+  #reconnect(now: Millis): void {
+    if (!this.#context.isStaying) return;
+    const failed = [...this.#members.failed]
+      .filter(({ name }) => !this.#remembered.isDormant(name))
+      .map(({ name, facts }) => ({ name, address: facts.address }));
+    this.#reconnectOne(now, failed, 'attempting reconnect');
+    this.#reconnectOne(now, this.#targets.all(now, 'lost'), 'attempting reconnect after reap');
+  }
+
+  #reconnectOne(now: Millis, gone: readonly PreviousNode[], message: string): void {
+    const chosen = chooseReconnect(gone, this.#present, this.#context.random);
+    if (chosen === undefined) return;
+    if (chosen === 'throttled') {
+      this.#context.log('DEBUG', 'forgoing reconnect for random throttling');
+      return;
+    }
+    this.#log(chosen, message, `${message} to ${chosen.name} ${hostPort(chosen.address)}`);
+    this.#join(now, chosen, () => {});
+  }
+
+  /** Tries members of an earlier run, one after another until one answers. */
+  #rejoin(now: Millis, left: PreviousNode[]): void {
+    if (!this.#context.isStaying) return;
+    const node = left.shift();
+    if (node === undefined) {
+      this.#context.log('WARN', 'Failed to re-join any previously known node');
+      return;
+    }
+    const who = `${node.name}: ${hostPort(node.address)}`;
+    const [trying, found] = [
+      'Attempting re-join to previously known node',
+      'Re-joined to previously known node',
+    ];
+    this.#log(node, trying, `${trying}: ${who}`);
+    this.#join(now, node, (at, outcome) => {
+      if (outcome.type !== 'joined') return;
+      if (outcome.contacted === 0) this.#rejoin(at, left);
+      else this.#log(node, found, `${found}: ${who}`);
+    });
+  }
+
+  /** A SWIM join that verifies the member's name, because its address may belong to another cluster by now. */
+  #join(now: Millis, { name, address }: PreviousNode, ended: SwimSettled): void {
+    const { swim, operations } = this.#context;
+    swim.join(now, operations.begin(ended), [{ address, name, label: `${name}/${hostPort(address)}` }]);
+  }
+
+  /** Members that are there: neither failed nor left. */
+  get #present(): number {
+    const { size, failed, left } = this.#members;
+    return Math.max(1, size - failed.size - left.size);
+  }
+
+  /** Each address once, without our own: we may have had another name, and would answer ourselves. */
+  #others(nodes: readonly PreviousNode[]): PreviousNode[] {
+    const { name: self, addr, port } = this.#context.config.swim;
+    const places = new Set([hostPort({ ip: ipText(addr) ?? '', port })]);
+    return nodes.filter(({ name, address }) => {
+      const place = hostPort(address);
+      if (name === self || places.has(place)) return false;
+      places.add(place);
+      return true;
+    });
+  }
+
+  #log({ name }: PreviousNode, message: string, text: string): void {
+    this.#context.log('INFO', message, text, { member: name });
+  }
+}
+
+/**
+ * Picks the member to try again (serf.md 8.5). The chance of trying grows with their share, so that a big cluster as a
+ * whole tries each about once an interval. `throttled` says that chance decided against it.
+ */
+export function chooseReconnect<T>(
+  gone: readonly T[],
+  present: number,
+  random: Random,
+): T | 'throttled' | undefined {
+  if (gone.length === 0) return undefined;
+  if (random.float() > gone.length / present) return 'throttled';
+  return gone[random.below(gone.length)];
+}

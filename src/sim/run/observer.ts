@@ -1,0 +1,110 @@
+import type { Millis } from '../../base/machine.ts';
+import type { ClusterEvent } from '../../events/event.ts';
+import type { SimCluster } from '../cluster/cluster.ts';
+import type { NodeEnd, SimNode, Watcher } from '../cluster/node.ts';
+import { FalsePositives } from './false-positives.ts';
+import { MembershipViews } from './membership-views.ts';
+import { EventDeliveries, MemberPropagation } from './propagation.ts';
+
+/** How many members the running nodes believed alive at one instant. */
+export interface KnownPoint {
+  readonly at: Millis;
+  /** Nodes that ran. */
+  readonly running: number;
+  readonly least: number;
+  readonly mean: number;
+  readonly most: number;
+}
+
+/** Watches a cluster and keeps what a report needs, without asking any node. */
+export class Observer implements Watcher {
+  readonly propagation = new MemberPropagation();
+  readonly events = new EventDeliveries();
+  readonly falsePositives: FalsePositives;
+  readonly views: MembershipViews;
+  readonly known: KnownPoint[] = [];
+  /** When everybody last came to agree. */
+  agreedAt: Millis | undefined;
+  /** Called at that instant, from inside a machine. */
+  onAgreed: ((now: Millis) => void) | undefined;
+  readonly #cluster: SimCluster;
+  readonly #indexes = new Map<string, number>();
+  readonly #nodes: SimNode[] = [];
+
+  /** `graceMs`: see `FalsePositives`. */
+  constructor(cluster: SimCluster, capacity: number, graceMs: Millis) {
+    this.#cluster = cluster;
+    this.falsePositives = new FalsePositives(graceMs);
+    this.views = new MembershipViews(capacity, {
+      agreed: () => {
+        this.agreedAt = this.#now;
+        this.onAgreed?.(this.#now);
+      },
+      spread: (member) =>
+        this.propagation.spread(member, this.views.aliveCount(member), this.views.runningCount, this.#now),
+    });
+    cluster.watch(this);
+  }
+
+  /** The place of a node in `views`. */
+  indexOf(node: SimNode): number {
+    const known = this.#indexes.get(node.name);
+    if (known !== undefined) return known;
+    const index = this.#nodes.length;
+    this.#indexes.set(node.name, index);
+    this.#nodes.push(node);
+    return index;
+  }
+
+  started(node: SimNode): void {
+    const index = this.indexOf(node);
+    this.propagation.end(index);
+    this.views.start(index);
+    if (node.lives > 1) this.falsePositives.restarted(node.name, this.#now);
+  }
+
+  published(node: SimNode, event: ClusterEvent): void {
+    const index = this.indexOf(node);
+    if (event.type === 'user') this.events.published(index, node.lives, event, this.#now);
+    if (!('members' in event) || event.type === 'member-update') return;
+    const alive = event.type === 'member-join';
+    for (const { name } of event.members) {
+      const member = this.#indexes.get(name);
+      if (member === undefined) continue;
+      if (event.type === 'member-failed') {
+        this.falsePositives.announced(node, this.#nodes[member] as SimNode, this.#now);
+      }
+      if (member !== index && this.views.seesAlive(index, member) !== alive) {
+        this.propagation.learned(member, alive, this.#now);
+      }
+      this.views.set(index, member, alive);
+    }
+  }
+
+  ended(node: SimNode, _how: NodeEnd): void {
+    // One that ended while it was stopped is no longer in anybody's way.
+    this.falsePositives.resumed(node.name, this.#now);
+    this.views.stop(this.indexOf(node));
+  }
+
+  /** Keeps how many members the nodes know now. */
+  sample(): void {
+    let sum = 0;
+    let min = Number.POSITIVE_INFINITY;
+    let most = 0;
+    for (let index = 0; index < this.#nodes.length; index += 1) {
+      if (!this.views.isRunning(index)) continue;
+      const known = this.views.known(index);
+      sum += known;
+      min = Math.min(min, known);
+      most = Math.max(most, known);
+    }
+    const running = this.views.runningCount;
+    if (running === 0) return;
+    this.known.push({ at: this.#now, running, least: min, mean: sum / running, most });
+  }
+
+  get #now(): Millis {
+    return this.#cluster.world.now;
+  }
+}

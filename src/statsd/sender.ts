@@ -1,0 +1,212 @@
+import { createSocket } from 'node:dgram';
+import { connect, isIPv6 } from 'node:net';
+import { messageOf } from '../base/errors.ts';
+import type { Lookup } from '../config/address.ts';
+import type { MetricsTarget } from '../config/settings.ts';
+import { startTimer, type Timer } from '../system/timers.ts';
+import type { MetricsSink } from './hub.ts';
+
+/** What may wait for a connection or a slow reader; more is lost, and counted. */
+const BACKLOG_BYTES = 256 * 1024;
+/** How long a line waits for others to be sent with it. */
+const FLUSH_MS = 100;
+const INITIAL_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 60_000;
+/** How long the last lines may take at the end. */
+const CLOSE_MS = 1_000;
+/** A packet of statsd fits every network, as Serf's. */
+const PACKET_BYTES = 1_400;
+
+export interface SenderOptions {
+  readonly target: MetricsTarget;
+  readonly lookup: Lookup;
+  /** Told of trouble when it begins, and when it is over. */
+  readonly onError: (text: string) => void;
+  /** Pause before a lost connection is tried again, doubled each time up to a minute. */
+  readonly firstPauseMs?: number;
+}
+
+/** A socket to a server of metrics. */
+interface Connection {
+  readonly isOpen: boolean;
+  /** Bytes that it has taken and not sent yet. */
+  readonly waiting: number;
+  /** Takes whole lines. */
+  send(lines: string): void;
+  close(): Promise<void>;
+}
+
+/** What becomes of a connection. */
+interface ConnectionEvents {
+  /** Something can be sent, or was. */
+  works(): void;
+  /** Lines are lost. */
+  lost(lines: string, why: string): void;
+  /** It is over, and another one is needed. */
+  broken(why: string): void;
+}
+
+/** How each kind of server is reached. */
+const CONNECT = { statsd: datagramsTo, statsite: connectionTo } as const;
+
+/** Sends lines to statsd or statsite. What cannot be sent is lost and counted. */
+export class MetricsSender implements MetricsSink {
+  readonly #kind: keyof typeof CONNECT;
+  readonly #options: SenderOptions;
+  #connection: Connection | undefined;
+  #buffer = '';
+  #timer: Timer | undefined;
+  #retry: Timer | undefined;
+  #backoffMs: number;
+  #dropped = 0;
+  #isFailing = false;
+  #isClosed = false;
+
+  constructor(kind: keyof typeof CONNECT, options: SenderOptions) {
+    this.#kind = kind;
+    this.#options = options;
+    this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    void this.#open();
+  }
+
+  get dropped(): number {
+    return this.#dropped;
+  }
+
+  line(text: string): void {
+    if (this.#isClosed) return;
+    if (this.#buffer.length + (this.#connection?.waiting ?? 0) + text.length > BACKLOG_BYTES) {
+      this.#dropped += 1;
+      return;
+    }
+    this.#buffer += text;
+    this.#timer ??= startTimer(() => this.#flush(), FLUSH_MS).unref();
+  }
+
+  async close(): Promise<void> {
+    this.#flush();
+    this.#isClosed = true;
+    clearTimeout(this.#retry);
+    this.#dropped += countLines(this.#buffer);
+    await this.#connection?.close();
+  }
+
+  /** Without a connection lines wait for it. */
+  #flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#connection?.isOpen !== true || this.#buffer === '') return;
+    this.#connection.send(this.#buffer);
+    this.#buffer = '';
+  }
+
+  async #open(): Promise<void> {
+    const { target, lookup } = this.#options;
+    try {
+      const host = await lookup(target.host);
+      if (this.#isClosed) return;
+      this.#connection = CONNECT[this.#kind](host, target.port, {
+        works: () => this.#works(),
+        lost: (lines, why) => {
+          this.#dropped += countLines(lines);
+          this.#reportError(why);
+        },
+        broken: (why) => this.#broken(why),
+      });
+    } catch (error) {
+      this.#reportError(messageOf(error));
+      this.#broken(messageOf(error));
+    }
+  }
+
+  #works(): void {
+    this.#backoffMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    if (this.#isFailing) this.#options.onError(`metrics: ${this.#kind} can be sent to again`);
+    this.#isFailing = false;
+    if (this.#timer === undefined) this.#flush();
+  }
+
+  #broken(why: string): void {
+    this.#connection = undefined;
+    if (this.#isClosed) return;
+    this.#reportError(why);
+    this.#retry = startTimer(() => void this.#open(), this.#backoffMs).unref();
+    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
+  }
+
+  #reportError(why: string): void {
+    if (this.#isFailing) return;
+    this.#isFailing = true;
+    const { host, port } = this.#options.target;
+    this.#options.onError(
+      `metrics: cannot send to ${this.#kind} at ${host}:${port}: ${why}; metrics are lost until it can`,
+    );
+  }
+}
+
+function countLines(text: string): number {
+  return text.split('\n').length - 1;
+}
+
+/** UDP, several lines a packet. */
+function datagramsTo(host: string, port: number, events: ConnectionEvents): Connection {
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').unref();
+  socket.on('error', (error) => events.lost('', error.message));
+  let waiting = 0;
+  const sendPacket = (packet: string): void => {
+    waiting += packet.length;
+    socket.send(packet, port, host, (error) => {
+      waiting -= packet.length;
+      if (error === null) events.works();
+      else events.lost(packet, error.message);
+    });
+  };
+  return {
+    isOpen: true,
+    get waiting() {
+      return waiting;
+    },
+    send(lines) {
+      let packet = '';
+      for (const line of lines.match(/.*\n/g) ?? []) {
+        if (packet !== '' && packet.length + line.length > PACKET_BYTES) {
+          sendPacket(packet);
+          packet = '';
+        }
+        packet += line;
+      }
+      sendPacket(packet);
+    },
+    close: () => new Promise((resolve) => socket.close(() => resolve())),
+  };
+}
+
+/** One TCP connection. */
+function connectionTo(host: string, port: number, events: ConnectionEvents): Connection {
+  const socket = connect({ host, port }).unref();
+  // Nothing is ever said to us; what is must not fill our memory.
+  socket.resume();
+  let why = 'the connection was closed';
+  socket.on('error', (error) => {
+    why = error.message;
+  });
+  socket.once('connect', events.works);
+  const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()));
+  void closed.then(() => events.broken(why));
+  return {
+    get isOpen() {
+      return socket.readyState === 'open';
+    },
+    get waiting() {
+      return socket.writableLength;
+    },
+    send: (lines) => void socket.write(lines),
+    async close() {
+      if (socket.connecting) socket.destroy();
+      else socket.end();
+      const late = startTimer(() => socket.destroy(), CLOSE_MS);
+      await closed;
+      clearTimeout(late);
+    },
+  };
+}

@@ -1,0 +1,71 @@
+import { PerformanceObserver } from 'node:perf_hooks';
+import type { Metrics } from '../base/metrics.ts';
+import type { ConfigHost } from '../config/host.ts';
+import type { AgentSettings } from '../config/settings.ts';
+import { repeat } from '../system/timers.ts';
+import { MetricsHub } from './hub.ts';
+import { MetricsSender } from './sender.ts';
+
+/** How often the runtime's own figures are sent, as in Serf. */
+const RUNTIME_EVERY_MS = 1_000;
+const NANOS_PER_MILLI = 1e6;
+
+/**
+ * The metrics of an agent, or undefined where none are configured.
+ *
+ * @param onError called when they cannot be sent, and when they can again
+ * @param until ends the runtime's own figures
+ */
+export function startMetrics(
+  settings: Pick<AgentSettings, 'statsd' | 'statsite' | 'http'>,
+  { hostName, lookup }: Pick<ConfigHost, 'hostName' | 'lookup'>,
+  onError: (text: string) => void,
+  until: AbortSignal,
+): MetricsHub | undefined {
+  const sinks = (['statsite', 'statsd'] as const).flatMap((kind) => {
+    const target = settings[kind];
+    return target === undefined ? [] : [new MetricsSender(kind, { target, lookup, onError })];
+  });
+  if (sinks.length === 0 && settings.http === undefined) return undefined;
+  const hub = new MetricsHub(sinks, hostName(), () => performance.now());
+  if (sinks.length > 0) measureRuntime(hub, until);
+  return hub;
+}
+
+/**
+ * The figures of Go's runtime that Node.js has too, under the same names. There are none for single allocations:
+ * `malloc_count`, `free_count` and `heap_objects` are left out.
+ */
+function measureRuntime(metrics: Metrics, until: AbortSignal): void {
+  let pausedNanos = 0;
+  let runs = 0;
+  const observer = new PerformanceObserver((list) => {
+    for (const { duration } of list.getEntries()) {
+      runs += 1;
+      pausedNanos += duration * NANOS_PER_MILLI;
+      metrics.sample('runtime.gc_pause_ns', duration * NANOS_PER_MILLI);
+    }
+  });
+  observer.observe({ entryTypes: ['gc'] });
+  const measure = (): void => {
+    const memory = memoryNow();
+    if (memory === undefined) return;
+    const { heapUsed, rss } = memory;
+    metrics.gauge('runtime.num_goroutines', process.getActiveResourcesInfo().length);
+    metrics.gauge('runtime.alloc_bytes', heapUsed);
+    metrics.gauge('runtime.sys_bytes', rss);
+    metrics.gauge('runtime.total_gc_pause_ns', pausedNanos);
+    metrics.gauge('runtime.total_gc_runs', runs);
+  };
+  repeat(measure, RUNTIME_EVERY_MS, until);
+  until.addEventListener('abort', () => observer.disconnect(), { once: true });
+}
+
+/** The system does not tell without a free descriptor. */
+function memoryNow(): NodeJS.MemoryUsage | undefined {
+  try {
+    return process.memoryUsage();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,233 @@
+import { hostPort, ipBytes } from '../base/address.ts';
+import type { Tally } from '../base/counters.ts';
+import { WireError } from '../base/errors.ts';
+import type { Address, Millis } from '../base/machine.ts';
+import type { Metrics } from '../base/metrics.ts';
+import { openPacket } from '../wire/envelope.ts';
+import { isContainer, unpackMessage } from '../wire/unpack.ts';
+import { DatagramDedup } from './broadcasts/dedup.ts';
+import type { Broadcast } from './broadcasts/queue.ts';
+import type { SwimContext } from './context.ts';
+import { isAllowed } from './members/admission.ts';
+import { readAlive } from './members/claims.ts';
+import type { Membership } from './members/membership.ts';
+import {
+  decodeDead,
+  decodeIndirectPing,
+  decodeNack,
+  decodeSuspect,
+  MessageType,
+} from './messages/messages.ts';
+import { decodeAck } from './messages/ping-codec.ts';
+import type { FastFailureDetector } from './probe/fast-failure.ts';
+import type { Contacts, PingResponder } from './probe/pings.ts';
+import type { Prober } from './probe/prober.ts';
+import type { SuspectPings } from './probe/suspect-pings.ts';
+import type { Sender } from './sender.ts';
+
+/** Messages of one datagram that each of its two queues holds, as in memberlist. */
+export const HANDOFF_DEPTH = 1_024;
+
+/** The parts that messages are handed to. */
+export interface ReceiverParts {
+  readonly membership: Membership;
+  readonly pings: PingResponder;
+  readonly prober: Prober;
+  readonly contacts: Contacts;
+  readonly suspectPings: SuspectPings;
+  readonly fastFailure: FastFailureDetector;
+  readonly sender: Sender;
+}
+
+/** Opens datagrams and hands each message in them to the part it concerns (memberlist.md 1.10, 4.9). */
+export class Receiver {
+  readonly #context: SwimContext;
+  readonly #parts: ReceiverParts;
+  readonly #received: Tally;
+  readonly #bytesReceived: Tally;
+  readonly #metrics: Metrics | undefined;
+  /** Messages of the current datagram that are handled after the urgent ones (memberlist.md 4.9). */
+  readonly #alives: Uint8Array[] = [];
+  readonly #others: Uint8Array[] = [];
+  /** What the sender of the current datagram has to know of those it accuses, by their names: no more than it said itself. */
+  readonly #answers = new Map<string, Uint8Array>();
+  readonly #dedup = new DatagramDedup();
+  /** The user events of the datagram that is being read. */
+  readonly #events: Broadcast[] = [];
+
+  constructor(context: SwimContext, parts: ReceiverParts) {
+    const { counters } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#received = counters.tally('datagrams-received');
+    this.#bytesReceived = counters.tally('datagram-bytes-received');
+    this.#metrics = counters.metrics;
+  }
+
+  datagram(now: Millis, from: Address, bytes: Uint8Array): void {
+    this.#received.add();
+    this.#parts.membership.deadSenders.received(now, from);
+    this.#bytesReceived.add(bytes.length);
+    this.#metrics?.count('memberlist.udp.received', bytes.length);
+    let message: Uint8Array;
+    try {
+      message = openPacket(bytes, this.#context.envelope);
+    } catch (error) {
+      this.#drop(from, error);
+      return;
+    }
+    if (isContainer(message)) this.#container(now, from, message);
+    else this.#part(now, from, message);
+    this.#events.length = 0;
+    this.#answer(from);
+  }
+
+  #container(now: Millis, from: Address, message: Uint8Array): void {
+    const repeated = this.#dedup.find(message);
+    if (repeated !== undefined) {
+      this.#context.delegate.echoed(repeated);
+      this.#context.counters.add('datagrams-repeated');
+      return;
+    }
+    let parts = 0;
+    unpackMessage(message, {
+      message: (part) => {
+        parts += 1;
+        this.#sort(now, from, part);
+      },
+      dropped: (error) => {
+        parts += 1;
+        this.#drop(from, error);
+      },
+    });
+    this.#takeBackwards(now, from, this.#alives);
+    this.#takeBackwards(now, from, this.#others);
+    if (this.#events.length === parts) this.#dedup.keep(message, [...this.#events]);
+  }
+
+  #answer(to: Address): void {
+    if (this.#answers.size === 0) return;
+    this.#parts.sender.sendWhatFits(to, this.#answers.values());
+    this.#answers.clear();
+  }
+
+  /** Messages that somebody waits for are handled at once, the others after the whole datagram was read. */
+  #sort(now: Millis, from: Address, part: Uint8Array): void {
+    const type = part[0];
+    if (type === MessageType.alive) this.#put(this.#alives, part);
+    else if (type === MessageType.suspect || type === MessageType.dead || type === MessageType.user)
+      this.#put(this.#others, part);
+    else this.#part(now, from, part);
+  }
+
+  #put(parts: Uint8Array[], part: Uint8Array): void {
+    if (parts.length < HANDOFF_DEPTH) parts.push(part);
+    else this.#context.counters.add('drop:handoff-full');
+  }
+
+  /** Senders put the newest message first, and memberlist handles the last one first: so events arrive in order. */
+  #takeBackwards(now: Millis, from: Address, parts: Uint8Array[]): void {
+    for (let i = parts.length - 1; i >= 0; i -= 1) this.#part(now, from, parts[i] as Uint8Array);
+    parts.length = 0;
+  }
+
+  #part(now: Millis, from: Address, message: Uint8Array): void {
+    try {
+      this.#message(now, from, message);
+      this.#context.members.markReceived(now);
+    } catch (error) {
+      this.#drop(from, error);
+    }
+  }
+
+  #message(now: Millis, from: Address, message: Uint8Array): void {
+    const { pings, prober, contacts, suspectPings: questions, fastFailure } = this.#parts;
+    switch (message[0]) {
+      case MessageType.ping:
+        pings.ping(from, message);
+        return;
+      case MessageType.ack: {
+        const { seqNo, payload } = decodeAck(message);
+        const expected =
+          pings.relayedAck(seqNo) ||
+          prober.ack(now, seqNo, payload) ||
+          questions.ack(now, seqNo) ||
+          fastFailure.ack(seqNo) ||
+          contacts.ack(now, seqNo);
+        if (!expected) this.#context.counters.add('ack-unmatched');
+        return;
+      }
+      default:
+        this.#rareMessage(now, from, message[0], message.subarray(1));
+    }
+  }
+
+  /** Messages that a quiet cluster does not send. */
+  #rareMessage(now: Millis, from: Address, type: number | undefined, body: Uint8Array): void {
+    const { membership, pings, prober, fastFailure } = this.#parts;
+    switch (type) {
+      case MessageType.indirectPing:
+        pings.indirectPing(now, from, decodeIndirectPing(body));
+        return;
+      case MessageType.nack: {
+        const { seqNo: seq } = decodeNack(body);
+        prober.nack(seq);
+        fastFailure.nack(seq);
+        return;
+      }
+      case MessageType.alive:
+        this.#alive(now, from, body);
+        return;
+      case MessageType.suspect: {
+        const { node: name, incarnation, from: suspectingNode } = decodeSuspect(body);
+        const claim = { name, incarnation, from: suspectingNode };
+        const answer = membership.answerTo(from, claim);
+        if (answer === undefined) membership.suspect(now, claim);
+        else this.#answers.set(name, answer);
+        return;
+      }
+      case MessageType.dead: {
+        const { node: name, incarnation, from: suspectingNode } = decodeDead(body);
+        membership.dead(now, { name, incarnation, from: suspectingNode });
+        return;
+      }
+      case MessageType.user: {
+        const event = this.#context.delegate.receive(now, body, from);
+        if (event !== undefined) this.#events.push(event);
+        return;
+      }
+      default:
+        throw new WireError('packet-type', `msg type (${type}) not supported`);
+    }
+  }
+
+  #alive(now: Millis, from: Address, body: Uint8Array): void {
+    const { config, counters } = this.#context;
+    const claim = readAlive(body, config);
+    if (config.cidrsAllowed.length > 0) {
+      const source = ipBytes(from.ip);
+      if (
+        !source ||
+        !isAllowed(source, config.cidrsAllowed) ||
+        !isAllowed(claim.facts.addr, config.cidrsAllowed)
+      ) {
+        counters.add('drop:alive-outside-cidr');
+        return;
+      }
+    }
+    this.#parts.membership.alive(now, claim);
+  }
+
+  #drop(from: Address, error: unknown): void {
+    if (!(error instanceof WireError)) throw error;
+    const { counters, trace } = this.#context;
+    counters.add(`drop:${error.code}`);
+    trace?.note({
+      level: 'DEBUG',
+      source: 'memberlist',
+      message: 'Dropped a packet',
+      text: `Dropped a packet from=${hostPort(from)}: ${error.message}`,
+      fields: { from: from.ip, code: error.code },
+    });
+  }
+}

@@ -1,0 +1,126 @@
+import { batch } from '@preact/signals';
+import type { HealthRecord, MemberListRecord } from '../../api/health.ts';
+import type { EventList, HistoryEntry } from '../../api/history.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../api/public-status.ts';
+import { LANE_TYPES } from '../model/lanes.ts';
+import { withEntries } from '../model/members.ts';
+import { DeniedError, read } from './api.ts';
+import { ahead, answer, handlers, health, link, now, past, recent, renderers } from './state.ts';
+import { follow } from './stream.ts';
+
+/** Entries kept for lanes, and for the list of what happens. */
+const MAX_PAST_ENTRIES = 20_000;
+const MAX_RECENT_ENTRIES = 400;
+
+/** Coordinates, round trips and health change without an entry. */
+const REFRESH_MS = 15_000;
+/** Entries come in bursts: the agent is asked once for what they do not tell. */
+const SETTLE_MS = 400;
+const TICK_MS = 5000;
+const MIN_RETRY_MS = 1000;
+const MAX_RETRY_MS = 10_000;
+
+let settling = false;
+
+/** Follows the agent for as long as the page is open. */
+export async function keepUp(): Promise<never> {
+  setInterval(tick, TICK_MS);
+  setInterval(() => void refresh(), REFRESH_MS);
+  for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
+    try {
+      const last = await loadAll();
+      wait = MIN_RETRY_MS;
+      await follow(last, take);
+    } catch (error) {
+      lose(error);
+    }
+    // The page is loaded again once somebody has given the token.
+    if (link.value.state === 'locked') await new Promise(() => {});
+    await new Promise((resolve) => setTimeout(resolve, wait));
+  }
+}
+
+function tick(): void {
+  now.value = Date.now() + ahead.value;
+}
+
+function lose(error: unknown): void {
+  const { since } = link.value;
+  if (!(error instanceof DeniedError)) link.value = { state: 'lost', since };
+  else link.value = { state: error.asksToken ? 'locked' : 'denied', since, why: error.message };
+}
+
+/** Reads everything; returns the last entry's id. */
+async function loadAll(): Promise<number> {
+  const [lanes, newest] = await Promise.all([
+    read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${MAX_PAST_ENTRIES}`),
+    read<EventList>(`v1/events?limit=${MAX_RECENT_ENTRIES}`),
+    loadMembers(),
+    loadRest(),
+  ]);
+  batch(() => {
+    past.value = lanes.events;
+    recent.value = newest.events;
+  });
+  // Whatever came between the two answers comes again with the live ones.
+  return Math.min(lanes.last, newest.last);
+}
+
+function take(entries: readonly HistoryEntry[]): void {
+  const lanes = entries.filter(({ type }) => LANE_TYPES.includes(type));
+  batch(() => {
+    tick();
+    recent.value = joined(recent.value, entries, MAX_RECENT_ENTRIES);
+    if (lanes.length === 0) return;
+    past.value = joined(past.value, lanes, MAX_PAST_ENTRIES);
+    if (answer.value !== undefined) {
+      answer.value = { ...answer.value, members: withEntries(answer.value.members, lanes) };
+    }
+  });
+  if (settling) return;
+  settling = true;
+  setTimeout(() => {
+    settling = false;
+    void refresh();
+  }, SETTLE_MS);
+}
+
+function joined(
+  before: readonly HistoryEntry[],
+  entries: readonly HistoryEntry[],
+  max: number,
+): readonly HistoryEntry[] {
+  const last = before.at(-1)?.id ?? 0;
+  return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
+}
+
+/** An agent that is gone without a word is noticed here: its connection may stay open for long. */
+async function refresh(): Promise<void> {
+  if (link.value.state === 'starting' || link.value.state === 'locked') return;
+  await Promise.all([loadMembers(), loadRest()]).catch(lose);
+}
+
+async function loadMembers(): Promise<void> {
+  const next = await read<MemberListRecord>('v1/members');
+  ahead.value = Date.parse(next.now) - Date.now();
+  // Entries may have overtaken the answer.
+  const newer = past.value.filter(({ at }) => at > next.now);
+  batch(() => {
+    tick();
+    answer.value = { ...next, members: withEntries(next.members, newer) };
+    link.value = { state: 'live', since: now.value };
+  });
+}
+
+async function loadRest(): Promise<void> {
+  const [well, files, runs] = await Promise.all([
+    read<HealthRecord>('v1/health'),
+    read<{ readonly renderers: readonly PublicRendererStatus[] }>('v1/renderers'),
+    read<{ readonly handlers: readonly PublicHandlerStatus[] }>('v1/handlers'),
+  ]);
+  batch(() => {
+    health.value = well;
+    renderers.value = files.renderers;
+    handlers.value = runs.handlers;
+  });
+}

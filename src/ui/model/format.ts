@@ -1,0 +1,175 @@
+import type { MemberRecord } from '../../api/health.ts';
+import type { HistoryEntry } from '../../api/history.ts';
+import { describeServiceChange, serviceStatusOf } from './service-status.ts';
+
+const DAY_MS = 86_400_000;
+
+const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit' });
+const clockWithSeconds = new Intl.DateTimeFormat('en-GB', {
+  hour: '2-digit',
+  minute: '2-digit',
+  second: '2-digit',
+});
+const weekday = new Intl.DateTimeFormat('en-GB', { weekday: 'short' });
+const date = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
+
+/** `14:02`, `Mon 14:02` or `3 Dec`, whichever says enough. */
+export function timeOf(at: number, now: number): string {
+  if (new Date(at).toDateString() === new Date(now).toDateString()) return clock.format(at);
+  return now - at < 6 * DAY_MS ? `${weekday.format(at)} ${clock.format(at)}` : date.format(at);
+}
+
+/** `14:02`, `Mon` or `3 Dec`: what fits into a column of the list. */
+export function briefTimeOf(at: number, now: number): string {
+  if (now - at < DAY_MS / 2) return clock.format(at);
+  return now - at < 6 * DAY_MS ? weekday.format(at) : date.format(at);
+}
+
+/** `Mon 21`. */
+export function dayOf(at: number): string {
+  return `${weekday.format(at)} ${new Date(at).getDate()}`;
+}
+
+export function exactTimeOf(at: number): string {
+  return clockWithSeconds.format(at);
+}
+
+/** `40 s`, `12 min`, `3 h`, `5 days`. */
+export function spanOf(ms: number): string {
+  const seconds = Math.max(0, ms / 1000);
+  if (seconds < 90) return `${Math.round(seconds)} s`;
+  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 36 * 3600) return `${Math.round(seconds / 3600)} h`;
+  return `${Math.round(seconds / 86_400)} days`;
+}
+
+/** `0.4 ms`, `84 ms`. */
+export function rttOf(ms: number): string {
+  return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
+}
+
+export function countOf(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** What the agent says in lower case, as one of many things, on its own. */
+export function sentence(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? '' : '.');
+}
+
+/** `a`, `a and b`, `a, b and 3 more`. */
+export function listOf(names: readonly string[], max = 3): string {
+  if (names.length === 1) return names[0] ?? '';
+  const shown = names.length > max ? names.slice(0, max - 1) : names.slice(0, -1);
+  const last =
+    names.length > max ? `${(names.length - shown.length).toLocaleString('en')} more` : names.at(-1);
+  return `${shown.join(', ')} and ${last}`;
+}
+
+/** The state of the cluster in one line. */
+export interface Headline {
+  /** What needs somebody; absent when all is well. */
+  readonly problem?: string;
+  readonly rest: string;
+}
+
+export function headlineOf(members: readonly MemberRecord[]): Headline {
+  const failed = members.filter(({ status }) => status === 'failed').map(({ name }) => name);
+  const alive = members.filter(({ status }) => status === 'alive').length;
+  const unfit = members.map((member) => ({ name: member.name, unfit: serviceStatusOf(member) }));
+  const failing = unfit.filter((each) => each.unfit === 'failing').map(({ name }) => name);
+  const inMaintenance = unfit.filter((each) => each.unfit === 'maintenance').length;
+  const error = [
+    ...(failed.length === 0 ? [] : [`${namesText(failed)} failed.`]),
+    ...(failing.length === 0 ? [] : [`The checks of ${namesText(failing)} fail.`]),
+  ].join(' ');
+  const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
+  return {
+    ...(error !== '' && { problem: error }),
+    rest: `${aliveText(members, alive, failed.length)}${maintenance}.`,
+  };
+}
+
+function namesText(names: readonly string[]): string {
+  return names.length > 3 ? countOf(names.length, 'member') : listOf(names);
+}
+
+/** Without its full stop. */
+function aliveText(members: readonly MemberRecord[], alive: number, failed: number): string {
+  if (failed > 0) return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
+  if (members.length === 0) return 'No member is known yet';
+  if (members.length === 1) return `${members[0]?.name} is alone`;
+  if (alive === members.length) return `All ${alive.toLocaleString('en')} members are alive`;
+  return `${countOf(alive, 'member')} alive, none failed`;
+}
+
+/** By the outcome of a successful render. */
+const RENDER_PHRASES = new Map<string | undefined, string>([
+  ['created', 'wrote its file'],
+  ['replaced', 'wrote its file'],
+  ['in-place', 'wrote its file'],
+  ['unchanged', 'found its file up to date'],
+  ['confirmed', 'found its file up to date and finished an interrupted reload'],
+]);
+
+/** What happened, after the name of whom or what it happened to. `text`: what the agent adds. */
+export function describeEntry(entry: HistoryEntry): string {
+  const { type, by, text = '', ok, exit, changed = [] } = entry;
+  switch (type) {
+    case 'start':
+      return text === '' ? 'this agent started' : `this agent started; ${text}`;
+    case 'stop':
+      return `this agent stopped ${text}`;
+    case 'join':
+      return 'joined';
+    case 'leave':
+      return entry.proof === 'force-leave' ? 'is marked as left by force-leave' : 'left';
+    case 'failed':
+      return 'failed';
+    case 'reap':
+      return 'is forgotten';
+    case 'update':
+      return (
+        describeServiceChange(entry) || (changed.length === 0 ? 'changed' : `changed ${listOf(changed)}`)
+      );
+    case 'suspect':
+    case 'confirm':
+      return by === undefined ? 'is suspected' : `is suspected by ${by}`;
+    case 'refute':
+      return 'objects: it is alive';
+    case 'accused':
+      return 'suspected this node, which objected';
+    case 'conflict':
+      return 'is the name of two nodes';
+    case 'event':
+    case 'query':
+      return by === undefined ? type : `${type} from ${by}`;
+    case 'handler':
+    case 'renderer':
+      if (ok === false) return `failed${exit === undefined ? '' : `: ${exit}`}`;
+      return type === 'handler' ? 'ran' : (RENDER_PHRASES.get(exit) ?? 'ran');
+    case 'hold':
+      return `is held: ${text.replace(/^(?:handler|renderer): /, '')}`;
+    case 'release':
+      return 'is no longer held';
+    case 'network':
+    case 'network-ok':
+    case 'speaks':
+    case 'stalled':
+    case 'check':
+    case 'duty':
+      return text;
+    case 'maint':
+      return `maintenance ${text}`;
+  }
+}
+
+/** The entries about a member. The agent also returns what that member reported about others. */
+export function entriesAbout(name: string, entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
+}
+
+/** Whom or what an entry is about. */
+export function subjectOf({ type, node, name, by }: HistoryEntry): string {
+  return (type === 'accused' ? by : undefined) ?? name ?? node ?? '';
+}

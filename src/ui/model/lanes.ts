@@ -1,0 +1,189 @@
+import type { MemberRecord } from '../../api/health.ts';
+import type { HistoryEntry } from '../../api/history.ts';
+
+/** `away`: it was no member yet, or no more; `unseen`: the agent that keeps the history did not run. */
+export type LaneState = 'alive' | 'suspect' | 'leaving' | 'failed' | 'left' | 'away' | 'unseen';
+
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+  readonly state: LaneState;
+}
+
+/** An instant worth a sign of its own. */
+export interface Mark {
+  readonly at: number;
+  readonly type: 'failed' | 'left' | 'joined' | 'returned' | 'updated';
+}
+
+/** What a member did in a stretch of time. */
+export interface Lane {
+  readonly spans: readonly Span[];
+  readonly marks: readonly Mark[];
+}
+
+export interface Stretch {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The kinds of entries that lanes are made of. */
+export const LANE_TYPES: readonly HistoryEntry['type'][] = [
+  ...(['start', 'stop', 'network', 'network-ok'] as const),
+  ...(['join', 'leave', 'failed', 'update', 'reap', 'suspect', 'refute'] as const),
+];
+
+/** Entries by the member they are about; those about this agent itself concern every lane. */
+export interface MemberHistories {
+  readonly own: readonly HistoryEntry[];
+  readonly of: ReadonlyMap<string, readonly HistoryEntry[]>;
+}
+
+export function memberHistoriesOf(entries: readonly HistoryEntry[]): MemberHistories {
+  const own: HistoryEntry[] = [];
+  const of = new Map<string, HistoryEntry[]>();
+  for (const entry of entries) {
+    if (entry.type === 'start' || entry.type === 'stop') own.push(entry);
+    else if (entry.node !== undefined && LANE_TYPES.includes(entry.type)) {
+      const list = of.get(entry.node);
+      if (list === undefined) of.set(entry.node, [entry]);
+      else list.push(entry);
+    }
+  }
+  return { own, of };
+}
+
+/** The lane of one member. */
+export function laneOf(histories: MemberHistories, member: MemberRecord, stretch: Stretch): Lane {
+  const about = histories.of.get(member.name) ?? [];
+  const spans: Span[] = [];
+  const marks: Mark[] = [];
+  let state = member.self ? selfBefore(histories.own[0]) : stateBefore(about[0], member);
+  let since = stretch.from;
+  /** Before the agent stopped. Who is found again after its start is no news to it. */
+  let before = state;
+  const enter = (next: LaneState, time: number): void => {
+    const at = Math.min(Math.max(time, since), stretch.to);
+    if (next === state) return;
+    if (at > since) spans.push({ from: since, to: at, state });
+    state = next;
+    since = at;
+  };
+  for (const entry of merged(histories.own, about)) {
+    const at = Date.parse(entry.at);
+    const mark = markOf(entry, state);
+    if (mark !== undefined && at >= stretch.from && at <= stretch.to) marks.push({ at, type: mark });
+    if (entry.type === 'stop') before = state;
+    enter(stateAfter(entry, state, member.self ? 'alive' : before), at);
+  }
+  // The list is newer than what is kept of the history.
+  if (statusIn(state) !== member.status) {
+    enter(member.status as LaneState, member.since === undefined ? stretch.from : Date.parse(member.since));
+  }
+  if (stretch.to > since) spans.push({ from: since, to: stretch.to, state });
+  return { spans: spans.filter(({ state: each }) => each !== 'away' && each !== 'unseen'), marks };
+}
+
+function statusIn(state: LaneState): string {
+  return state === 'suspect' ? 'alive' : state;
+}
+
+function selfBefore(first: HistoryEntry | undefined): LaneState {
+  return first?.type === 'start' ? 'unseen' : 'alive';
+}
+
+/** What it was before the first entry about it. */
+function stateBefore(first: HistoryEntry | undefined, member: MemberRecord): LaneState {
+  if (first === undefined) return member.since === undefined ? (member.status as LaneState) : 'unseen';
+  if (first.type === 'join') return 'away';
+  if (first.type === 'reap') return 'failed';
+  return first.type === 'refute' ? 'suspect' : 'alive';
+}
+
+/** @param before what it was before this agent stopped */
+function stateAfter({ type }: HistoryEntry, state: LaneState, before: LaneState): LaneState {
+  switch (type) {
+    case 'start':
+      return state === 'unseen' ? before : state;
+    case 'stop':
+      return 'unseen';
+    case 'join':
+      return 'alive';
+    case 'leave':
+      return 'left';
+    case 'failed':
+      return 'failed';
+    case 'reap':
+      return 'away';
+    case 'suspect':
+      return state === 'alive' ? 'suspect' : state;
+    case 'refute':
+      return state === 'suspect' ? 'alive' : state;
+    default:
+      return state;
+  }
+}
+
+function markOf({ type }: HistoryEntry, state: LaneState): Mark['type'] | undefined {
+  if (type === 'failed') return 'failed';
+  if (type === 'leave') return 'left';
+  if (type === 'update') return 'updated';
+  if (type !== 'join') return undefined;
+  if (state === 'failed' || state === 'left') return 'returned';
+  return state === 'away' ? 'joined' : undefined;
+}
+
+/** Two lists in the order of their ids. */
+function* merged(a: readonly HistoryEntry[], b: readonly HistoryEntry[]): Generator<HistoryEntry> {
+  let i = 0;
+  let j = 0;
+  while (i < a.length || j < b.length) {
+    const [one, other] = [a[i], b[j]];
+    if (one !== undefined && (other === undefined || one.id < other.id)) {
+      i += 1;
+      yield one;
+    } else if (other !== undefined) {
+      j += 1;
+      yield other;
+    }
+  }
+}
+
+/** When this node was cut off from the others, so that its own verdicts count little. */
+export function cutOff(entries: readonly HistoryEntry[], stretch: Stretch): Stretch[] {
+  const found: Stretch[] = [];
+  let from: number | undefined;
+  const close = (to: number): void => {
+    if (from !== undefined && to > stretch.from) found.push({ from: Math.max(from, stretch.from), to });
+    from = undefined;
+  };
+  for (const { type, at } of entries) {
+    if (type === 'network') from ??= Date.parse(at);
+    else if (type === 'network-ok' || type === 'start') close(Date.parse(at));
+  }
+  close(stretch.to);
+  return found;
+}
+
+/** How many members were failed in each of `count` equal parts of a stretch. */
+export function failedOverTime(lanes: Iterable<Lane>, stretch: Stretch, count: number): number[] {
+  const steps = new Array<number>(count + 1).fill(0);
+  const scale = count / (stretch.to - stretch.from);
+  for (const { spans } of lanes) {
+    let done = -1;
+    for (const { from, to, state } of spans) {
+      if (state !== 'failed') continue;
+      const first = Math.max(done + 1, Math.floor((from - stretch.from) * scale));
+      const last = Math.min(count - 1, Math.ceil((to - stretch.from) * scale) - 1);
+      if (last < first) continue;
+      steps[first] = (steps[first] ?? 0) + 1;
+      steps[last + 1] = (steps[last + 1] ?? 0) - 1;
+      done = last;
+    }
+  }
+  let sum = 0;
+  return steps.slice(0, count).map((step) => {
+    sum += step;
+    return sum;
+  });
+}

@@ -1,0 +1,87 @@
+import type { MemberRecord } from '../../api/health.ts';
+import type { HistoryEntry } from '../../api/history.ts';
+import type { MemberStatus } from '../../events/event.ts';
+import { isOut } from './service-status.ts';
+
+/** Trouble comes first. */
+const ORDER: Readonly<Record<string, number>> = { failed: 0, leaving: 1, out: 2, alive: 3, left: 4 };
+
+const names = new Intl.Collator('en', { numeric: true });
+
+/**
+ * Members as people look for them: the newest failure on top, then who is out of service, what left at the end, `web9` before
+ * `web10`.
+ */
+export function inOrder(members: readonly MemberRecord[]): MemberRecord[] {
+  const ranks = new Map(members.map((member) => [member, ORDER[isOut(member) ? 'out' : member.status] ?? 0]));
+  const rank = (member: MemberRecord): number => ranks.get(member) ?? 0;
+  return [...members].sort(
+    (a, b) => rank(a) - rank(b) || newestFailure(a, b) || names.compare(a.name, b.name),
+  );
+}
+
+function newestFailure(a: MemberRecord, b: MemberRecord): number {
+  if (a.status !== 'failed' || a.since === b.since) return 0;
+  return (a.since ?? '') > (b.since ?? '') ? -1 : 1;
+}
+
+/** How many members have each status. */
+export function countByStatus(members: readonly MemberRecord[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const { status } of members) counts.set(status, (counts.get(status) ?? 0) + 1);
+  return counts;
+}
+
+/** What entries say about members until the agent is asked again. */
+export function withEntries(
+  members: readonly MemberRecord[],
+  entries: readonly HistoryEntry[],
+): readonly MemberRecord[] {
+  const changed = new Map<string, MemberRecord>();
+  const gone = new Set<string>();
+  const known = new Map(members.map((member) => [member.name, member]));
+  for (const entry of entries) {
+    if (entry.node === undefined) continue;
+    const before = changed.get(entry.node) ?? known.get(entry.node);
+    if (entry.type === 'reap') gone.add(entry.node);
+    const after = changedBy(entry, entry.node, before);
+    if (after === undefined) continue;
+    changed.set(entry.node, after);
+    gone.delete(entry.node);
+  }
+  if (changed.size === 0 && gone.size === 0) return members;
+  const all = new Map([...known, ...changed]);
+  for (const name of gone) all.delete(name);
+  return [...all.values()];
+}
+
+/** What is known of a member before the agent is asked. */
+const UNKNOWN = { address: '', port: 0, status: 'alive', tags: {}, agent: '', self: false } as const;
+
+const STATUS_AFTER: Partial<Record<HistoryEntry['type'], MemberStatus>> = {
+  join: 'alive',
+  leave: 'left',
+  failed: 'failed',
+};
+
+function changedBy(
+  entry: HistoryEntry,
+  name: string,
+  before: MemberRecord | undefined,
+): MemberRecord | undefined {
+  const status = STATUS_AFTER[entry.type];
+  if (status === undefined && entry.type !== 'update') return undefined;
+  const { address, port } = addressOf(entry.address);
+  const member: MemberRecord = before ?? { ...UNKNOWN, name };
+  return {
+    ...member,
+    ...(address === undefined ? {} : { address, port }),
+    ...(status === undefined ? {} : { status, since: entry.at }),
+    tags: entry.tags ?? member.tags,
+  };
+}
+
+function addressOf(text: string | undefined): { address?: string; port: number } {
+  const [, address, port] = /^\[?(.*?)\]?:(\d+)$/.exec(text ?? '') ?? [];
+  return address === undefined ? { port: 0 } : { address, port: Number(port) };
+}

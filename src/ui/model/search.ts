@@ -1,0 +1,85 @@
+import type { MemberRecord } from '../../api/health.ts';
+
+/** One condition of a search: a word to find anywhere, or a tag with its whole value. */
+interface Condition {
+  readonly key?: string;
+  readonly value: string;
+}
+
+/** The words of a search: `db role=web agent="reeve 0.2"`. */
+function conditionsOf(text: string): Condition[] {
+  const words = text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? [];
+  return words.map((word) => {
+    const plain = unquoted(word);
+    const at = plain.indexOf('=');
+    return at > 0 ? { key: plain.slice(0, at), value: plain.slice(at + 1) } : { value: plain.toLowerCase() };
+  });
+}
+
+/** Quotes hold a word together and are no part of it, so those of a tag do not count either. */
+function unquoted(text: string): string {
+  return text.replaceAll('"', '');
+}
+
+/** What a search finds: members that meet every word of it. */
+export function finder(text: string): (member: MemberRecord) => boolean {
+  const conditions = conditionsOf(text);
+  return (member) =>
+    conditions.every(({ key, value }) =>
+      key === undefined ? textOf(member).includes(value) : isTagged(member, key, value),
+    );
+}
+
+/** A program's version can be asked for like a tag. */
+function isTagged({ tags, agent }: MemberRecord, key: string, value: string): boolean {
+  const tag = Object.hasOwn(tags, key) ? tags[key] : key === 'agent' ? agent : undefined;
+  return tag !== undefined && unquoted(tag) === value;
+}
+
+function textOf({ name, address, agent, tags }: MemberRecord): string {
+  return unquoted(`${name} ${address} ${agent} ${Object.values(tags).join(' ')}`.toLowerCase());
+}
+
+/** A word that `finder` understands as this tag. */
+export function wordFor(key: string, value: string): string {
+  const plain = unquoted(value);
+  if (/\s/.test(key)) return `"${key}=${plain}"`;
+  return /\s/.test(plain) ? `${key}="${plain}"` : `${key}=${plain}`;
+}
+
+/** A search without this tag, or with it at its end and without other values of the same tag. */
+export function withTag(text: string, key: string, value: string): string {
+  const others = (text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []).filter(
+    (word) => !unquoted(word).startsWith(`${key}=`),
+  );
+  return [...others, wordFor(key, value)].join(' ');
+}
+
+/** A tag that divides the members, with how many have each value. */
+export interface Facet {
+  readonly key: string;
+  readonly values: readonly (readonly [value: string, count: number])[];
+}
+
+/** More values than this are no choice but a list of names. */
+const MAX_FACET_VALUES = 24;
+
+/** The tags worth a choice: several values, or one that not all members have. */
+export function facetsOf(members: readonly MemberRecord[]): Facet[] {
+  const counts = new Map<string, Map<string, number>>();
+  const count = (key: string, value: string): void => {
+    const values = counts.get(key) ?? new Map<string, number>();
+    counts.set(key, values.set(value, (values.get(value) ?? 0) + 1));
+  };
+  for (const { tags, agent } of members) {
+    for (const [key, value] of Object.entries(tags)) count(key, value);
+    if (agent !== '' && tags['agent'] === undefined) count('agent', agent);
+  }
+  return [...counts]
+    .filter(([, values]) => {
+      const [first = 0] = values.values();
+      return values.size <= MAX_FACET_VALUES && (values.size > 1 || first < members.length);
+    })
+    .map(([key, values]) => ({ key, values: [...values].sort(([a], [b]) => a.localeCompare(b, 'en')) }))
+    .sort((a, b) => a.key.localeCompare(b.key, 'en'));
+}

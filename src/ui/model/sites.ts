@@ -1,0 +1,138 @@
+import type { MemberRecord } from '../../api/health.ts';
+import { type MemberGroup, memberGroupsOf } from './member-groups.ts';
+
+/** A place as a disc of dots. */
+export interface Site extends MemberGroup {
+  readonly x: number;
+  readonly y: number;
+  readonly radius: number;
+}
+
+export interface Dot {
+  readonly member: MemberRecord;
+  readonly x: number;
+  readonly y: number;
+}
+
+/** What the map shows. */
+export interface Chart {
+  /** What it needs of the height that it was given. */
+  readonly height: number;
+  readonly sites: readonly Site[];
+  readonly dots: readonly Dot[];
+  /** Of one dot. */
+  readonly radius: number;
+  /** Members whose coordinate is not known yet. */
+  readonly unplaced: number;
+}
+
+/** Room below each disc for what it is called. */
+const LABEL_HEIGHT = 32;
+const LABEL_HALF_WIDTH = 38;
+/** Room for the ring around a disc. */
+const EDGE = 5;
+
+const MIN_RADIUS = 0.8;
+/** About a fingertip. */
+const MAX_RADIUS = 7;
+
+/** Puts members on a map of this size. Distances between sites follow the round trips; within one, all dots have room. */
+export function chartOf(members: readonly MemberRecord[], width: number, height: number): Chart {
+  const places = memberGroupsOf(members);
+  const count = places.reduce((sum, place) => sum + place.members.length, 0);
+  const unplaced = members.length - count;
+  if (count === 0) return { sites: [], dots: [], radius: MAX_RADIUS, height: 0, unplaced };
+  // Together the dots take a fifth of the map at most.
+  let radius = Math.min(MAX_RADIUS, Math.sqrt((width * height) / count / 5 / Math.PI));
+  let discs = spread(places, radius, width, height);
+  while (discs.isTight && radius > MIN_RADIUS) {
+    radius *= 0.92;
+    discs = spread(places, radius, width, height);
+  }
+  const top = Math.min(...discs.list.map((disc) => disc.y - disc.radius)) - EDGE;
+  const bottom = Math.max(...discs.list.map((disc) => disc.y + disc.radius)) + LABEL_HEIGHT;
+  const sites = places.map((place, index) => {
+    const { x = 0, y = 0, radius: size = 0 } = discs.list[index] ?? {};
+    return { ...place, x, y: y - top, radius: size };
+  });
+  const dots = sites.flatMap((site) => dotsOf(site, radius));
+  return { sites, dots, radius, height: Math.ceil(bottom - top), unplaced };
+}
+
+interface Disc {
+  x: number;
+  y: number;
+  readonly halfWidth: number;
+  readonly radius: number;
+}
+
+/** Fits places into the map and pushes them apart; tight: some still cover each other. */
+function spread(
+  places: readonly MemberGroup[],
+  dot: number,
+  width: number,
+  height: number,
+): { list: readonly Disc[]; isTight: boolean } {
+  const sizes = places.map(({ members }) => dot * SEED * Math.sqrt(members.length) + dot);
+  const [largest = 0] = sizes;
+  const [left, right] = boundsOf(places.map(({ at }) => at[0]));
+  const [top, bottom] = boundsOf(places.map(({ at }) => at[1]));
+  const scale = Math.min(
+    Math.max(1, width - 2 * Math.max(largest, LABEL_HALF_WIDTH)) / Math.max(1e-6, right - left),
+    Math.max(1, height - 2 * largest - LABEL_HEIGHT) / Math.max(1e-6, bottom - top),
+  );
+  const list = places.map(({ at: [x, y] }, index) => ({
+    x: width / 2 + (x - (left + right) / 2) * scale,
+    y: (height - LABEL_HEIGHT) / 2 + (y - (top + bottom) / 2) * scale,
+    halfWidth: Math.max((sizes[index] ?? 0) + EDGE, LABEL_HALF_WIDTH),
+    radius: sizes[index] ?? 0,
+  }));
+  for (let round = 0; round < 80; round += 1) {
+    if (!pushApart(list)) return { list, isTight: false };
+    for (const disc of list) {
+      disc.x = within(disc.x, disc.halfWidth, width - disc.halfWidth);
+      disc.y = within(disc.y, disc.radius + EDGE, height - disc.radius - LABEL_HEIGHT);
+    }
+  }
+  return { list, isTight: true };
+}
+
+function boundsOf(values: readonly number[]): [number, number] {
+  return [Math.min(...values), Math.max(...values)];
+}
+
+function within(value: number, min: number, max: number): number {
+  return min > max ? (min + max) / 2 : Math.min(max, Math.max(min, value));
+}
+
+/** One round; false when nothing overlaps any more. */
+function pushApart(discs: readonly Disc[]): boolean {
+  let moved = false;
+  for (const [index, a] of discs.entries()) {
+    for (const b of discs.slice(index + 1)) {
+      const overlapX = a.halfWidth + b.halfWidth - Math.abs(a.x - b.x);
+      const overlapY = a.radius + b.radius + LABEL_HEIGHT - Math.abs(a.y - b.y);
+      // What is left of a touch is not worth another round.
+      if (overlapX <= 0.1 || overlapY <= 0.1) continue;
+      moved = true;
+      const axis = overlapX < overlapY ? 'x' : 'y';
+      const half = ((a[axis] <= b[axis] ? 1 : -1) * Math.min(overlapX, overlapY)) / 2;
+      a[axis] -= half;
+      b[axis] += half;
+    }
+  }
+  return moved;
+}
+
+/** Seeds of a sunflower lie this many radii apart, and no two on each other. */
+const SEED = 1.62;
+const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
+
+/** A dot keeps its place while the members of its site are the same. */
+function dotsOf({ members, x, y }: Site, radius: number): Dot[] {
+  return members.map((member, index) => {
+    const away = radius * SEED * Math.sqrt(index + (members.length > 1 ? 0.5 : 0));
+    const angle = index * GOLDEN_ANGLE;
+    return { member, x: x + away * Math.cos(angle), y: y + away * Math.sin(angle) };
+  });
+}

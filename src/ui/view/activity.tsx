@@ -1,0 +1,91 @@
+import type { JSX } from 'preact';
+import type { HistoryEntry } from '../../api/history.ts';
+import { now, recent, selected } from '../data/state.ts';
+import { type ActivityGroup, activityOf } from '../model/feed.ts';
+import { describeEntry, exactTimeOf, listOf, timeOf } from '../model/format.ts';
+import { StatusIcon } from './status-icon.tsx';
+
+const MAX_LINES = 80;
+
+const SYMBOLS: Partial<Record<HistoryEntry['type'], string>> = {
+  start: 'alive',
+  stop: 'left',
+  join: 'returned',
+  leave: 'left',
+  failed: 'failed',
+  reap: 'left',
+  update: 'changed',
+  suspect: 'warning',
+  confirm: 'warning',
+  refute: 'alive',
+  accused: 'warning',
+  conflict: 'warning',
+  speaks: 'warning',
+  stalled: 'warning',
+  handler: 'event',
+  renderer: 'file',
+  hold: 'held',
+  release: 'file',
+  network: 'warning',
+  'network-ok': 'alive',
+  maint: 'maintenance',
+  check: 'changed',
+};
+
+/** What happens, newest first. */
+export function Activity(): JSX.Element {
+  const list = activityOf(recent.value, MAX_LINES);
+  return (
+    <section class="events" id="events" aria-labelledby="events-title">
+      <h2 id="events-title">Events</h2>
+      {list.length === 0 && <p class="quiet">Nothing has happened yet.</p>}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: whoever has no mouse scrolls it with the arrows. */}
+      <ol tabIndex={0} aria-labelledby="events-title">
+        {list.map((group) => (
+          <Line key={group.key} group={group} />
+        ))}
+      </ol>
+    </section>
+  );
+}
+
+function Line({ group }: { group: ActivityGroup }): JSX.Element {
+  const { type, at, entry, subjects } = group;
+  const shape = entry.ok === false ? 'failed' : (SYMBOLS[type] ?? 'event');
+  const isToday = now.value - at < 12 * 3_600_000;
+  return (
+    <li class={type}>
+      <time dateTime={entry.at} title={entry.at}>
+        {isToday ? exactTimeOf(at) : timeOf(at, now.value)}
+      </time>
+      <StatusIcon shape={shape} />
+      <EntryText entry={entry} subjects={subjects} />
+    </li>
+  );
+}
+
+/** An entry in words; a member's name leads to it. */
+function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonly string[] }): JSX.Element {
+  const { node } = entry;
+  const who = listOf(subjects);
+  // Of many at once, the agent lists some and counts the others.
+  const phrase = who === '' && entry.text !== undefined ? entry.text : describeEntry(entry);
+  return (
+    <span>
+      {node !== undefined && subjects.length === 1 && entry.name === undefined ? (
+        <button
+          type="button"
+          class="link"
+          onClick={() => {
+            selected.value = who;
+          }}
+        >
+          {who}
+        </button>
+      ) : (
+        <b>{who}</b>
+      )}{' '}
+      {subjects.length > 1 ? phrase.replace(/^is /, 'are ').replace(' its file', ' their files') : phrase}
+    </span>
+  );
+}

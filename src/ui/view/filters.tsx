@@ -1,0 +1,118 @@
+import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { found, members, query, status, unstable } from '../data/state.ts';
+import { countByStatus } from '../model/members.ts';
+import { facetsOf, withTag, wordFor } from '../model/search.ts';
+import { isOut } from '../model/service-status.ts';
+import { StatusIcon } from './status-icon.tsx';
+
+export function Filters(): JSX.Element {
+  return (
+    <div class="filters">
+      <Search />
+      <TagChoice />
+      <Statuses />
+    </div>
+  );
+}
+
+/** `/` leads here from anywhere. */
+function Search(): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    const onKey = (event: KeyboardEvent): void => {
+      if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target instanceof HTMLInputElement)
+        return;
+      event.preventDefault();
+      input.current?.focus();
+    };
+    addEventListener('keydown', onKey);
+    return () => removeEventListener('keydown', onKey);
+  }, []);
+  return (
+    <input
+      ref={input}
+      type="search"
+      name="find"
+      placeholder="Name, address, role=web"
+      aria-label="Find members"
+      aria-keyshortcuts="/"
+      autocomplete="off"
+      spellcheck={false}
+      value={query.value}
+      onInput={({ currentTarget }) => {
+        query.value = currentTarget.value;
+      }}
+    />
+  );
+}
+
+/** Puts a tag into the search, where it can be read and changed. */
+function TagChoice(): JSX.Element | null {
+  const facets = facetsOf(members.value);
+  if (facets.length === 0) return null;
+  const choose = (word: string): void => {
+    const at = word.indexOf('=');
+    if (at > 0) query.value = withTag(query.value, word.slice(0, at), word.slice(at + 1));
+  };
+  return (
+    <select
+      name="tag"
+      aria-label="Add a tag to the search"
+      value=""
+      onChange={({ currentTarget }) => {
+        choose(currentTarget.value);
+        currentTarget.value = '';
+      }}
+    >
+      <option value="">Tag</option>
+      {facets.map(({ key, values }) => (
+        <optgroup key={key} label={key}>
+          {values.map(([value, count]) => (
+            <option key={value} value={`${key}=${value}`}>
+              {wordFor(key, value)} ({count})
+            </option>
+          ))}
+        </optgroup>
+      ))}
+    </select>
+  );
+}
+
+const STATUSES = ['failed', 'alive', 'leaving', 'left'];
+
+function Statuses(): JSX.Element {
+  const counts = countByStatus(found.value);
+  const choices = [
+    { value: '', label: 'All', count: found.value.length },
+    ...STATUSES.filter((value) => counts.has(value) || status.value === value).map((value) => ({
+      value,
+      label: value.charAt(0).toUpperCase() + value.slice(1),
+      count: counts.get(value) ?? 0,
+    })),
+  ];
+  const out = found.value.filter(isOut).length;
+  if (out > 0 || status.value === 'out') choices.push({ value: 'out', label: 'Out of service', count: out });
+  const lately = found.value.filter(({ name }) => unstable.value.has(name)).length;
+  if (lately > 0 || status.value === 'troubled') {
+    choices.push({ value: 'troubled', label: 'Failed lately', count: lately });
+  }
+  return (
+    <fieldset class="choices">
+      <legend class="hidden">Status</legend>
+      {choices.map(({ value, label, count }) => (
+        <button
+          key={value}
+          type="button"
+          aria-pressed={status.value === value}
+          onClick={() => {
+            status.value = value;
+          }}
+        >
+          {STATUSES.includes(value) && <StatusIcon shape={value} />}
+          {label} <span class="count">{count.toLocaleString('en')}</span>
+        </button>
+      ))}
+    </fieldset>
+  );
+}

@@ -1,0 +1,54 @@
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
+import { ahead, answer, link, members, stale } from '../data/state.ts';
+import { exactTimeOf, headlineOf } from '../model/format.ts';
+import { ThemeButton } from './theme.tsx';
+
+export function Headline(): JSX.Element {
+  const { problem, rest } = headlineOf(members.value);
+  const isKnown = answer.value !== undefined;
+  const isStale = stale.value;
+  useEffect(() => {
+    // Whoever sees only the tab must not take old news for new.
+    const text = isStale ? 'Out of date.' : (problem ?? rest);
+    document.title = isKnown ? escapeLineForTerminal(`${text} ${answer.value?.node} · reeve`) : 'reeve';
+    const icons = document.getElementById('page')?.dataset;
+    const icon = problem === undefined && !isStale ? icons?.['well'] : icons?.['trouble'];
+    if (icon !== undefined) document.querySelector('link[rel="icon"]')?.setAttribute('href', icon);
+  }, [problem, rest, isKnown, isStale]);
+  return (
+    <header class="top">
+      <h1 data-stale={isStale}>
+        <span role="status">
+          {isKnown && problem !== undefined && <strong>{problem} </strong>}
+          {isKnown ? rest : link.value.state === 'starting' ? 'Asking this agent…' : 'Nothing is known yet.'}
+        </span>
+      </h1>
+      <p class="seen">
+        {answer.value !== undefined && (
+          <span>
+            seen by <b>{answer.value.node}</b>
+          </span>
+        )}
+        <Clock />
+        <ThemeButton />
+      </p>
+    </header>
+  );
+}
+
+/** The agent's, as all times on the page. It moves every second: who looks at the wall sees that the page lives. */
+function Clock(): JSX.Element {
+  const [here, setHere] = useState(() => Date.now());
+  useEffect(() => {
+    const timer = setInterval(() => setHere(Date.now()), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  const time = here + ahead.value;
+  return (
+    <time class="clock" dateTime={new Date(time).toISOString()}>
+      {exactTimeOf(time)}
+    </time>
+  );
+}

@@ -1,0 +1,162 @@
+import type { JSX } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import type { MemberRecord } from '../../api/health.ts';
+import { MAINT_TAG } from '../../api/service.ts';
+import { members, now, query, selected, shown, stale, status } from '../data/state.ts';
+import { briefTimeOf, rttOf } from '../model/format.ts';
+import { SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
+import { Cursor } from './cursor.tsx';
+import { Filters } from './filters.tsx';
+import { LaneView } from './lane.tsx';
+import { StatusIcon } from './status-icon.tsx';
+import { CutOff, Timeline } from './timeline.tsx';
+import { useVisibleRows } from './visible-rows.ts';
+
+/** Everybody, one row each, with the last hours beside the name. */
+export function MemberList(): JSX.Element {
+  return (
+    <section class="roll" id="members" aria-labelledby="members-title" data-stale={stale.value}>
+      <h2 class="hidden" id="members-title">
+        Members
+      </h2>
+      <Filters />
+      <Timeline />
+      <Cursor />
+      {shown.value.length === 0 ? <EmptyList /> : <Rows rows={shown.value} />}
+    </section>
+  );
+}
+
+function EmptyList(): JSX.Element {
+  if (members.value.length === 0) return <p class="nobody">The list comes with the agent's first answer.</p>;
+  const clear = (): void => {
+    query.value = '';
+    status.value = '';
+  };
+  return (
+    <p class="nobody">
+      No member is like that.{' '}
+      <button type="button" onClick={clear}>
+        Show all {members.value.length.toLocaleString('en')}
+      </button>
+    </p>
+  );
+}
+
+/** From this height on, in pixels, each row is a band of its own; lower ones share one. */
+const HIGH = 36;
+
+/** Only rows that can be seen exist. One of them takes part in the order of the tab key; arrows lead to the others. */
+function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  const [current, setCurrent] = useState(0);
+  const { first, last, height, reveal } = useVisibleRows(box, rows.length);
+  const tabbable = current >= first && current < last ? current : first;
+  const move = (event: KeyboardEvent): void => {
+    const page = Math.max(1, last - first - 12);
+    const steps: Readonly<Record<string, number>> = {
+      ArrowDown: 1,
+      ArrowUp: -1,
+      PageDown: page,
+      PageUp: -page,
+      Home: -rows.length,
+      End: rows.length,
+    };
+    const step = steps[event.key];
+    if (step === undefined) return;
+    event.preventDefault();
+    const next = Math.min(rows.length - 1, Math.max(0, tabbable + step));
+    setCurrent(next);
+    reveal(next);
+    // Its row exists after the next drawing.
+    setTimeout(
+      () => box.current?.querySelector<HTMLElement>(`[data-row="${next}"]`)?.focus({ preventScroll: true }),
+      30,
+    );
+  };
+  return (
+    <div
+      class="rows"
+      ref={box}
+      style={{ '--row': `${height}px`, '--band': `${height * (height < HIGH ? 3 : 1)}px` }}
+    >
+      <CutOff />
+      <ul style={{ height: `${rows.length * height}px` }}>
+        {rows.slice(first, last).map((member, index) => (
+          <li
+            key={member.name}
+            style={{ transform: `translateY(${(first + index) * height}px)` }}
+            aria-setsize={rows.length}
+            aria-posinset={first + index + 1}
+          >
+            <Row member={member} index={first + index} tabbable={first + index === tabbable} move={move} />
+          </li>
+        ))}
+      </ul>
+      {members.value.length === 1 && <Alone />}
+    </div>
+  );
+}
+
+/** What to do next where there is no cluster yet. */
+function Alone(): JSX.Element {
+  return (
+    <p class="nobody">
+      Another host joins it with <code>reeve run -join={members.value[0]?.address}</code>
+    </p>
+  );
+}
+
+/** Of a maintenance; what has no room is shown to whoever points at it. */
+function Reason({ text }: { text: string }): JSX.Element {
+  return (
+    <span class="quiet" title={text}>
+      {' '}
+      {text}
+    </span>
+  );
+}
+
+interface RowProps {
+  readonly member: MemberRecord;
+  readonly index: number;
+  readonly tabbable: boolean;
+  readonly move: (event: KeyboardEvent) => void;
+}
+
+function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
+  const { name, status: state, since, self, rtt_ms: rtt, address, tags } = member;
+  const unfit = serviceStatusOf(member);
+  return (
+    <button
+      type="button"
+      class={`row ${state} ${unfit ?? ''}`}
+      data-row={index}
+      data-member={name}
+      tabIndex={tabbable ? 0 : -1}
+      aria-current={selected.value === name}
+      onKeyDown={move}
+      onClick={() => {
+        selected.value = selected.value === name ? '' : name;
+      }}
+    >
+      <StatusIcon shape={unfit ?? state} />
+      <span class="name">
+        {name}
+        {unfit === 'maintenance' && <Reason text={tags[MAINT_TAG] ?? ''} />}
+      </span>
+      <span class="state">
+        {state === 'alive' ? <span class="hidden">alive</span> : state}
+        {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
+        {state === 'alive' &&
+          (unfit === undefined
+            ? self
+              ? 'this node'
+              : rtt !== undefined && rttOf(rtt)
+            : SERVICE_STATUS_LABELS[unfit])}
+      </span>
+      <span class="address">{address}</span>
+      <LaneView member={member} />
+    </button>
+  );
+}

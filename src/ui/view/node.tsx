@@ -1,0 +1,42 @@
+import type { JSX } from 'preact';
+import { answer, health } from '../data/state.ts';
+import { sentence } from '../model/format.ts';
+import { Prose } from './prose.tsx';
+import { StatusIcon } from './status-icon.tsx';
+
+/** How the agent that serves this page is itself. */
+export function ThisNode(): JSX.Element {
+  const well = health.value;
+  const self = answer.value?.members.find((member) => member.self);
+  const problems = well?.problems ?? [];
+  return (
+    <section class="node" aria-labelledby="node-title">
+      <h2 id="node-title">This node</h2>
+      {well !== undefined && problems.length === 0 && (
+        <p>
+          <StatusIcon shape="alive" />
+          <span>
+            <b>{answer.value?.node}</b> is well{well.score > 0 && `, but slow at times (score ${well.score})`}
+            .
+          </span>
+        </p>
+      )}
+      {problems.map(({ what, text, next, severity }) => (
+        <p key={what + text} class={severity}>
+          <StatusIcon shape="warning" />
+          <span>
+            <Prose text={sentence(text)} />{' '}
+            <span class="quiet">
+              <Prose text={sentence(next)} />
+            </span>
+          </span>
+        </p>
+      ))}
+      {self !== undefined && (
+        <p class="quiet facts">
+          {self.address}:{self.port} {self.agent}
+        </p>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,52 @@
+import type { JSX } from 'preact';
+import { rememberToken } from '../data/api.ts';
+import { answer, link, now } from '../data/state.ts';
+import { sentence, timeOf } from '../model/format.ts';
+import { Prose } from './prose.tsx';
+import { StatusIcon } from './status-icon.tsx';
+
+/** What makes everything below doubtful comes before it. */
+export function Notices(): JSX.Element {
+  const { state, since, why = '' } = link.value;
+  const lines = [...(answer.value?.warnings ?? [])];
+  if (state === 'denied') lines.unshift(`This agent does not tell this browser: ${why}`);
+  if (state === 'lost') {
+    const last =
+      since === 0
+        ? 'This agent does not answer.'
+        : `This agent has not answered since ${timeOf(since, now.value)}. The page shows what it said last.`;
+    lines.unshift(last);
+  }
+  return (
+    <div class="notices" role="alert">
+      {state === 'locked' && <Lock />}
+      {lines.map((line) => (
+        <p key={line}>
+          <StatusIcon shape="warning" />
+          <span>
+            <Prose text={sentence(line)} />
+          </span>
+        </p>
+      ))}
+    </div>
+  );
+}
+
+/** Asks for the token of an agent that others than its own host may reach. */
+function Lock(): JSX.Element {
+  const open = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const token = new FormData(event.currentTarget as HTMLFormElement).get('token');
+    rememberToken(String(token).trim());
+    location.reload();
+  };
+  return (
+    <form onSubmit={open}>
+      <label>
+        This agent tells those who have its token{' '}
+        <input type="password" name="token" autocomplete="current-password" required />
+      </label>
+      <button type="submit">Open</button>
+    </form>
+  );
+}

@@ -1,0 +1,104 @@
+import type { JSX } from 'preact';
+import { HOURS } from '../data/address.ts';
+import { hours, memberHistories, members, past, stretch } from '../data/state.ts';
+import { countOf, dayOf, timeOf } from '../model/format.ts';
+import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
+import { percent } from './lane.tsx';
+
+/** As many bars as a wide screen tells apart. */
+const PARTS = 240;
+
+/** Minutes between two times on the axis; there is room for six of them. */
+const STEPS: readonly number[] = [1, 5, 15, 60, 240, 1440];
+const MAX_TICKS = 6;
+const TWO_DAYS_MS = 172_800_000;
+
+/** The axis of all lanes, and above it how many members were failed at a time: what happened at night, at a glance. */
+export function Timeline(): JSX.Element {
+  const time = stretch.value;
+  const lanes = members.value
+    .filter(({ name, status }) => status === 'failed' || memberHistories.value.of.has(name))
+    .map((member) => laneOf(memberHistories.value, member, time));
+  const failed = failedOverTime(lanes, time, PARTS);
+  const max = Math.max(...failed);
+  return (
+    <div class="timeline">
+      <div class="total">
+        <span>{max === 0 ? 'None failed in' : `Peak: ${countOf(max, 'member')} failed in`}</span>
+        <Stretches />
+      </div>
+      <div class="axis" aria-hidden="true">
+        <svg aria-hidden="true" class="failures" viewBox={`0 0 ${PARTS} 1`} preserveAspectRatio="none">
+          <path vector-effect="non-scaling-stroke" d={outline(failed, max)} />
+        </svg>
+        {ticksOf(time).map((at) => (
+          <span key={at} class="tick" style={{ left: percent(at, time) }}>
+            {time.to - time.from > TWO_DAYS_MS ? dayOf(at) : timeOf(at, at)}
+          </span>
+        ))}
+      </div>
+    </div>
+  );
+}
+
+/** Steps as high as the counts; nothing where nobody was failed. */
+function outline(counts: readonly number[], max: number): string {
+  return counts
+    .map((count, index) => {
+      if (count === 0) return '';
+      const begins = (counts[index - 1] ?? 0) === 0 ? `M${index} 1` : '';
+      const ends = (counts[index + 1] ?? 0) === 0 ? 'V1' : '';
+      return `${begins}V${1 - count / max}h1${ends}`;
+    })
+    .join('');
+}
+
+/** Round times of the local clock. */
+function ticksOf({ from, to }: Stretch): number[] {
+  const minutes = STEPS.find((step) => (to - from) / (step * 60_000) <= MAX_TICKS) ?? 1440;
+  const length = minutes * 60_000;
+  const offset = new Date(to).getTimezoneOffset() * 60_000;
+  const ticks: number[] = [];
+  // Too near to an edge, a time would be cut.
+  const margin = (to - from) * 0.025;
+  for (let at = Math.ceil((from - offset) / length) * length + offset; at <= to; at += length) {
+    if (at >= from + margin && at <= to - margin) ticks.push(at);
+  }
+  return ticks;
+}
+
+/** Shades the time in which this node heard nobody: its verdicts from then say more about itself. */
+export function CutOff(): JSX.Element {
+  const time = stretch.value;
+  return (
+    <div class="cut-off" aria-hidden="true">
+      {cutOff(past.value, time).map(({ from, to }) => (
+        <i
+          key={from}
+          style={{ left: percent(from, time), width: percent(time.from + to - from, time) }}
+          title={`this node was cut off from ${timeOf(from, time.to)}`}
+        />
+      ))}
+    </div>
+  );
+}
+
+function Stretches(): JSX.Element {
+  return (
+    <fieldset class="choices stretches">
+      <legend class="hidden">How far back</legend>
+      {HOURS.map((length) => (
+        <button
+          key={length}
+          type="button"
+          aria-pressed={hours.value === length}
+          onClick={() => {
+            hours.value = length;
+          }}
+        >
+          {length > 24 ? `${length / 24} days` : `${length} h`}
+        </button>
+      ))}
+    </fieldset>
+  );
+}

@@ -1,0 +1,28 @@
+import type { OperationId } from '../../../src/base/machine.ts';
+import type { KeyRequest } from '../../../src/base/requests.ts';
+import type { SimCluster } from '../../../src/sim/cluster/cluster.ts';
+import type { SimNode } from '../../../src/sim/cluster/node.ts';
+import { FAULT_NAMES, type FaultCounts } from '../../../src/sim/world/faults.ts';
+
+/** What operators do to simulated clusters, and what runs add up to. */
+
+/** Adds nodes n1…nN; each but the first joins through the first. Does not wait for the joins. */
+export function formed(cluster: SimCluster, count: number): SimNode[] {
+  const nodes = Array.from({ length: count }, (_, i) => cluster.add(`n${i + 1}`));
+  for (const node of nodes.slice(1)) node.join(nodes.slice(0, 1));
+  return nodes;
+}
+
+export function forceLeave(node: SimNode, name: string): OperationId {
+  return node.run((now, operation) => node.serf.forceLeave(now, operation, name, false));
+}
+
+/** Changes or lists the cluster's keys; settles as `keys`. */
+export function changeKeys(node: SimNode, request: KeyRequest): OperationId {
+  return node.run((now, operation) => node.serf.keys(now, operation, request));
+}
+
+/** The sum of several runs' counts. */
+export function addCounts(a: FaultCounts, b: FaultCounts): FaultCounts {
+  return Object.fromEntries(FAULT_NAMES.map((name) => [name, a[name] + b[name]])) as unknown as FaultCounts;
+}

@@ -1,0 +1,131 @@
+import { describe, expect, it } from 'vitest';
+import type { DutyList, DutyRecord } from '../../../../src/api/duties.ts';
+import type { AgentClient } from '../../../../src/cli/command.ts';
+import { response, run, streamOf } from '../fake-context.ts';
+
+const offered = ['web1', 'web2'].map((node) => ({ node, weight: 1 }));
+
+function vip(owner: string | undefined, here: Partial<DutyRecord['here']> = {}): DutyRecord {
+  const owners = owner === undefined ? [] : [{ node: owner, epoch: 7 }];
+  return {
+    name: 'vip',
+    owners,
+    offered,
+    here: { phase: 'free', epoch: 0, why: 'web2 had it last', ...here },
+  };
+}
+
+/** An agent on web1 that shows one list after another, the last one for ever. */
+function agent(...lists: readonly (readonly DutyRecord[])[]) {
+  const asked: string[] = [];
+  const ask = async (command: string): Promise<DutyList> => {
+    asked.push(command);
+    const shown = asked.filter((one) => one === 'duties').length - 1;
+    return { node: 'web1', duties: lists[Math.min(shown, lists.length - 1)] ?? [] };
+  };
+  return { asked, client: { ask: ask as unknown as AgentClient['ask'] } };
+}
+
+describe('duty', () => {
+  it('says who owns what, and who could', async () => {
+    const { stdout } = await run(['duty'], agent([vip('web2'), { ...vip(undefined), name: 'nightly' }]));
+    expect(stdout).toBe(
+      [
+        'vip is owned by web2 (epoch 7); also offered by web1',
+        '  here: free, web2 had it last',
+        'nightly has no owner; also offered by web1, web2',
+        '  here: free, web2 had it last',
+        '',
+      ].join('\n'),
+    );
+    expect((await run(['duty', 'list'], agent([]))).stdout).toMatch('No live member offers a duty');
+    expect(JSON.parse((await run(['duty', '-json'], agent([vip('web2')]))).stdout)).toEqual({
+      node: 'web1',
+      duties: [vip('web2')],
+    });
+  });
+
+  it('moves one here, and returns when the old owner has let go', async () => {
+    const both = {
+      ...vip('web1'),
+      owners: [
+        { node: 'web1', epoch: 8 },
+        { node: 'web2', epoch: 7 },
+      ],
+    };
+    const world = agent(
+      [vip('web2')],
+      [both],
+      [vip('web1', { phase: 'claiming' })],
+      [vip('web1', { phase: 'owning' })],
+    );
+    const { code, stdout } = await run(['duty', 'move', 'vip'], world);
+    expect([code, stdout.split('\n')[0]]).toEqual([
+      0,
+      'vip is owned by web1 (epoch 7); also offered by web2',
+    ]);
+    expect(world.asked).toEqual(['duties', 'duty-take', 'duties', 'duties', 'duties']);
+  });
+
+  it('asks another member by a query, and tells why that refuses', async () => {
+    const world = agent([vip('web1')]);
+    const query = async () => streamOf([response('web2', '{"error":"web2 sees too few members"}')]);
+    const client = { ...world.client, query, membersFiltered: async () => [] } as Partial<AgentClient>;
+    const { code, stderr } = await run(['duty', 'move', 'vip', 'web2'], { client });
+    expect([code, stderr]).toEqual([1, "Error moving 'vip' to web2: web2 sees too few members\n"]);
+  });
+
+  it.each([
+    [['duty', 'take'], "'take' is neither list nor move"],
+    [['duty', 'move'], "'move' needs the name of a duty"],
+    [['duty', 'list', 'vip'], 'too many arguments'],
+    [['duty', 'move', 'zip'], "no live member offers 'zip'; there are 'vip'"],
+    [['duty', 'move', 'vip', 'web9'], 'that member does not offer it; web1, web2 could take it'],
+  ])('%j is refused with words', async (words, text) => {
+    const { code, stderr } = await run(words, agent([vip('web2')]));
+    expect([code, stderr.includes(text)]).toEqual([1, true]);
+  });
+});
+
+describe('run-if-owner', () => {
+  const owning = agent([vip('web1', { phase: 'owning', epoch: 7 })]);
+  const other = agent([vip('web2')]);
+
+  it('runs the command on the owner alone, with the epoch, and has its exit code', async () => {
+    const test = ['run-if-owner', 'vip', '--', '/bin/sh', '-c', 'exit "$REEVE_DUTY_EPOCH"'];
+    expect(await run(test, owning)).toMatchObject({ code: 7, stdout: '', stderr: '' });
+    expect(await run(test, other)).toMatchObject({ code: 0, stdout: '', stderr: '' });
+    expect((await run([test[0] ?? '', '-else=3', ...test.slice(1)], other)).code).toBe(3);
+  });
+
+  it('runs nothing while the duty is only claimed, or being given up', async () => {
+    for (const phase of ['claiming', 'releasing'] as const) {
+      const { code } = await run(['run-if-owner', 'vip', '--', 'false'], agent([vip('web1', { phase })]));
+      expect(code).toBe(0);
+    }
+  });
+
+  it('tells a command that was killed, and one that cannot be started', async () => {
+    const killed = await run(['run-if-owner', 'vip', '--', '/bin/sh', '-c', 'kill -9 $$'], owning);
+    expect(killed.code).toBe(137);
+    const missing = await run(['run-if-owner', 'vip', '--', '/no/such/program', '-v'], owning);
+    expect([missing.code, missing.stderr]).toEqual([
+      127,
+      expect.stringContaining("cannot start '/no/such/program'"),
+    ]);
+  });
+
+  it('ends with 75 when nobody can say who owns it', async () => {
+    const unknown = await run(['run-if-owner', 'zip', '--', 'true'], other);
+    expect([unknown.code, unknown.stderr]).toEqual([
+      75,
+      "Nobody can say who owns 'zip', so nothing is run: no live member offers 'zip'; there are 'vip'\n",
+    ]);
+    const connect = () => Promise.reject(new Error('Error connecting to Serf agent'));
+    expect((await run(['run-if-owner', 'vip', '--', 'true'], { connect })).code).toBe(75);
+  });
+
+  it('wants dashes before the command, whose options are its own', async () => {
+    expect((await run(['run-if-owner', 'vip', 'true'])).stderr).toContain("'--', and the command");
+  });
+});

@@ -1,0 +1,101 @@
+import { describe, expect, it } from 'vitest';
+import type { MaintRecord } from '../../../../src/api/maintenance.ts';
+import type { AgentClient } from '../../../../src/cli/command.ts';
+import { member, response, run, streamOf } from '../fake-context.ts';
+
+const ON: MaintRecord = {
+  node: 'web1',
+  on: true,
+  reason: 'new disk',
+  by: 'anna',
+  since: '2020-05-01T12:00:00Z',
+  notes: ['a restart of the agent forgets it'],
+};
+
+function clientOf(answer: unknown, more: Partial<AgentClient> = {}) {
+  const asked: unknown[] = [];
+  const ask = async (command: string, body?: unknown): Promise<never> => {
+    asked.push(body === undefined ? command : [command, body]);
+    return answer as never;
+  };
+  return { client: { ask: ask as AgentClient['ask'], ...more }, asked };
+}
+
+describe('maint', () => {
+  it('tells who is in maintenance, this node first', async () => {
+    const members = async () => [
+      member('web1', { tags: new Map([['maint', 'new disk (anna)']]) }),
+      member('web2', { tags: new Map([['maint', 'kernel (ben)']]) }),
+      member('web3'),
+    ];
+    const { client } = clientOf(ON, { members });
+    const { stdout, code } = await run(['maint'], { client });
+    expect(code).toBe(0);
+    expect(stdout).toMatch(
+      /^web1 is in maintenance since May 1 2020 \d\d:00:00, by anna: new disk\n {2}a restart of the agent forgets it\nweb2 is in maintenance: kernel \(ben\)\n$/,
+    );
+    const one = await run(['maint', '-node=web2', '-json'], { client });
+    expect(JSON.parse(one.stdout)).toEqual({
+      maintenance: [{ node: 'web2', on: true, reason: 'kernel (ben)', notes: [] }],
+    });
+  });
+
+  it('asks the agent with reason and time', async () => {
+    const { client, asked } = clientOf(ON);
+    const { code } = await run(['maint', 'on', 'new', 'disk', '-for=2h'], { client });
+    expect(code).toBe(0);
+    expect(JSON.stringify(asked)).toContain('"ForMs":7200000');
+  });
+
+  it('needs no permission for the own node by its name', async () => {
+    const { client, asked } = clientOf(ON, { members: async () => [member('web1')] });
+    expect((await run(['maint', 'on', '-node=web1', 'x'.repeat(9_000)], { client })).code).toBe(0);
+    expect(asked).toEqual(['maint', ['maint-set', expect.anything()]]);
+    expect(JSON.stringify(asked).length).toBeLessThan(1_000);
+  });
+
+  it.each([
+    [['maint', 'web1'], "'web1' is neither on nor off; for another host: reeve maint on -node=web1"],
+    [['maint', 'off', 'why'], "'off' takes no reason"],
+    [['maint', 'on', '-for=2'], 'missing unit'],
+    [['maint', 'on', '-for=0s'], 'a time above 0'],
+  ])('%j is refused with words', async (words, text) => {
+    const { stderr, code } = await run(words);
+    expect([code, stderr.includes(text)]).toEqual([1, true]);
+  });
+
+  it('asks another member by a query, and says what that answers', async () => {
+    const requests: unknown[] = [];
+    const query = (answers: readonly unknown[]): AgentClient['query'] => {
+      return async (request) => {
+        requests.push({ ...request, payload: JSON.parse(String(Buffer.from(request.payload ?? []))) });
+        return streamOf(answers.map((answer) => response('web3', JSON.stringify(answer)))) as never;
+      };
+    };
+    const words = ['maint', 'on', '-node=web3', 'kernel'];
+    const { client } = clientOf(ON, { members: async () => [member('web1'), member('web3')] });
+    const done = await run(words, {
+      client: { ...client, query: query([{ record: { ...ON, node: 'web3' } }]) },
+    });
+    expect(done.stdout).toContain('web3 is in maintenance');
+    expect(requests).toMatchObject([
+      { name: 'reeve:maint', filterNodes: ['web3'], payload: { on: true, reason: 'kernel' } },
+    ]);
+    const refused = await run(words, {
+      client: { ...client, query: query([{ error: 'it lets no other member do that' }]) },
+    });
+    expect([refused.code, refused.stderr]).toEqual([
+      1,
+      'Error beginning the maintenance: web3 refuses: it lets no other member do that\n',
+    ]);
+    const silent = await run(words, { client: { ...client, query: query([]) } });
+    expect(silent.stderr).toContain("no answer from web3; see 'reeve why web3'");
+    for (const typed of [['maint'], ['maint', 'on']]) {
+      const { code, stderr } = await run([...typed, '-node=wbe3'], { client });
+      expect([code, stderr]).toEqual([
+        1,
+        expect.stringContaining("No member is called 'wbe3'; did you mean 'web3'?"),
+      ]);
+    }
+  });
+});

@@ -1,0 +1,14 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { configReference } from '../../../scripts/lib/config-reference.ts';
+import { CONFIG_KEYS } from '../../../src/config/table/table.ts';
+
+it('docs/configuration.md is what npm run docs makes of the table', () => {
+  const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
+  expect(page).toBe(configReference());
+});
+
+it('the reference names every key', () => {
+  const page = configReference();
+  for (const key of CONFIG_KEYS) expect(page).toContain(`\`${key}\``);
+});

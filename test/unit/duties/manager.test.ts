@@ -1,0 +1,78 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { AgentContext } from '../../../src/agent/context.ts';
+import { AgentTags } from '../../../src/agent/parts/agent-tags.ts';
+import type { AgentSettings } from '../../../src/config/settings.ts';
+import { DutyManager } from '../../../src/duties/manager.ts';
+import { reachabilitySweep } from '../../support/member.ts';
+import { host, rule } from './samples.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** An agent that offers `vip`, which another member owns; `given` are the tags that people have set. */
+function rig(given: Record<string, string>, duties = [{ rule: rule(), program: undefined }]) {
+  const log: string[] = [];
+  const values = { state_dir: '', start_join: [], retry_join: [], anchors: [], discover: '' };
+  const settings = {
+    config: { values },
+    profile: 'lan',
+    duties,
+  } as unknown as AgentSettings;
+  const tags = new AgentTags({
+    tags: new Map(Object.entries(given)),
+    protocolVersion: 5,
+    file: '',
+    warn: (text) => void log.push(text),
+  });
+  const self = () => host('me', Object.fromEntries(tags.current));
+  const context = {
+    world: { now: () => new Date() },
+    log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
+    history: { duty: () => undefined },
+    settings: () => settings,
+    cluster: {
+      localMember: self,
+      members: () => [self(), host('a', { 'duty.vip': '500' })],
+      peerHealth: () => ({ heardAt: performance.now(), suspects: new Set() }),
+      counters: () => new Map([['exchanges', 1]]),
+      remembered: () => [],
+    },
+    reachability: reachabilitySweep(),
+  } as unknown as AgentContext;
+  const keeper = new DutyManager(settings, context, tags);
+  keeper.begin({ context, handlers: { begin: () => expect.unreachable('there is no program') } });
+  return { keeper, tags, log, settings };
+}
+
+describe('a duty that is taken by hand', () => {
+  it('is claimed', async () => {
+    const { keeper, tags } = rig({ role: 'web' });
+    await vi.advanceTimersByTimeAsync(40_000);
+    keeper.take('vip');
+    expect(keeper.list().duties[0]?.here?.phase).toBe('claiming');
+    expect(tags.current.get('duty.vip')).toMatch(/^\d{13}$/);
+    keeper.abandon();
+  });
+
+  it('is refused, and not claimed, where others could not see that: the tags have no room', async () => {
+    const { keeper, tags, log } = rig({ note: 'x'.repeat(490) });
+    await vi.advanceTimersByTimeAsync(40_000);
+    const next = /^others could not see that this node takes it: No room for .*'reeve tags -delete'$/;
+    expect(() => keeper.take('vip')).toThrow(next);
+    expect(keeper.list().duties[0]?.here).toMatchObject({ phase: 'free', epoch: 0 });
+    await tags.replace(new Map());
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(keeper.list().duties[0]?.here?.phase).toBe('free');
+    expect(log).toEqual([expect.stringMatching('^ERR Others cannot see the duties')]);
+    keeper.abandon();
+  });
+});
+
+it('an agent wakes for duties only while it has some', async () => {
+  const { keeper, settings } = rig({}, []);
+  expect(vi.getTimerCount()).toBe(0);
+  keeper.configure({ ...settings, duties: rig({}).settings.duties });
+  await vi.advanceTimersByTimeAsync(40_000);
+  expect(keeper.list().duties[0]?.here?.phase).toBe('free');
+  keeper.abandon();
+});

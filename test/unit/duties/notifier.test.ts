@@ -1,0 +1,127 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { AgentContext } from '../../../src/agent/context.ts';
+import { Duty } from '../../../src/duties/core/duty.ts';
+import { DutyNotifier } from '../../../src/duties/notifier.ts';
+import { plainOutcome, type RunOutcome } from '../../../src/handlers/context.ts';
+import type { SupervisedWork } from '../../../src/handlers/process/program.ts';
+import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import { deferred } from '../agent/fakes.ts';
+import { host, rule, Subject } from './samples.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** A duty with a program whose runs end when the test says so. */
+function rig(duty = new Duty(rule(), 0)) {
+  const runs: { work: SupervisedWork; end: (ok: boolean) => Promise<void>; stopped: number[] }[] = [];
+  const log: string[] = [];
+  const teller = new DutyNotifier({
+    duty,
+    context: {
+      cluster: { localMember: () => host('me', {}, { addr: Uint8Array.of(127, 0, 0, 1) }) },
+      log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
+    } as unknown as AgentContext,
+    handlers: {
+      begin(_spec, work) {
+        const { promise, resolve } = deferred<RunOutcome>();
+        const stopped: number[] = [];
+        const end = async (ok: boolean): Promise<void> => {
+          resolve(plainOutcome(ok, ok ? 'exit status 0' : 'exit status 1'));
+          await vi.advanceTimersByTimeAsync(0);
+        };
+        runs.push({ work, end, stopped });
+        return { done: promise, stop: (graceMs) => void stopped.push(graceMs) };
+      },
+    },
+    program: () => ({ stopGraceMs: 5_000 }) as SupervisedSpec,
+    onNotified: () => teller.wake(),
+  });
+  const said = () => runs.map(({ work }) => work.subject);
+  return { duty, teller, runs, log, said };
+}
+
+/** A duty that its node owns, as the program has not heard yet. */
+function owned(): Duty {
+  const me = new Subject([host('a')], { held: { vip: 500 } });
+  me.now = 1_000;
+  me.look({ isHeard: false });
+  me.now = 2_000;
+  me.look({ isHeard: false });
+  return me.duties.get('vip') as Duty;
+}
+
+describe('the program of a duty', () => {
+  it('is told at the start that it has nothing, with what it needs to know', async () => {
+    const { duty, teller, runs } = rig();
+    teller.wake();
+    expect(Object.fromEntries(runs[0]?.work.about ?? [])).toEqual({
+      SERF_EVENT: 'duty-lost',
+      REEVE_DUTY: 'vip',
+      REEVE_DUTY_EPOCH: '',
+      REEVE_SELF_ADDR: '127.0.0.1',
+    });
+    expect(Buffer.from(runs[0]?.work.input ?? []).toString()).toBe('me\t127.0.0.1\t\tduties=vip\n');
+    await runs[0]?.end(true);
+    expect(duty.pendingTransition).toBeUndefined();
+    teller.wake();
+    expect(runs).toHaveLength(1);
+  });
+
+  it('that fails to acquire is started again after a pause, for as long as the duty is ours', async () => {
+    const { duty, teller, runs, said } = rig(owned());
+    teller.wake();
+    await runs[0]?.end(false);
+    expect(runs).toHaveLength(1);
+    await vi.advanceTimersByTimeAsync(1_000);
+    await runs[1]?.end(false);
+    await vi.advanceTimersByTimeAsync(1_999);
+    expect(runs).toHaveLength(2);
+    await vi.advanceTimersByTimeAsync(1);
+    await runs[2]?.end(true);
+    expect(said()).toEqual(['duty-acquired', 'duty-acquired', 'duty-acquired']);
+    expect(duty.pendingTransition).toBeUndefined();
+  });
+
+  it('hears of the loss at once where it was still acquiring, or waited to try again', async () => {
+    const first = rig(owned());
+    first.teller.wake();
+    first.duty.retire('the agent ends');
+    first.teller.wake();
+    expect(first.runs[0]?.stopped).toEqual([5_000]);
+    await first.runs[0]?.end(false);
+    expect(first.said()).toEqual(['duty-acquired', 'duty-lost']);
+
+    const second = rig(owned());
+    second.teller.wake();
+    await second.runs[0]?.end(false);
+    second.duty.retire('the agent ends');
+    second.teller.wake();
+    await vi.advanceTimersByTimeAsync(0);
+    expect(second.said()).toEqual(['duty-acquired', 'duty-lost']);
+  });
+
+  it('that cannot hear of a loss does not hold the duty for ever, and that is an error', async () => {
+    const { duty, teller, runs, log } = rig(owned());
+    duty.retire('the agent ends');
+    teller.wake();
+    for (const run of [0, 1, 2]) {
+      expect(duty.phase).toBe('releasing');
+      await runs[run]?.end(false);
+      await vi.advanceTimersByTimeAsync(5_000);
+    }
+    expect([duty.phase, runs.length]).toEqual(['free', 3]);
+    expect(log).toEqual([
+      "ERR Duty 'vip': 'lost' was not heard 3 times; what was begun for it may go on here",
+    ]);
+  });
+
+  it('is not waited for by an agent that must end', async () => {
+    const { teller, runs } = rig();
+    teller.wake();
+    teller.abandon();
+    expect(runs[0]?.stopped).toEqual([500]);
+    await runs[0]?.end(false);
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(runs).toHaveLength(1);
+  });
+});

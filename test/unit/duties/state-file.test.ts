@@ -1,0 +1,61 @@
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { DutyStateFile } from '../../../src/duties/state-file.ts';
+import { folderOfTest } from '../../support/folder.ts';
+
+function rig(directory = folderOfTest()) {
+  const clock = { now: 1_000_000 };
+  const warnings: string[] = [];
+  const file = new DutyStateFile(
+    directory,
+    () => new Date(clock.now),
+    (text) => warnings.push(text),
+  );
+  return { file, clock, warnings, path: join(directory, 'duties.json') };
+}
+
+const MEMORY = { held: new Map([['vip', 500]]), seen: [['a', 5, '10.0.0.1 7946']] as const };
+
+describe('what an agent remembers of its duties', () => {
+  it('is there after a restart, with all that was seen as much older', () => {
+    const { file, clock, path } = rig();
+    expect(file.read()).toBeUndefined();
+    file.write(MEMORY);
+    clock.now += 1_000;
+    expect(file.read()).toEqual({ held: MEMORY.held, seen: [['a', 1_005, '10.0.0.1 7946']] });
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+    clock.now -= 500_000;
+    expect(file.read()?.seen).toEqual([['a', 5, '10.0.0.1 7946']]);
+  });
+
+  it.each(['', 'null', '[]', '{"at":1}', '{"at":1,"held":null,"seen":[]}'])(
+    'is nothing in a file that is %j',
+    (text) => {
+      const { file, path } = rig();
+      writeFileSync(path, text);
+      expect(file.read()).toBeUndefined();
+    },
+  );
+
+  it('leaves out what nobody wrote', () => {
+    const { file, path } = rig();
+    writeFileSync(path, '{"at":1000000,"held":{"a":-1,"b":"x","c":3},"seen":[["d",1],["e"],7]}');
+    expect(file.read()).toEqual({ held: new Map([['c', 3]]), seen: [['d', 1]] });
+  });
+
+  it('that cannot be written is a warning, once, and stops nothing', () => {
+    const { file, warnings } = rig('/proc/none');
+    file.write(MEMORY);
+    file.write(MEMORY);
+    expect(warnings).toHaveLength(1);
+    expect(warnings[0]).toMatch(/duties\.json: .*; after a restart this node gives its duties away$/);
+  });
+
+  it('is kept nowhere without a state directory', () => {
+    const { file, warnings } = rig('');
+    file.write(MEMORY);
+    expect([file.read(), warnings]).toEqual([undefined, []]);
+    expect(() => readFileSync('duties.json')).toThrow();
+  });
+});

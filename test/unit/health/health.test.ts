@@ -1,0 +1,193 @@
+import { describe, expect, it } from 'vitest';
+import type { CheckRecord } from '../../../src/api/checks.ts';
+import type { MaintRecord } from '../../../src/api/maintenance.ts';
+import { type HealthSources, healthOf } from '../../../src/health/health.ts';
+import { member } from '../../support/member.ts';
+import { HANDLERS, RENDERERS } from '../http/runs.ts';
+
+const IN_SERVICE: MaintRecord = { node: 'self', on: false, notes: [] };
+
+/** A node in a cluster of two, all of it well; a test changes what is looked at. */
+function node() {
+  const world = {
+    state: 'alive',
+    score: '0',
+    members: [member('self'), member('other')],
+    addresses: ['10.0.0.1'],
+    unjoined: [] as string[],
+    behind: 0,
+    heardAt: 0 as number | undefined,
+    suspects: new Set<string>(),
+    detours: new Map<string, 'others' | 'tcp'>(),
+    flapping: new Set<string>(),
+    needsRestart: [] as string[],
+    network: new Map<string, string>(),
+    renderers: [] as (typeof RENDERERS)[number][],
+    handlers: [] as (typeof HANDLERS)[number][],
+    checks: [] as CheckRecord[],
+    maintenance: IN_SERVICE,
+  };
+  const sources = {
+    cluster: {
+      get state() {
+        return world.state;
+      },
+      localMember: () => member('self'),
+      members: () => world.members,
+      stats: () => new Map([['health_score', world.score]]),
+      counters: () => new Map([['snapshot-behind', world.behind]]),
+      peerHealth: () => ({
+        heardAt: world.heardAt,
+        suspects: world.suspects,
+        detours: world.detours,
+        flapping: world.flapping,
+      }),
+      remembered: () => [],
+      joinFailures: () =>
+        world.unjoined.map((text, i) => ({
+          text,
+          target: { address: { ip: `10.0.0.${i + 1}`, port: 7946 } },
+        })),
+    },
+    settings: () => ({
+      profile: 'lan',
+      bind: { ip: '10.0.0.9', port: 7946 },
+      config: { values: { start_join: [], retry_join: world.addresses, anchors: [], discover: '' } },
+    }),
+    network: { problems: () => world.network },
+    renderers: { reports: () => world.renderers },
+    handlers: () => world.handlers,
+    needsRestart: () => world.needsRestart,
+    checks: () => world.checks,
+    maintenance: {
+      get record() {
+        return world.maintenance;
+      },
+    },
+  } as unknown as HealthSources;
+  return { world, health: () => healthOf(sources) };
+}
+
+const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
+  problems.map(({ what, severity }) => `${severity} ${what}`);
+
+describe('a restarted node that lists only a remembered failure', () => {
+  it('is reported as alone until a peer answers', () => {
+    const { world, health } = node();
+    world.members = [member('self'), member('other', { status: 'failed' })];
+    world.heardAt = undefined;
+    expect(whats(health())).toEqual(['warning alone']);
+  });
+});
+
+describe('a member that comes and goes', () => {
+  it('is named, since it is listed as alive and missing in files', () => {
+    const { world, health } = node();
+    world.flapping.add('other');
+    expect(whats(health())).toEqual(['warning flapping']);
+    expect(health().problems[0]?.text).toContain('the link to other comes and goes');
+  });
+});
+
+describe('a node out of service', () => {
+  it('says who took it out, and which checks fail, without a word that they printed', () => {
+    const last = { verdict: 'failing', text: 'HTTP 503', output: 'secret', at: '', duration_ms: 1 };
+    const { world, health } = node();
+    world.maintenance = { ...IN_SERVICE, on: true, by: 'anna', reason: 'new disk' };
+    world.checks = [{ name: 'web', verdict: 'failing', last } as CheckRecord];
+    const { problems } = health();
+    expect(problems.map(({ text }) => text)).toEqual([
+      'this node is in maintenance, by anna: new disk',
+      "check 'web' fails: HTTP 503",
+    ]);
+    expect(JSON.stringify(problems)).not.toContain('secret');
+  });
+});
+
+describe('the health of an agent', () => {
+  it('is good while nothing is wrong', () => {
+    expect(node().health()).toEqual({
+      node: 'self',
+      status: 'ok',
+      live: true,
+      ready: true,
+      score: 0,
+      problems: [],
+    });
+  });
+
+  it.each([
+    ['it hears nobody', { network: new Map([['peers', 'it hears nobody']]) }, 'critical peers', true],
+    ['it has lost its address', { network: new Map([['address', 'lost']]) }, 'critical address', false],
+    ['it leaves', { state: 'leaving' }, 'critical state', false],
+    ['it is slow', { score: '3' }, 'warning score', true],
+    ['only TCP gets through', { detours: new Map([['other', 'tcp']]) }, 'warning udp', true],
+    ['it has found nobody', { members: [member('self')] }, 'warning alone', true],
+    ['its snapshot lacks something', { behind: 1 }, 'warning snapshot', true],
+    ['a reload left something', { needsRestart: ['keyring_file'] }, 'warning settings', true],
+    ['a guard holds a file', { renderers: [...RENDERERS] }, 'warning renderer', true],
+  ])('says that %s', (_what, change, problem, ready) => {
+    const { world, health } = node();
+    Object.assign(world, change);
+    expect([whats(health()), health().ready]).toEqual([[problem], ready]);
+    expect(health().status).toBe(problem.split(' ')[0]);
+    for (const { text, next } of health().problems) expect([text, next]).not.toContain('');
+  });
+
+  it('names who gives no answer before it blames this host, and minds nobody whom others reach', () => {
+    const { world, health } = node();
+    Object.assign(world, { score: '2', suspects: new Set(['other']) });
+    expect(health().problems[0]).toMatchObject({
+      text: expect.stringMatching(/^other gave no answer, or this node is too slow/),
+      next: expect.stringContaining('reeve why'),
+    });
+    Object.assign(world, { score: '0', detours: new Map([['other', 'others']]) });
+    expect(health().status).toBe('ok');
+  });
+
+  it('does not mind being alone where there is nobody to join', () => {
+    const { world, health } = node();
+    Object.assign(world, { members: [member('self')], addresses: [] });
+    expect(health().status).toBe('ok');
+  });
+
+  it.each([
+    ['no key here fits (the two nodes have different encrypt keys)', 'has another encryption key'],
+    ['(the peer has an encrypt key and this node has none)', 'encrypts, and this node has no key'],
+    ['(this node has an encrypt key and the peer has none)', 'does not encrypt, and this node does'],
+    ['EOF: its cluster label may differ from ours', 'not as a member of this cluster'],
+  ])('says of a stranger what parts it from this node: %s', (failure, difference) => {
+    const { world, health } = node();
+    Object.assign(world, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
+    const [problem, ...more] = health().problems;
+    expect(more).toEqual([]);
+    expect(problem?.text).toBe(
+      `this node is alone: 10.0.0.1 answers, but ${difference} (and 1 more like it)`,
+    );
+    world.members = [member('self'), member('other')];
+    expect(health().status).toBe('ok');
+  });
+
+  it('asks nobody to approve what only waits for the cluster', () => {
+    const { world, health } = node();
+    const holds = [{ guard: 'settle', text: 'waiting for the cluster' }];
+    world.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
+    world.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
+    expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
+    for (const { next } of health().problems) expect(next).toMatch(/^nothing to do/);
+  });
+
+  it('names handlers that fail or are held, and none of their words', () => {
+    const { world, health } = node();
+    world.handlers = [...HANDLERS];
+    world.renderers = RENDERERS.map((renderer) => ({ ...renderer, holds: [] }));
+    expect(whats(health())).toEqual([
+      'warning renderer',
+      'warning handler',
+      'warning handler',
+      'warning handler',
+    ]);
+    expect(JSON.stringify(health())).toContain("handler 'dns' is held: too few members");
+    expect(JSON.stringify(health())).not.toContain('s3cret');
+  });
+});

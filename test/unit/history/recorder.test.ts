@@ -1,0 +1,152 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { RunRecord } from '../../../src/api/handlers.ts';
+import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import { member } from '../../support/member.ts';
+
+let folder = '';
+let now = Date.parse('2026-12-22T14:00:00Z');
+const warnings: string[] = [];
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'recorder-'));
+  warnings.length = 0;
+});
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+function recorder(directory = folder): HistoryRecorder {
+  const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
+  const settings = { nodeName: 'me', config: { values } };
+  return new HistoryRecorder({
+    settings: settings as unknown as ConstructorParameters<typeof HistoryRecorder>[0]['settings'],
+    now: () => new Date(now),
+    warn: (text) => warnings.push(text),
+  });
+}
+
+const types = ({ journal }: HistoryRecorder): string[] =>
+  journal.entries().map(({ type, node, name }) => [type, node ?? name ?? ''].join(' ').trim());
+
+const run = (handler: string, more: Partial<RunRecord> = {}): RunRecord => ({
+  id: 1,
+  handler,
+  cause: 'event',
+  event: 'member-join',
+  attempt: 1,
+  started: '2026-12-22T14:00:00Z',
+  state: 'ok',
+  exit: 'exit status 0',
+  ...more,
+});
+
+describe('the history over restarts', () => {
+  it('tells a stop from a death, and does not tell again who was there before', async () => {
+    const first = recorder();
+    first.finding({ type: 'join', member: member('web1') });
+    await first.stop();
+    now += 5_000;
+    const second = recorder();
+    second.finding({ type: 'join', member: member('web1') });
+    second.finding({ type: 'join', member: member('web2') });
+    expect(types(second)).toEqual(['start', 'join web1', 'stop', 'start', 'join web2']);
+    expect(second.journal.entries().at(-2)?.text).toMatch(/^the last run ended in order at /);
+    // Written without an end, as kill -9 leaves it.
+    await second.journal.close();
+    now += 5_000;
+    const third = recorder();
+    expect(third.journal.entries().at(-1)?.text).toMatch(/^the last run ended without a word after /);
+    expect(warnings).toEqual([]);
+    await third.stop();
+  });
+
+  it('goes on in memory where the disk cannot be written, and says so once', async () => {
+    const history = recorder(join(folder, 'missing'));
+    for (let n = 0; n < 5; n += 1)
+      history.event({ type: 'user', name: `e${n}`, ltime: n, payload: null, coalesce: false });
+    await history.stop();
+    expect(types(history)).toHaveLength(7);
+    expect(warnings).toEqual([expect.stringMatching(/^The history cannot be written: /)]);
+  });
+});
+
+describe('a flood', () => {
+  it('is counted where it happened, of events and of accusations', async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const history = recorder('');
+    for (let n = 0; n < 150; n += 1) {
+      history.event({ type: 'user', name: 'deploy', ltime: n, payload: null, coalesce: false });
+      history.finding({ type: 'accused', by: 'liar' });
+    }
+    expect(history.journal.entries()).toHaveLength(201);
+    vi.advanceTimersByTime(10_000);
+    const counts = (): unknown[] => history.journal.entries({ after }).map(({ type, text }) => [type, text]);
+    const after = history.journal.last - 2;
+    const text = '50 more of these within 10 seconds';
+    expect(counts()).toEqual([
+      ['event', text],
+      ['accused', text],
+    ]);
+    for (let n = 0; n < 101; n += 1) history.finding({ type: 'accused', by: 'liar' });
+    await history.stop();
+    expect(counts().slice(-2)).toEqual([
+      ['accused', '1 more of these within 10 seconds'],
+      ['stop', 'without leaving the cluster'],
+    ]);
+  });
+});
+
+describe('what is kept of handlers', () => {
+  it('never holds a command, which may have a password, nor what a program said', async () => {
+    const history = recorder();
+    const secret = 'hunter2';
+    history.run(run(`user:deploy=TOKEN=${secret} /srv/hooks/deploy.sh --key ${secret}`));
+    history.run(run(`curl -u me:${secret} x`, { state: 'failed', exit: `exit status 7; ${secret}` }));
+    history.run(
+      run('hosts', { kind: 'renderer', state: 'failed', exit: secret, step: 'check', stderr: secret }),
+    );
+    await history.stop();
+    const kept = readFileSync(join(folder, 'history.jsonl'), 'utf8');
+    expect(kept).not.toContain(secret);
+    expect(types(history)).toEqual(['start', 'handler deploy.sh', 'handler curl', 'renderer hosts', 'stop']);
+    expect(history.journal.entries()[2]).toMatchObject({ ok: false, exit: 'exit status 7' });
+    expect(history.journal.entries()[3]?.text).toBe('failed (check failed) on member-join');
+  });
+
+  it('counts a flood, and keeps the failure in it', async () => {
+    const history = recorder('');
+    for (let n = 0; n < 1_000; n += 1) history.run(run('hosts'));
+    history.run(run('hosts', { state: 'failed', exit: 'exit status 1' }));
+    await history.stop();
+    const kept = history.journal.entries({ types: ['handler'] });
+    expect(kept).toHaveLength(102);
+    expect(kept.at(-1)?.text).toBe('900 more of these within 10 seconds');
+    expect(kept.filter(({ ok }) => ok === false)).toHaveLength(1);
+  });
+});
+
+it('tells what changed in a member, and holds that begin and end', () => {
+  const history = recorder('');
+  const before = member('web1', {
+    tags: new Map([
+      ['role', 'web'],
+      ['v', '1'],
+    ]),
+  });
+  history.finding({
+    type: 'update',
+    before,
+    member: { ...before, port: 7_000, tags: new Map([['role', 'web']]) },
+  });
+  history.held('renderer', 'hosts', '');
+  history.held('renderer', 'hosts', 'min_members: 1 member in view');
+  history.held('renderer', 'hosts', '');
+  const [, update, ...holds] = history.journal.entries();
+  expect(update).toMatchObject({ type: 'update', changed: ['v'], tags: { role: 'web' } });
+  expect(update?.text).toMatch(/^tag v; address .*:7000$/);
+  expect(holds.map(({ type, text }) => `${type} ${text}`)).toEqual([
+    'hold renderer: min_members: 1 member in view',
+    'release renderer goes on',
+  ]);
+});

@@ -1,0 +1,123 @@
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { Syslog } from '../../../src/log/syslog.ts';
+import { folderOfTest } from '../../support/folder.ts';
+
+let directory = '';
+beforeEach(() => {
+  directory = folderOfTest();
+});
+
+const path = (name: string): string => join(directory, name);
+
+/** A program that stands in for `logger`: writes its arguments and what it reads, then does `last`. */
+function command(first: string, name = 'logger'): string {
+  const file = path(name);
+  writeFileSync(file, `#!/bin/sh\necho "$@" >> ${path('args')}\n${first}\nexec cat >> ${path('lines')}\n`);
+  chmodSync(file, 0o755);
+  return file;
+}
+
+const read = (name: string): string => (existsSync(path(name)) ? readFileSync(path(name), 'utf8') : '');
+
+const start = (program: string, onTrouble: (text: string) => void = () => undefined, socket = true) => {
+  if (socket) writeFileSync(path('socket'), '');
+  return new Syslog({
+    facility: 'local0',
+    command: program,
+    socket: path('socket'),
+    onError: onTrouble,
+    firstPauseMs: 10,
+    stderrWaitMs: 200,
+  });
+};
+
+describe('syslog', () => {
+  it('gets every line through one program, with the priority of facility and level', async () => {
+    const syslog = start(command(''));
+    for (const level of ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERR'] as const)
+      syslog.write(level, `serf: ${level}`);
+    syslog.write('INFO', 'agent: two\nlines');
+    await syslog.close();
+    expect(read('lines')).toBe(
+      '<135>serf: TRACE\n<134>serf: DEBUG\n<133>serf: INFO\n<132>serf: WARN\n<131>serf: ERR\n<133>agent: two\\nlines\n',
+    );
+    expect(read('args')).toBe(
+      `--tag serf[${process.pid}] --prio-prefix --socket-errors=on --size 8192 --socket ${path('socket')}\n`,
+    );
+  });
+
+  it.each([
+    [
+      'command',
+      'none',
+      `there is no 'DIR/none' command: install it (bsdutils on Debian, util-linux elsewhere)`,
+    ],
+    ['socket', 'logger', 'there is no DIR/socket: start a syslog daemon'],
+  ])(
+    'says what to do where there is no %s, keeps the lines, and sends them once it is there',
+    async (missing, name, why) => {
+      const told: string[] = [];
+      const syslog = start(path(name), (text) => told.push(text), missing !== 'socket');
+      syslog.write('INFO', 'agent: early');
+      await vi.waitFor(() => expect(told).toHaveLength(1), 5_000);
+      expect(told[0]).toBe(
+        `syslog: 'logger' does not run (${why.replace('DIR', directory)}); up to 1024 lines are kept, next try in 0.01s`,
+      );
+      command('', name);
+      writeFileSync(path('socket'), '');
+      await vi.waitFor(() => expect(told[1]).toBe("syslog: 'logger' runs again"), 5_000);
+      await syslog.close();
+      expect(read('lines')).toBe('<133>agent: early\n');
+    },
+  );
+
+  it('starts a program that died again, tells of it once, and keeps the lines of the meantime', async () => {
+    const told: string[] = [];
+    const often = path('often');
+    // It dies three times.
+    const program = command(`echo >> ${often}; [ $(wc -l < ${often}) -gt 3 ] || { echo no >&2; exit 1; }`);
+    const syslog: Syslog = start(program, (text) => {
+      told.push(text);
+      if (told.length === 1) syslog.write('INFO', 'agent: meanwhile');
+    });
+    await vi.waitFor(() => expect(told).toHaveLength(2), 5_000);
+    expect(told).toEqual([
+      "syslog: 'logger' does not run (no); up to 1024 lines are kept, next try in 0.01s",
+      "syslog: 'logger' runs again",
+    ]);
+    syslog.write('INFO', 'agent: later');
+    await syslog.close();
+    expect(read('lines')).toBe('<133>agent: meanwhile\n<133>agent: later\n');
+  });
+
+  it('tells of lines that a living program could not send', async () => {
+    const told: string[] = [];
+    writeFileSync(path('socket'), '');
+    const syslog = new Syslog({
+      facility: 'local0',
+      command: command('echo "send message failed: no" >&2; echo again >&2'),
+      socket: path('socket'),
+      onError: (text) => told.push(text),
+      stderrWaitMs: 10,
+    });
+    await vi.waitFor(() => expect(told).not.toEqual([]), 5_000);
+    await syslog.close();
+    expect(told).toHaveLength(1);
+    expect(told[0]).toMatch(
+      /^syslog: 'logger' could not send a line \(send message failed: no.*\); such lines are lost$/,
+    );
+  });
+
+  it('of a program that reads nothing costs a bounded number of lines and ends all the same', async () => {
+    const syslog = start(command('sleep 0.2'));
+    const line = `agent: ${'x'.repeat(1_000)}`;
+    for (let i = 0; i < 3_000; i += 1) syslog.write('INFO', line);
+    expect(syslog.lost).toBeGreaterThan(1_000);
+    await syslog.close();
+    const lines = read('lines').split('\n');
+    expect(lines.length - 1).toBeLessThan(3_000);
+    expect(read('lines')).not.toContain('undefined');
+  });
+});

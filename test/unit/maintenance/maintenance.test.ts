@@ -1,0 +1,160 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { Maintenance } from '../../../src/maintenance/maintenance.ts';
+import { folderOfTest } from '../../support/folder.ts';
+
+let path = '';
+beforeEach(() => {
+  path = join(folderOfTest(), 'maintenance.json');
+  vi.useFakeTimers({ now: new Date('2026-05-01T12:00:00Z') });
+});
+afterEach(() => void vi.useRealTimers());
+
+const HOUR = 3_600_000;
+const ASK = { on: true, reason: 'new disk', by: 'anna', forMs: 0 };
+
+/** An agent as maintenance sees it; `room` is what a tag may take. */
+function start(file = path, room = 64) {
+  const told: string[] = [];
+  const warnings: string[] = [];
+  const tags = {
+    current: new Map<string, string>() as ReadonlyMap<string, string>,
+    flushes: 0,
+    keep(kept: ReadonlyMap<string, string>): void {
+      if ((kept.get('maint') ?? '').length > room) throw new Error('no room');
+      tags.current = kept;
+    },
+    async flush(): Promise<void> {
+      tags.flushes += 1;
+    },
+  };
+  const maintenance = new Maintenance({
+    node: 'web1',
+    path: file,
+    now: () => new Date(),
+    tags,
+    notify: (text) => void told.push(text),
+    warn: (text) => void warnings.push(text),
+  });
+  return { maintenance, told, warnings, tags };
+}
+
+describe('maintenance', () => {
+  it('keeps whole characters of a reason that is too long', async () => {
+    const { maintenance } = start();
+    const { reason = '' } = await maintenance.set({ ...ASK, reason: `x${'\u{1f527}'.repeat(300)}` });
+    expect(reason).toBe(`x${'\u{1f527}'.repeat(99)}`);
+  });
+
+  it('is told to all by a tag, with who and why', async () => {
+    const { maintenance, told, tags } = start();
+    const record = await maintenance.set(ASK);
+    expect(record).toEqual({
+      node: 'web1',
+      on: true,
+      reason: 'new disk',
+      by: 'anna',
+      since: '2026-05-01T12:00:00.000Z',
+      notes: [],
+    });
+    expect([tags.current.get('maint'), tags.flushes]).toEqual(['new disk (anna)', 1]);
+    expect(await maintenance.set({ ...ASK, on: false, by: 'ben' })).toEqual({
+      node: 'web1',
+      on: false,
+      notes: [],
+    });
+    expect(tags.current.size).toBe(0);
+    expect(told).toEqual(['begins, by anna: new disk', 'ends, by ben']);
+  });
+
+  it('goes on after a restart, from the first word of the node on, and ends there too', async () => {
+    await start().maintenance.set(ASK);
+    const again = start();
+    expect(again.tags.current.get('maint')).toBe('new disk (anna)');
+    expect([again.maintenance.record.on, again.told]).toEqual([true, []]);
+    await again.maintenance.set({ ...ASK, on: false });
+    expect(existsSync(path)).toBe(false);
+    expect(start().maintenance.record.on).toBe(false);
+  });
+
+  it('ends by itself, also where the clock is set or nothing ran at that time', async () => {
+    const { maintenance, told, tags } = start();
+    await maintenance.set({ ...ASK, forMs: 2 * HOUR });
+    vi.advanceTimersByTime(2 * HOUR - 1);
+    expect(maintenance.record).toMatchObject({ on: true, until: '2026-05-01T14:00:00.000Z' });
+    expect(tags.current.get('maint')).toBe('new disk (anna, until 2026-05-01 14:00 UTC)');
+    vi.advanceTimersByTime(1);
+    expect([maintenance.record.on, tags.current.size, told.at(-1)]).toEqual([
+      false,
+      0,
+      'ends: its time has passed',
+    ]);
+    await maintenance.set({ ...ASK, forMs: 2 * HOUR });
+    vi.setSystemTime(new Date('2026-05-01T20:00:00Z'));
+    vi.advanceTimersByTime(30_000);
+    expect(maintenance.record.on).toBe(false);
+    await maintenance.set({ ...ASK, forMs: HOUR });
+    maintenance.close();
+    vi.setSystemTime(new Date('2026-05-02T00:00:00Z'));
+    const later = start();
+    expect([later.maintenance.record.on, later.tags.current.size, existsSync(path)]).toEqual([
+      false,
+      0,
+      false,
+    ]);
+    expect(later.told).toEqual(['has ended while the agent did not run: its time has passed']);
+  });
+
+  it('begun again has the new reason and end, and is as old as it was', async () => {
+    const { maintenance } = start();
+    await maintenance.set({ ...ASK, forMs: HOUR });
+    vi.advanceTimersByTime(60_000);
+    const record = await maintenance.set({ ...ASK, reason: '' });
+    expect(record).toMatchObject({ reason: '', since: '2026-05-01T12:00:00.000Z' });
+    expect(record.until).toBeUndefined();
+    vi.advanceTimersByTime(2 * HOUR);
+    expect(maintenance.record.on).toBe(true);
+  });
+
+  it('has a tag of one short line, whatever somebody writes', async () => {
+    const { maintenance, tags } = start();
+    await maintenance.set({ ...ASK, reason: `two\nlines\u001b[2J ${'ü'.repeat(90)}` });
+    const tag = tags.current.get('maint') ?? '';
+    expect(tag).toMatch(/^two lines \[2J ü+… \(anna\)$/);
+    expect(Buffer.byteLength(tag)).toBeLessThanOrEqual(64);
+    await maintenance.set({ ...ASK, by: 'x'.repeat(99), reason: 'y'.repeat(99), forMs: HOUR });
+    const full = tags.current.get('maint') ?? '';
+    expect(full).toMatch(/^y{9,}… \(x+…, until 2026-05-01 13:00 UTC\)$/);
+    expect(Buffer.byteLength(full)).toBeLessThanOrEqual(64);
+  });
+
+  it('says at least that it is on where tags have little room, and refuses where they have none', async () => {
+    const { maintenance, tags } = start(path, 2);
+    await maintenance.set(ASK);
+    expect(tags.current.get('maint')).toBe('on');
+    const full = start(join(folderOfTest(), 'none.json'), 1);
+    await expect(full.maintenance.set(ASK)).rejects.toThrow('no room');
+    expect(full.maintenance.record.on).toBe(false);
+  });
+
+  it('says where a restart would forget it, and who else set the tag', async () => {
+    const { maintenance, tags } = start('');
+    expect((await maintenance.set(ASK)).notes).toEqual([
+      "a restart of the agent forgets it: there is no 'state_dir'",
+    ]);
+    await maintenance.set({ ...ASK, on: false });
+    tags.current = new Map([['maint', 'by hand']]);
+    expect(maintenance.record.notes[0]).toContain("'reeve tags -delete maint'");
+  });
+
+  it('starts without one when its file makes no sense', () => {
+    writeFileSync(path, '{"reason": 7}');
+    const { maintenance, warnings } = start();
+    expect(maintenance.record.on).toBe(false);
+    expect(warnings).toEqual([
+      `${path}: it is no record of a maintenance; this node starts without maintenance`,
+    ]);
+    expect(readFileSync(path, 'utf8')).toBe('{"reason": 7}');
+  });
+});

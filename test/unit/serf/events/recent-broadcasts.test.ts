@@ -1,0 +1,54 @@
+import { describe, expect, it } from 'vitest';
+import { RecentBroadcasts } from '../../../../src/serf/events/recent-broadcasts.ts';
+import { userEventCodec } from '../../../../src/serf/messages.ts';
+import { type Broadcast, BroadcastQueue } from '../../../../src/swim/broadcasts/queue.ts';
+
+const encoded = (ltime: number, name = 'deploy'): Uint8Array =>
+  userEventCodec.encode({ ltime, name, payload: Buffer.from('v1'), coalesce: false });
+
+const broadcastOf = (bytes: Uint8Array): Broadcast => new BroadcastQueue().enqueue(bytes);
+
+describe('events that were spread', () => {
+  it('are known again by their bytes, not by their memory', () => {
+    const events = new RecentBroadcasts();
+    const broadcast = broadcastOf(encoded(5));
+    expect(events.find(encoded(5))).toBeUndefined();
+    events.keep(broadcast);
+    expect(events.find(encoded(5))).toBe(broadcast);
+  });
+
+  it('each is itself, whichever came before in its place', () => {
+    const events = new RecentBroadcasts();
+    for (let ltime = 1; ltime < 2000; ltime += 1) {
+      for (const name of ['deploy', 'deploz']) {
+        expect(events.find(encoded(ltime, name))).toBeUndefined();
+        const broadcast = broadcastOf(encoded(ltime, name));
+        events.keep(broadcast);
+        expect(events.find(encoded(ltime, name))).toBe(broadcast);
+      }
+    }
+  });
+
+  it.each([1, 200, 70_000, 5_000_000_000])('a burst is remembered whole, from time %i on', (first) => {
+    const events = new RecentBroadcasts();
+    const burst = Array.from({ length: 512 }, (_, i) => encoded(first + i));
+    for (const event of burst) events.keep(broadcastOf(event));
+    expect(burst.filter((event) => events.find(event) === undefined)).toHaveLength(0);
+    events.keep(broadcastOf(encoded(first + 512)));
+    expect(events.find(encoded(first))).toBeUndefined();
+  });
+
+  it('events of one time take no place from each other', () => {
+    const events = new RecentBroadcasts();
+    const burst = Array.from({ length: 100 }, (_, i) => encoded(200, `deploy-${100 + i}`));
+    for (const event of burst) events.keep(broadcastOf(event));
+    expect(burst.filter((event) => events.find(event) === undefined)).toHaveLength(0);
+  });
+
+  it('bytes that are no event are none of them', () => {
+    const events = new RecentBroadcasts();
+    events.keep(broadcastOf(encoded(5)));
+    expect(events.find(encoded(5).subarray(0, 12))).toBeUndefined();
+    expect(events.find(new Uint8Array())).toBeUndefined();
+  });
+});

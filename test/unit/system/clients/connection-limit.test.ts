@@ -1,0 +1,31 @@
+import { describe, expect, it } from 'vitest';
+import { type CountedClient, surplus } from '../../../../src/system/clients/connection-limit.ts';
+
+/** `a1`: a client of user `a`, idle since 1; `a`: a busy one; in capitals it is root's or the agent's. */
+function client(text: string): CountedClient & { readonly text: string } {
+  const owner = text.charAt(0);
+  const idleSince = text.length > 1 ? Number(text.slice(1)) : undefined;
+  return { text, owner, isTrusted: owner !== owner.toLowerCase(), idleSince };
+}
+
+describe('of too many clients there go', () => {
+  it.each([
+    ['none while there is room', 'a1 b2', 2, ''],
+    ['whoever was idle for longest, of one user', 'a3 a1 a2', 2, 'a1'],
+    ['the last to come, when all are busy', 'a a a', 2, 'a'],
+    ['those of the user who has most, though others are idle for longer', 'b1 a5 a4 a6', 3, 'a4'],
+    ['those of the user who has most, though they are busy', 'b1 a a a', 3, 'a'],
+    ['strangers before root and the agent, however many these hold', 'R1 R2 R3 a', 3, 'a'],
+    ['root only among its own', 'R3 R1 R2', 2, 'R1'],
+    ['as many as there are too many, shared out', 'a1 a2 a3 a4 b5 b6', 3, 'a1 a2 a3'],
+  ])('%s', (_what, clients, limit, gone) => {
+    const chosen = surplus(clients.split(' ').map(client), limit);
+    expect(chosen.map(({ text }) => text).join(' ')).toBe(gone);
+  });
+
+  it('the last to come and no other, when the user who has most is busy', () => {
+    const clients = ['a', 'a', 'a', 'b1'].map(client);
+    expect(surplus(clients, 3)).toEqual([clients[2]]);
+    expect(surplus(clients, 3)[0]).toBe(clients[2]);
+  });
+});
