@@ -11,7 +11,7 @@ import { startMetrics } from '../statsd/start.ts';
 import { type ProcessHost, processHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
-import { type SignalSource, supervise } from './system/signals.ts';
+import { type SignalSource, supervise } from './signals.ts';
 
 /** What one run of the agent shares between its steps. */
 interface Run {

@@ -1,12 +1,12 @@
 import { DUTY_QUERY } from '../api/duties.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import type { DutyManager } from '../duties/manager.ts';
+import type { DutyManager } from '../duties/feature.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import { answerMaint, maintQuery } from '../maintenance/feature.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import type { Renderers } from '../render/feature.ts';
-import type { AgentContext } from './context.ts';
 
 /** Events between the node and the handlers' own queues; handing over never waits, so few are ever held. */
 const EVENT_CAPACITY = 4_096;

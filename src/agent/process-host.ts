@@ -1,11 +1,11 @@
 import { type ConfigHost, systemHost } from '../config/host.ts';
 import { isJournal } from '../log/journal.ts';
 import { type LineWriter, processWriter, writerAfter } from '../log/output.ts';
+import { collectWhenQuiet } from '../system/idle-gc.ts';
 import type { Environment } from '../system/programs.ts';
+import { ServiceManager } from '../system/service-manager.ts';
 import { sleep } from '../system/timers.ts';
-import { collectWhenQuiet } from './system/idle-gc.ts';
-import { ServiceManager } from './system/service-manager.ts';
-import { processSignals, type SignalSource } from './system/signals.ts';
+import { processSignals, type SignalSource } from './signals.ts';
 
 /** What the agent takes from its process; tests bring their own. */
 export interface ProcessHost {

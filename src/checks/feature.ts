@@ -1,11 +1,11 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import type { AgentContext } from '../agent/context.ts';
-import type { AgentTags } from '../agent/parts/agent-tags.ts';
 import type { CheckRecord } from '../api/checks.ts';
 import { VERDICTS, type Verdict } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
 import type { AgentSettings } from '../config/settings.ts';
+import type { AgentTags } from '../feature/agent-tags.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { commandEnvironment } from '../render/feature.ts';

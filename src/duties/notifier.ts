@@ -1,4 +1,4 @@
-import type { AgentContext } from '../agent/context.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { HandlerRun } from '../handlers/context.ts';
 import { dutyWork } from '../handlers/input/duty.ts';
 import { backoffAfter } from '../handlers/kinds/retry.ts';

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
-import type { AgentContext } from '../agent/context.ts';
-import { steadyFacts } from '../agent/parts/cluster.ts';
-import { GuardStateFile } from '../agent/parts/guard-state.ts';
-import { sandboxHints } from '../agent/system/sandbox.ts';
+import { steadyFacts } from '../agent/start-node.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
+import { GuardStateFile } from '../feature/guard-state.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { RunHistory } from './record/history.ts';
 import { runFile } from './record/history-file.ts';
 import { HandlerRunner } from './runner.ts';
+import { sandboxHints } from './sandbox.ts';
 
 /** The record of runs in a state directory. */
 const HISTORY_NAME = 'handler-runs.jsonl';

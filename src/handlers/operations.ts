@@ -1,4 +1,3 @@
-import type { AgentContext } from '../agent/context.ts';
 import type {
   HandlerRecord,
   HandlerTestRecord,
@@ -10,6 +9,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { Renderers } from '../render/feature.ts';
 import type { HandlerOperations } from '../rpc/backend.ts';

@@ -1,6 +1,6 @@
-import type { AgentContext } from '../agent/context.ts';
 import type { HealthProblem } from '../api/health.ts';
 import { ipText } from '../base/address.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.ts';
 
 /** Reports an automatically chosen address that belongs to a container bridge. An address that the operator set is accepted. */

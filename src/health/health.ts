@@ -1,10 +1,10 @@
-import type { AgentContext } from '../agent/context.ts';
-import { hasNoJoinTargets } from '../agent/parts/cluster.ts';
+import { hasNoJoinTargets } from '../agent/start-node.ts';
 import type { CheckRecord } from '../api/checks.ts';
 import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
 import type { HealthProblem, HealthRecord } from '../api/health.ts';
 import type { MaintRecord } from '../api/maintenance.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { listed } from '../history/format.ts';
 import type { Renderers } from '../render/feature.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';

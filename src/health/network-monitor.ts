@@ -1,8 +1,8 @@
-import type { AgentContext } from '../agent/context.ts';
-import { maxSilenceMs } from '../agent/parts/cluster.ts';
+import { maxSilenceMs } from '../agent/start-node.ts';
 import { ipBytes, ipText, sameIp } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import type { Millis } from '../base/machine.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { logTime } from '../log/log-rate-limit.ts';
 import { hostAddresses, type InterfaceAddress } from '../runtime/network/interfaces.ts';
 import { systemClock } from '../runtime/system.ts';

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import type { AgentContext } from '../agent/context.ts';
-import type { AgentTags } from '../agent/parts/agent-tags.ts';
 import { MAINT_QUERY, type MaintAnswer, type MaintRequest } from '../api/maintenance.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
+import type { AgentTags } from '../feature/agent-tags.ts';
+import type { AgentContext } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { Maintenance } from './maintenance.ts';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import type { AgentContext } from '../agent/context.ts';
-import { steadyFacts } from '../agent/parts/cluster.ts';
-import { GuardStateFile } from '../agent/parts/guard-state.ts';
+import { steadyFacts } from '../agent/start-node.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
+import { GuardStateFile } from '../feature/guard-state.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { RunHistory } from '../handlers/record/history.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { Environment } from '../system/programs.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { SignalQueue } from '../../src/agent/system/signals.ts';
+import { SignalQueue } from '../../src/agent/signals.ts';
 import { systemHost } from '../../src/config/host.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';

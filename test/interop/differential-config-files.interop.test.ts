@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { SignalQueue } from '../../src/agent/system/signals.ts';
+import { SignalQueue } from '../../src/agent/signals.ts';
 import { systemHost } from '../../src/config/host.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';

@@ -4,8 +4,8 @@ import type { AgentSettings } from '../../config/settings.ts';
 import type { ConfigKey } from '../../config/table/table.ts';
 import { checkSocketPath } from '../../rpc/server/listener.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
-import { nodeConfigErrors, readStartState, type StartState } from '../parts/cluster.ts';
-import { rpcPort } from '../parts/rpc.ts';
+import { nodeConfigErrors, readStartState, type StartState } from '../start-node.ts';
+import { rpcPort } from '../start-rpc.ts';
 
 /** One reason why an agent would not start, and the keys that may be to blame. */
 export interface StartError {

@@ -5,16 +5,16 @@ import type { KeyRequest } from '../../base/requests.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { incompatiblePeers } from '../../discovery/incompatible-peers.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import type { AgentTags } from '../../feature/agent-tags.ts';
+import type { AgentContext } from '../../feature/host.ts';
 import type { HandlerSpec } from '../../handlers/spec.ts';
 import { healthOf } from '../../health/health.ts';
 import type { NetworkMonitor } from '../../health/network-monitor.ts';
-import { examineMember, explainMember } from '../../history/explain.ts';
+import { examineMember, explainMember } from '../../history/operations.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import type { Renderers } from '../../render/feature.ts';
 import type { HandlerOperations, RpcBackend } from '../../rpc/backend.ts';
 import { joinAdvice } from '../../rpc/client/join-advice.ts';
-import type { AgentContext } from '../context.ts';
-import type { AgentTags } from './agent-tags.ts';
 
 /** What the commands of the RPC port act on. */
 interface Parts extends AgentContext {

@@ -1,10 +1,10 @@
 import { CodedError } from '../../base/errors.ts';
 import { soundText } from '../../base/text.ts';
+import type { AgentContext } from '../../feature/host.ts';
+import { MemberRecords } from '../../health/member-records.ts';
 import type { NetworkMonitor } from '../../health/network-monitor.ts';
 import type { HttpBackend } from '../../http/backend.ts';
 import type { RpcBackend } from '../../rpc/backend.ts';
-import type { AgentContext } from '../context.ts';
-import { MemberRecords } from './member-records.ts';
 
 /** What the pages of the HTTP server are made of. */
 interface Parts extends AgentContext {

@@ -1,10 +1,10 @@
 import { hostname } from 'node:os';
-import type { AgentContext } from '../../agent/context.ts';
 import { ipText } from '../../base/address.ts';
 import { Counters } from '../../base/counters.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
+import type { AgentContext } from '../../feature/host.ts';
 import { systemText } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import { type DnsMessage, decodeDns, encodeDns } from './dns.ts';

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { GuardStateFile } from '../../../src/agent/parts/guard-state.ts';
 import { AgentChecks } from '../../../src/checks/feature.ts';
 import { DutyStateFile } from '../../../src/duties/state-file.ts';
+import { GuardStateFile } from '../../../src/feature/guard-state.ts';
 import { runFile } from '../../../src/handlers/record/history-file.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';

@@ -1,13 +1,13 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { AgentTags } from '../../../src/agent/parts/agent-tags.ts';
 import { planReload, reload } from '../../../src/agent/reload.ts';
 import { systemHost } from '../../../src/config/host.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { defaultValues } from '../../../src/config/read/merge.ts';
 import type { AgentSettings } from '../../../src/config/settings.ts';
 import { CONFIG_KEYS } from '../../../src/config/table/table.ts';
+import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';
 import { memoryAnnouncer } from './fakes.ts';

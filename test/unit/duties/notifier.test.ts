@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { AgentContext } from '../../../src/agent/context.ts';
 import { Duty } from '../../../src/duties/core/duty.ts';
 import { DutyNotifier } from '../../../src/duties/notifier.ts';
+import type { AgentContext } from '../../../src/feature/host.ts';
 import { plainOutcome, type RunOutcome } from '../../../src/handlers/context.ts';
 import type { SupervisedWork } from '../../../src/handlers/process/program.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';

@@ -1,9 +1,9 @@
 import { PassThrough, Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { inodesOf } from '../../../src/agent/system/processes.ts';
 import type { Address } from '../../../src/base/machine.ts';
 import type { AgentSettings } from '../../../src/config/settings.ts';
 import { announcer, bannerLines, fileWriter, lineWriter, writerAfter } from '../../../src/log/output.ts';
+import { inodesOf } from '../../../src/system/processes.ts';
 import { memoryWriter } from '../agent/fakes.ts';
 
 describe('standard output', () => {

@@ -1,4 +1,4 @@
-import { protocolOptions, readStartState } from '../../../agent/parts/cluster.ts';
+import { protocolOptions, readStartState } from '../../../agent/start-node.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { systemHost } from '../../../config/host.ts';
 import { loadConfig } from '../../../config/load.ts';

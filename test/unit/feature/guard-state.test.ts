@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { GuardStateFile } from '../../../../src/agent/parts/guard-state.ts';
-import { folderOfTest } from '../../../support/folder.ts';
+import { GuardStateFile } from '../../../src/feature/guard-state.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 let folder = '';
 let now = 0;

@@ -1,5 +1,5 @@
-import { runProgram } from '../../system/programs.ts';
-import { repeat, sleep } from '../../system/timers.ts';
+import { runProgram } from './programs.ts';
+import { repeat, sleep } from './timers.ts';
 
 /**
  * Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so `systemd-notify`

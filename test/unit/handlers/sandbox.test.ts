@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { sandboxHints } from '../../../../src/agent/system/sandbox.ts';
-import { bytesOfText, NO_BYTES } from '../../../../src/base/bytes.ts';
-import { RunHistory } from '../../../../src/handlers/record/history.ts';
+import { bytesOfText, NO_BYTES } from '../../../src/base/bytes.ts';
+import { RunHistory } from '../../../src/handlers/record/history.ts';
+import { sandboxHints } from '../../../src/handlers/sandbox.ts';
 
 const UNIT = { INVOCATION_ID: '0123' };
 

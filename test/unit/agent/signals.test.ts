@@ -4,8 +4,8 @@ import {
   SignalQueue,
   type SupervisorOptions,
   supervise,
-} from '../../../../src/agent/system/signals.ts';
-import { deferred, memoryAnnouncer, settled } from '../fakes.ts';
+} from '../../../src/agent/signals.ts';
+import { deferred, memoryAnnouncer, settled } from './fakes.ts';
 
 function harness(overrides: Partial<SupervisorOptions> = {}) {
   const signals = new SignalQueue();

@@ -1,11 +1,11 @@
-import type { AgentContext } from '../agent/context.ts';
-import type { AgentTags } from '../agent/parts/agent-tags.ts';
-import { clusterFacts } from '../agent/parts/cluster.ts';
+import { clusterFacts } from '../agent/start-node.ts';
 import { type DutyList, type DutyPhase, dutiesOf } from '../api/duties.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { QueryEvent } from '../events/event.ts';
+import type { AgentTags } from '../feature/agent-tags.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
 import { oneLine } from '../log/log-rate-limit.ts';

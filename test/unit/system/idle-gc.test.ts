@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { IdleGc } from '../../../../src/agent/system/idle-gc.ts';
+import { IdleGc } from '../../../src/system/idle-gc.ts';
 
 /** Looks after so much processor time each; says at which of them garbage was collected. The last number of members stays. */
 function collectedAt(spent: readonly number[], costMs = 0, members = [1000]): readonly number[] {

@@ -1,14 +1,14 @@
-import { hostPort } from '../../base/address.ts';
-import type { HttpSettings } from '../../config/settings.ts';
-import type { HttpBackend } from '../../http/backend.ts';
-import type { HttpServer } from '../../http/server.ts';
-import { oneLine } from '../../log/log-rate-limit.ts';
-import { isOurs } from '../../system/clients/connection-limit.ts';
-import { peerUser } from '../../system/clients/socket-owner.ts';
-import { codeOf, systemText } from '../../system/errors.ts';
-import { sleep } from '../../system/timers.ts';
-import type { AgentContext } from '../context.ts';
+import { hostPort } from '../base/address.ts';
+import type { HttpSettings } from '../config/settings.ts';
+import type { AgentContext } from '../feature/host.ts';
+import type { HttpBackend } from '../http/backend.ts';
+import type { HttpServer } from '../http/server.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import { isOurs } from '../system/clients/connection-limit.ts';
+import { peerUser } from '../system/clients/socket-owner.ts';
+import { codeOf, systemText } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
+import { sleep } from '../system/timers.ts';
 
 /** Between tries to have the port. */
 const RETRY_MS = 10_000;
@@ -50,7 +50,7 @@ async function run(
   until: AbortSignal,
 ): Promise<void> {
   const { log, settings, metrics, world } = context;
-  const { HttpServer: Server, Histograms } = await import('../../http/server.ts');
+  const { HttpServer: Server, Histograms } = await import('../http/server.ts');
   const measured = new Histograms();
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port, hosts, token } = http;

@@ -1,20 +1,20 @@
-import { CodedError, messageOf } from '../../base/errors.ts';
-import type { AgentSettings } from '../../config/settings.ts';
-import type { MemberInfo } from '../../events/event.ts';
-import type { ClusterFacts } from '../../policy/governor-types.ts';
-import { Cluster } from '../../runtime/cluster.ts';
-import { type ClusterOptions, serfConfigOf } from '../../runtime/cluster-options.ts';
-import type { SnapshotOptions } from '../../runtime/snapshot/file.ts';
-import { systemClock } from '../../runtime/system.ts';
-import { serfConfigErrors } from '../../serf/config.ts';
-import { encodeTags } from '../../serf/members/tags.ts';
-import { PROFILES } from '../../swim/config.ts';
-import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
-import { codeOf } from '../../system/errors.ts';
-import type { AgentContext } from '../context.ts';
-import { readKeyringFile, writeKeyringFile } from '../system/keyring-file.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
+import type { AgentSettings } from '../config/settings.ts';
+import { readTagsFile } from '../config/tags-file.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { AgentContext } from '../feature/host.ts';
+import type { ClusterFacts } from '../policy/governor-types.ts';
+import { Cluster } from '../runtime/cluster.ts';
+import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
+import type { SnapshotOptions } from '../runtime/snapshot/file.ts';
+import { systemClock } from '../runtime/system.ts';
+import { serfConfigErrors } from '../serf/config.ts';
+import { encodeTags } from '../serf/members/tags.ts';
+import { PROFILES } from '../swim/config.ts';
+import { EXCHANGES } from '../swim/exchange/push-pull.ts';
+import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
-import { readTagsFile } from '../system/tags-file.ts';
 
 /** From checked settings to a running node, with Serf's words for whatever fails (agent.md 9.3). */
 

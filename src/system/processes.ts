@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { ipBytes } from '../../base/address.ts';
-import type { Address } from '../../base/machine.ts';
-import { kernelHex } from '../../system/clients/socket-owner.ts';
-import { openFiles, processIds, seen } from '../../system/open-files.ts';
+import { ipBytes } from '../base/address.ts';
+import type { Address } from '../base/machine.ts';
+import { kernelHex } from './clients/socket-owner.ts';
+import { openFiles, processIds, seen } from './open-files.ts';
 
 /** What can be known of other processes, for messages; everything here is best effort and Linux has most of it. */
 

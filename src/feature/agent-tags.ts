@@ -1,8 +1,8 @@
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { MAX_TAGS_BYTES } from '../../serf/config.ts';
-import { encodeTags } from '../../serf/members/tags.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
-import { writeTagsFile } from '../system/tags-file.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { writeTagsFile } from '../config/tags-file.ts';
+import { MAX_TAGS_BYTES } from '../serf/config.ts';
+import { encodeTags } from '../serf/members/tags.ts';
+import { startTimer, type Timer } from '../system/timers.ts';
 
 type Tags = ReadonlyMap<string, string>;
 

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { AgentTags } from '../../../../src/agent/parts/agent-tags.ts';
-import { folderOfTest } from '../../../support/folder.ts';
+import { AgentTags } from '../../../src/feature/agent-tags.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

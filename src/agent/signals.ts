@@ -1,6 +1,6 @@
-import { messageOf } from '../../base/errors.ts';
-import type { Announcer } from '../../log/output.ts';
-import { GO_SIGNAL_NAMES } from '../../system/programs.ts';
+import { messageOf } from '../base/errors.ts';
+import type { Announcer } from '../log/output.ts';
+import { GO_SIGNAL_NAMES } from '../system/programs.ts';
 
 /** What the agent does about signals, and when it is over (agent.md 10.2). */
 

@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import { oneLine } from '../../log/log-rate-limit.ts';
-import type { GuardStateStore, SavedGuardState } from '../../policy/governor-types.ts';
-import { parseRecentlySeen } from '../../policy/recent-members.ts';
-import { makePrivateDirectory } from '../../system/files.ts';
-import { StateFile } from '../../system/state-file.ts';
-import type { AgentContext } from '../context.ts';
+import { messageOf } from '../base/errors.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import type { GuardStateStore, SavedGuardState } from '../policy/governor-types.ts';
+import { parseRecentlySeen } from '../policy/recent-members.ts';
+import { makePrivateDirectory } from '../system/files.ts';
+import { StateFile } from '../system/state-file.ts';
+import type { AgentContext } from './host.ts';
 
 /** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
 export class GuardStateFile implements GuardStateStore {

@@ -1,10 +1,10 @@
-import type { AgentContext } from '../agent/context.ts';
 import type { Explanation } from '../api/history.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import { splitHostPort } from '../base/host-port.ts';
 import { distance } from '../coordinates/coordinate.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import type { MemberInfo } from '../events/event.ts';
+import type { AgentContext } from '../feature/host.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { Renderers } from '../render/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { AgentContext } from '../../../src/agent/context.ts';
-import { AgentTags } from '../../../src/agent/parts/agent-tags.ts';
 import type { AgentSettings } from '../../../src/config/settings.ts';
-import { DutyManager } from '../../../src/duties/manager.ts';
+import { DutyManager } from '../../../src/duties/feature.ts';
+import { AgentTags } from '../../../src/feature/agent-tags.ts';
+import type { AgentContext } from '../../../src/feature/host.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { host, rule } from './samples.ts';
 

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { Environment } from '../../system/programs.ts';
+import type { Environment } from '../system/programs.ts';
 
 /** What programs print where they may not write, with the file before it where they name one. */
 const READ_ONLY = /(?:(\/[^\s:'"`]+)['"]?: )?Read-only file system/;

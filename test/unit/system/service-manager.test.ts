@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { ServiceManager } from '../../../../src/agent/system/service-manager.ts';
-import { folderOfTest } from '../../../support/folder.ts';
+import { ServiceManager } from '../../../src/system/service-manager.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 let directory = '';
 beforeEach(() => {

@@ -1,10 +1,10 @@
+import type { ProcessHost } from '../agent/process-host.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { ReachabilitySweep } from '../policy/reachability.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
-import type { ProcessHost } from './process-host.ts';
 
 /** What every part of a running agent works with. */
 export interface AgentContext {

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { repeat } from '../../system/timers.ts';
+import { repeat } from './timers.ts';
 
 /** How often it looks whether the process has become quiet. */
 const POLL_INTERVAL_MS = 5000;

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import { CodedError } from '../../base/errors.ts';
-import { fileErrorText } from '../../config/read/file.ts';
-import { codeOf } from '../../system/errors.ts';
-import { makePrivateDirectory } from '../../system/files.ts';
-import { holderOf, type Lock, lockFile } from '../../system/lock.ts';
-import { refuseUntrustedPath } from '../../system/safe-path.ts';
-import { repeat } from '../../system/timers.ts';
-import { commandOf } from './processes.ts';
+import { CodedError } from '../base/errors.ts';
+import { fileErrorText } from '../config/read/file.ts';
+import { codeOf } from '../system/errors.ts';
+import { makePrivateDirectory } from '../system/files.ts';
+import { holderOf, type Lock, lockFile } from '../system/lock.ts';
+import { commandOf } from '../system/processes.ts';
+import { refuseUntrustedPath } from '../system/safe-path.ts';
+import { repeat } from '../system/timers.ts';
 
 const LOCK_NAME = 'agent.lock';
 

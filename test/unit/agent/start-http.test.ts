@@ -1,8 +1,8 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, vi } from 'vitest';
-import { startHttp } from '../../../../src/agent/parts/http.ts';
-import { FakeBackend } from '../../http/harness.ts';
-import { until } from '../../rpc/harness.ts';
+import { startHttp } from '../../../src/agent/start-http.ts';
+import { FakeBackend } from '../http/harness.ts';
+import { until } from '../rpc/harness.ts';
 
 function context(port: number, listener: { listener?: unknown } = {}) {
   const logged: string[] = [];

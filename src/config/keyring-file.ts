@@ -1,11 +1,11 @@
-import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { fileErrorText } from '../../config/read/file.ts';
-import { type JsonNode, parseWholeJson } from '../../config/read/json.ts';
-import { openToAll } from '../../config/validate/secrets.ts';
-import { decodeText } from '../../system/decode-text.ts';
-import { type FileState, readFile, replaceFile } from '../../system/files.ts';
-import { validateKey } from '../../wire/keyring.ts';
+import { decodeBase64, encodeBase64 } from '../base/base64.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { decodeText } from '../system/decode-text.ts';
+import { type FileState, readFile, replaceFile } from '../system/files.ts';
+import { validateKey } from '../wire/keyring.ts';
+import { fileErrorText } from './read/file.ts';
+import { type JsonNode, parseWholeJson } from './read/json.ts';
+import { openToAll } from './validate/secrets.ts';
 
 /**
  * The keys of a keyring file, the primary first (serf.md 12.1). The file must exist, hold at least one key, and be

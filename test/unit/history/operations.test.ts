@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { explainMember } from '../../../src/history/explain.ts';
 import { Journal } from '../../../src/history/journal.ts';
+import { explainMember } from '../../../src/history/operations.ts';
 import { member } from '../../support/member.ts';
 
 const ADDRESS = { ip: '10.0.0.1', port: 7946 };

@@ -1,8 +1,8 @@
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { fileErrorText } from '../../config/read/file.ts';
-import { type JsonNode, parseWholeJson } from '../../config/read/json.ts';
-import { decodeText } from '../../system/decode-text.ts';
-import { readFile, replaceFile } from '../../system/files.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { decodeText } from '../system/decode-text.ts';
+import { readFile, replaceFile } from '../system/files.ts';
+import { fileErrorText } from './read/file.ts';
+import { type JsonNode, parseWholeJson } from './read/json.ts';
 
 /**
  * The tags kept in a tags file; undefined when there is no such file yet (agent.md 9.4).

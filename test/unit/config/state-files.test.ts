@@ -12,11 +12,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { readKeyringFile, writeKeyringFile } from '../../../../src/agent/system/keyring-file.ts';
-import { commandOf } from '../../../../src/agent/system/processes.ts';
-import { lockStateDirectory } from '../../../../src/agent/system/state-dir.ts';
-import { readTagsFile, writeTagsFile } from '../../../../src/agent/system/tags-file.ts';
-import { folderOfTest } from '../../../support/folder.ts';
+import { lockStateDirectory } from '../../../src/agent/state-dir.ts';
+import { readKeyringFile, writeKeyringFile } from '../../../src/config/keyring-file.ts';
+import { readTagsFile, writeTagsFile } from '../../../src/config/tags-file.ts';
+import { commandOf } from '../../../src/system/processes.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 let directory = '';
 beforeEach(() => {

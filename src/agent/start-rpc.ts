@@ -1,21 +1,21 @@
-import { hostPort } from '../../base/address.ts';
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { readPort, splitHostPort } from '../../base/host-port.ts';
-import type { TraceLevel } from '../../base/trace.ts';
-import { NO_PORT } from '../../config/address.ts';
-import type { RpcBackend } from '../../rpc/backend.ts';
-import type { RpcAddress } from '../../rpc/protocol.ts';
-import { RpcServer } from '../../rpc/server/server.ts';
+import { hostPort } from '../base/address.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { readPort, splitHostPort } from '../base/host-port.ts';
+import type { TraceLevel } from '../base/trace.ts';
+import { NO_PORT } from '../config/address.ts';
+import type { AgentContext } from '../feature/host.ts';
+import type { RpcBackend } from '../rpc/backend.ts';
+import type { RpcAddress } from '../rpc/protocol.ts';
+import { RpcServer } from '../rpc/server/server.ts';
 import {
   DEFAULT_RPC_ADDRESS,
   defaultSocketPath,
   prepareSocketDirectory,
   shareSocket,
-} from '../../rpc/socket-path.ts';
-import { makePrivateDirectory } from '../../system/files.ts';
-import { sleep } from '../../system/timers.ts';
-import type { AgentContext } from '../context.ts';
+} from '../rpc/socket-path.ts';
+import { makePrivateDirectory } from '../system/files.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
+import { sleep } from '../system/timers.ts';
 
 /** Between tries to open the unix socket. */
 const RETRY_MS = 60_000;
