@@ -1,5 +1,5 @@
 /**
- * `npm run demo:picture`: plays the demo and draws what it printed, as a moving picture in docs/demo.svg. It needs no player:
+ * `node scripts/demo/picture.mjs`: plays the demo and draws what it printed, as a moving picture in docs/demo.svg. It needs no player:
  * the lines stand in one column below a curtain. The curtain falls line by line, and then the column steps upwards, as in the
  * terminal.
  */

@@ -13,13 +13,13 @@ import { runSeeds } from './worker-pool.ts';
  * never fired. INT and TERM end it after the seeds that are under way, and what was found is told.
  */
 
-const USAGE = `npm run sim:campaign                            1,000 seeds from 1, on two processors
-npm run sim:campaign -- --seeds 10000 --from 1  as many, from that one on
-                        --seeds forever         until Ctrl-C
-                        --from fresh            seeds nobody has run yet
-                        --jobs 2                processes that run seeds
-                        --failures FILE         where failing seeds are added (sim-failures.jsonl)
-                        --no-shrink             failing scenarios are not made small`;
+const USAGE = `npm run sim -- random                         1,000 seeds from 1, on two processors
+npm run sim -- random --seeds 10000 --from 1  as many, from that one on
+                      --seeds forever         until Ctrl-C
+                      --from fresh            seeds nobody has run yet
+                      --jobs 2                processes that run seeds
+                      --failures FILE         where failing seeds are added (sim-failures.jsonl)
+                      --no-shrink             failing scenarios are not made small`;
 
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '1000' },

@@ -18,7 +18,7 @@ import {
 /**
  * Errors of coordinates on the networks of Serf's own performance tests: with the very draws of its tests, and over many
  * seeds of ours, beside what those tests demand of the one seed they run and what Serf's own client reaches over a
- * hundred. Run: `npm run bench:coordinates -- [seeds]`
+ * hundred. Run: `npm run bench -- coordinates [seeds]`
  */
 
 const SEEDS = Array.from({ length: Number(process.argv[2] ?? 100) }, (_, i) => i + 1);

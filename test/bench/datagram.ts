@@ -8,7 +8,7 @@ import { sealPacket } from '../../src/wire/envelope.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { SILENT_DELEGATE } from '../support/machines/silent-delegate.ts';
 
-/** What one received datagram of about 1,400 bytes costs, plain, compressed and encrypted. Run: npm run bench:datagram */
+/** What one received datagram of about 1,400 bytes costs, plain, compressed and encrypted. Run: npm run bench -- datagram */
 
 const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5);
 const from = { ip: '127.0.0.2', port: 7946 };

@@ -9,13 +9,13 @@ import { Store } from './evaluation/store.ts';
 
 /** Runs the experiments of the literature in virtual time and writes their tables and curves into docs/evaluation.md. */
 
-const USAGE = `npm run evaluation                     everything, from the start, on two processors
-npm run evaluation -- --resume         only what docs/evaluation/results.ndjson does not have yet
-                      --quick          a small plan, into /tmp: does it still work?
-                      --jobs 1         one child process
-                      --minutes 10     starts nothing new after that, and publishes what there is
-                      --report         runs nothing, writes the pages again
-                      --out FOLDER     another place for results and pages`;
+const USAGE = `npm run bench -- evaluation               everything, from the start, on two processors
+npm run bench -- evaluation --resume      only what docs/evaluation/results.ndjson does not have yet
+                            --quick       a small plan, into /tmp: does it still work?
+                            --jobs 1      one child process
+                            --minutes 10  starts nothing new after that, and publishes what there is
+                            --report      runs nothing, writes the pages again
+                            --out FOLDER  another place for results and pages`;
 
 const { values } = readArguments(USAGE, {
   quick: { type: 'boolean', default: false },

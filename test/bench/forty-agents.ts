@@ -3,7 +3,7 @@ import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, unti
 
 /**
  * Forty agents on one machine form one cluster from one seed, idle beside a real Serf agent, then lose four of their
- * number. Prints figures; fails when a healthy agent is ever reported failed. Run: npm run bench:forty
+ * number. Prints figures; fails when a healthy agent is ever reported failed. Run: npm run bench -- forty
  */
 
 const SIZE = 40;

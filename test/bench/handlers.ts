@@ -18,7 +18,7 @@ import {
 /**
  * Handlers under load, ours beside real Serf in the same run: runs a second, what one handler of a minute costs the others
  * and gossip, events a second into one process, and memory while a handler hangs. Fails where something is lost or
- * delayed that must not be. Run: npm run bench:handlers, or only some: npm run bench:handlers -- runs slow stream hung
+ * delayed that must not be. Run: npm run bench -- handlers, or only some: npm run bench -- handlers runs slow stream hung
  */
 
 const RUNS = 1_000;

@@ -15,7 +15,7 @@ const ENTRY = fileURLToPath(new URL('../../packaging/container-entry', import.me
 const isRoot = userInfo().uid === 0;
 const ORPHANS = 40;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Runs of a handler that orphans a child each time; ten thousand in `npm run bench:container`. */
+/** Runs of a handler that orphans a child each time; ten thousand in `npm run bench -- container`. */
 const RUNS = Number(process.env['REEVE_CONTAINER_RUNS'] ?? 60);
 /** Runs on their way at a time: fewer than any queue holds. */
 /** From here on memory is compared. */

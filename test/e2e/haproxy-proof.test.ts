@@ -23,7 +23,7 @@ import { BALANCER, Site } from '../support/load-balancer/site.ts';
 
 /**
  * The promise of the haproxy recipe, kept before a client that counts: ten web servers, each with an agent, a balancer
- * with the recipe as it is installed, and requests all the time. `npm run bench:haproxy` does more of it and longer.
+ * with the recipe as it is installed, and requests all the time. `npm run bench -- haproxy` does more of it and longer.
  */
 
 const ROOT = join(import.meta.dirname, '../..');

@@ -10,7 +10,7 @@ import { churn } from '../support/render-churn.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const AGENT = join(ROOT, 'dist/bin/agent.js');
-/** More of both in `npm run bench:render`. */
+/** More of both in `npm run bench -- render`. */
 const REWRITES = Number(process.env['REEVE_RENDER_REWRITES'] ?? 24);
 const KILLS = Math.max(4, Math.round(REWRITES / 8));
 /** A kill costs a start of the agent, on a machine that does other things as well. */

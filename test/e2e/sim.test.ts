@@ -19,7 +19,7 @@ const WORDS = [
   '--json',
 ];
 
-/** Further Node.js binaries to compare with, separated by colons: `npm run sim:versions` sets them. */
+/** Further Node.js binaries to compare with, separated by colons: `npm run sim -- versions` sets them. */
 const OTHERS = (process.env['REEVE_OTHER_NODES'] ?? '').split(':').filter((path) => path !== '');
 
 async function rehearse(node: string): Promise<string> {

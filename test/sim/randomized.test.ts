@@ -9,7 +9,7 @@ import type { Scenario } from './randomized/scenario.ts';
 import { brokenChecks, failsLike, shrink } from './randomized/shrink.ts';
 import { REGRESSIONS } from './regressions.ts';
 
-/** A fixed band, so that a change in behaviour is a change of this file; open-ended: npm run sim:campaign. */
+/** A fixed band, so that a change in behaviour is a change of this file; open-ended: npm run sim -- random. */
 const BAND = Array.from({ length: 60 }, (_, i) => i + 1);
 const CHUNK = 10;
 

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { pathsBelow, textOf } from './source.ts';
 
@@ -48,5 +49,22 @@ describe('the readme', () => {
     ).toEqual([]);
     expect(named).toContain('start');
     expect(named).toContain('test');
+  });
+});
+
+describe.each(['bench', 'sim'])('npm run %s', (script) => {
+  const table = textOf(`scripts/${script}.mjs`);
+
+  it('runs only files that exist', () => {
+    const files = table.match(/(?<=')(?:test|scripts)\/[^']+/g) ?? [];
+    expect(files).not.toEqual([]);
+    expect(files.filter((file) => !existsSync(file))).toEqual([]);
+  });
+
+  it('has every name that the docs mention', () => {
+    const docs = pathsBelow('docs', '.md').map(textOf).join('\n');
+    const names = docs.match(new RegExp(`(?<=npm run ${script} -- )[a-z]+`, 'g')) ?? [];
+    expect(names).not.toEqual([]);
+    expect(names.filter((name) => !table.includes(`\n  ${name}: {`))).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 import { median, sleep, startAgent, statuses, stopAll, until, usage } from '../fleet.ts';
 
 /**
- * `npm run bench:http`: what the HTTP server costs an idle agent. Five agents form a cluster; two of them have it, and one of
+ * `npm run bench -- http`: what the HTTP server costs an idle agent. Five agents form a cluster; two of them have it, and one of
  * these is scraped every 15 seconds, as Prometheus does by default. REEVE_BENCH_SECONDS sets how long that is watched.
  */
 

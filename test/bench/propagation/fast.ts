@@ -19,7 +19,7 @@ import { measureNews, measureStream, type NewsFigures } from './virtual.ts';
 /**
  * How fast news travels, beside Serf: a cluster of ours and one of real Serf run at the same time, and take turns. Every
  * agent has its own address. Then the same in virtual time, beside ourselves without news at once.
- * Run: npm run bench:fast [-- --nodes 24 --events 25 --seconds 10 --all]
+ * Run: npm run bench -- fast [--nodes 24 --events 25 --seconds 10 --all]
  * `--singles`, `--changes`, `--streams` and `--virtual` choose some of its parts.
  */
 

@@ -3,7 +3,7 @@ import { type Agent, connect, formCluster, median, sleep, stopAll, until } from 
 
 /**
  * How long after a `kill -9` the last agent reports the member as failed, beside real Serf: one cluster after the other, since
- * both load the machine. Run: npm run bench:killed [-- --nodes 24 --kills 3]
+ * both load the machine. Run: npm run bench -- killed [--nodes 24 --kills 3]
  */
 
 const { values } = parseArgs({

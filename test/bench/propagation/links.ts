@@ -6,7 +6,7 @@ import { type Agent, median, sleep, startAgent, stopAll, until } from '../fleet.
 
 /**
  * Links that break, with real agents and a network namespace for each: a partition that heals, hosts that fall silent, and a
- * link that flips. Serf's agents, ours, and half of each. Run: npm run bench:links [-- --nodes 40]
+ * link that flips. Serf's agents, ours, and half of each. Run: npm run bench -- links [--nodes 40]
  */
 
 const { values } = parseArgs({ options: { nodes: { type: 'string', default: '40' } } });

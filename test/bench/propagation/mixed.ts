@@ -7,7 +7,7 @@ import { type Agent, connect, formCluster, sleep, stopAll } from '../fleet.ts';
 /**
  * News where half of the agents are real Serf's, beside a cluster of Serf alone: how fast it is among ours, how many datagrams
  * an event takes, and what Serf's agents complain of. Datagrams are counted by the kernel for the whole network namespace, so
- * nothing else may use it. Run: npm run bench:mixed [-- --nodes 24 --events 40]
+ * nothing else may use it. Run: npm run bench -- mixed [--nodes 24 --events 40]
  */
 
 const { values } = parseArgs({

@@ -8,7 +8,7 @@ import type { KillResult, QuietResult } from './run.ts';
 /**
  * How big worlds may be, and how fast they run: quiet clusters, 5 % of 5,000 nodes killed at once, a cluster that forms,
  * ten thousand nodes in one process. Each experiment is a process of its own, bundled as the product is. Prints
- * figures. Run: npm run bench:scale, or with some of the names `quiet kill form huge`
+ * figures. Run: npm run bench -- scale, or with some of the names `quiet kill form huge`
  */
 
 const HEAP_MIB = 14_000;

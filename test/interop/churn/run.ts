@@ -12,8 +12,8 @@ import { Judge, Tally } from './verify.ts';
 
 /** A mixed cluster of our agents and real Serf's, in which agents come and go all the time, and what each says of the others. */
 
-const USAGE = `npm run bench:churn                        an hour with the installed serf
-npm run bench:churn -- --minutes 5         shorter
+const USAGE = `npm run bench -- churn                     an hour with the installed serf
+npm run bench -- churn --minutes 5         shorter
                        --serf 0.10.1=PATH  a Serf release by its name and program; repeat it for more
                        --nodes 12          hosts; each kind has the same share
                        --plain             gossip without encryption, so without key rotation

@@ -26,12 +26,12 @@ interface Finding {
   readonly text: string;
 }
 
-const USAGE = `npm run sim:mutations                        every deliberate bug, 200 seeds each
-npm run sim:mutations -- --seeds 250         seeds each may take to be found
-                         --only refutation   bugs whose name has this text
-                         --control 50        seeds without a bug, none of which may fail
-                         --jobs 2            hunts at a time
-                         --json FILE         the table for programs`;
+const USAGE = `npm run sim -- mutations                    every deliberate bug, 200 seeds each
+npm run sim -- mutations --seeds 250        seeds each may take to be found
+                         --only refutation  bugs whose name has this text
+                         --control 50       seeds without a bug, none of which may fail
+                         --jobs 2           hunts at a time
+                         --json FILE        the table for programs`;
 
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '200' },

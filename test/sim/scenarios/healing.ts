@@ -2,7 +2,7 @@ import { healed } from './healed.ts';
 
 /**
  * Healthy members that somebody on their own side reports as failed when a minute's partition heals, in virtual time.
- * Run: npm run bench:healing [-- MEMBERS CUT]
+ * Run: npm run bench -- healing [MEMBERS CUT]
  */
 
 const [members = 200, cut = 39] = process.argv.slice(2).map(Number);

@@ -8,7 +8,7 @@ import { formConverged } from '../converged.ts';
 
 /**
  * How long after a host lost its power, or half of all hosts did, the last member reports it, in virtual time and beside
- * Serf's rules on the same seeds. Run: npm run bench:silent [-- --runs 40 --most 64]
+ * Serf's rules on the same seeds. Run: npm run bench -- silent [--runs 40 --most 64]
  */
 
 const { values } = parseArgs({

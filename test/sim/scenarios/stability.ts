@@ -1,6 +1,6 @@
 import { FAULTS, type Told, told } from './unstable.ts';
 
-/** Rapid's faults with Serf's rules and with ours, in virtual time. Run: npm run bench:stability [-- MEMBERS SEEDS] */
+/** Rapid's faults with Serf's rules and with ours, in virtual time. Run: npm run bench -- stability [MEMBERS SEEDS] */
 
 const [members = 100, seeds = 3] = process.argv.slice(2).map(Number);
 

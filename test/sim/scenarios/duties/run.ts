@@ -7,10 +7,10 @@ import { ROWS, tableOf, tableRow } from './table.ts';
 
 /** Lets every fault strike the owner of a duty, and shows for how long two or none did the work. */
 
-const USAGE = `npm run sim:duties -- --seeds 40    runs of each fault
-                    --jobs 2          rows made at the same time
-                    --row 3           only this one, counted from 1
-                    --write           puts the table into docs/duties.md`;
+const USAGE = `npm run sim -- duties --seeds 40  runs of each fault
+                      --jobs 2    rows made at the same time
+                      --row 3     only this one, counted from 1
+                      --write     puts the table into docs/duties.md`;
 const PAGE = new URL('../../../../docs/duties.md', import.meta.url);
 
 const { values } = readArguments(USAGE, {
@@ -37,7 +37,7 @@ async function makeTable(): Promise<void> {
   await Promise.all(Array.from({ length: jobs }, work));
   if (!values.write) return;
   const page = readFileSync(PAGE, 'utf8');
-  const made = `<!-- table -->\n\n${tableOf(rows)}\n\n${seeds} runs of each, made by \`npm run sim:duties -- --seeds ${seeds} --write\`.\n\n<!-- /table -->`;
+  const made = `<!-- table -->\n\n${tableOf(rows)}\n\n${seeds} runs of each, made by \`npm run sim -- duties --seeds ${seeds} --write\`.\n\n<!-- /table -->`;
   writeFileSync(
     PAGE,
     page.replace(/<!-- table -->.*<!-- \/table -->/s, () => made),

@@ -1,0 +1,99 @@
+/** `npm run bench -- NAME`: runs one benchmark. docs/evaluation.md has the results. */
+import { dispatch } from './lib/dispatch.mjs';
+
+const BENCHMARKS = {
+  startup: {
+    summary: 'Start-up time of the agent and of common commands',
+    file: 'test/bench/startup.ts',
+    needsBuild: true,
+  },
+  memory: {
+    summary: 'Memory of an agent with 1,000 and 5,000 members',
+    file: 'test/bench/memory.ts',
+    needsBuild: true,
+  },
+  http: {
+    summary: 'Cost of the HTTP server to an idle agent',
+    file: 'test/bench/evaluation/http.ts',
+    needsBuild: true,
+  },
+  datagram: {
+    summary: 'CPU time per received datagram: plain, compressed and encrypted',
+    file: 'test/bench/datagram.ts',
+  },
+  forty: {
+    summary: 'Forty real agents: cluster formation, idle cost and failure detection',
+    file: 'test/bench/forty-agents.ts',
+    needsBuild: true,
+  },
+  fast: {
+    summary: 'Propagation latency of events and changes, compared with Serf',
+    file: 'test/bench/propagation/fast.ts',
+    needsBuild: true,
+  },
+  mixed: {
+    summary: 'Event latency in a cluster where half of the agents are Serf',
+    file: 'test/bench/propagation/mixed.ts',
+    needsBuild: true,
+  },
+  killed: {
+    summary: 'Time to detect a killed agent, compared with Serf',
+    file: 'test/bench/propagation/killed.ts',
+    needsBuild: true,
+  },
+  links: {
+    summary: 'Partitions and faulty links between real agents',
+    file: 'test/bench/propagation/links.ts',
+    needsBuild: true,
+  },
+  churn: {
+    summary: 'One hour of churn in a cluster of reeve and Serf agents',
+    file: 'test/interop/churn/run.ts',
+    needsBuild: true,
+  },
+  handlers: {
+    summary: 'Event handler latency and throughput, compared with Serf',
+    file: 'test/bench/handlers.ts',
+    needsBuild: true,
+  },
+  haproxy: {
+    summary: 'Requests lost behind HAProxy while its backends change',
+    file: 'test/bench/haproxy.ts',
+    needsBuild: true,
+  },
+  render: {
+    summary: 'Integrity of a file over 1,000 rewrites while the agent is killed repeatedly',
+    file: 'scripts/test.mjs',
+    args: ['test/e2e/render-hosts.test.ts'],
+    env: { REEVE_RENDER_REWRITES: '1000' },
+  },
+  container: {
+    summary: 'Zombie processes in a container after 10,000 handler runs',
+    file: 'scripts/test.mjs',
+    args: ['test/e2e/container-entry.test.ts'],
+    env: { REEVE_CONTAINER_RUNS: '10000' },
+  },
+  silent: {
+    summary: 'Time to detect a host that lost power (simulated)',
+    file: 'test/sim/scenarios/silent.ts',
+  },
+  healing: {
+    summary: 'False failures when a partition heals (simulated)',
+    file: 'test/sim/scenarios/healing.ts',
+  },
+  stability: {
+    summary: 'Membership stability under the faults of the Rapid paper (simulated)',
+    file: 'test/sim/scenarios/stability.ts',
+  },
+  scale: {
+    summary: 'Traffic, convergence and cost in large clusters (simulated)',
+    file: 'test/bench/scale/scale.ts',
+  },
+  coordinates: { summary: 'Accuracy of network coordinates (simulated)', file: 'test/bench/coordinates.ts' },
+  evaluation: {
+    summary: 'The SWIM and Lifeguard experiments; writes docs/evaluation/ (simulated)',
+    file: 'test/bench/evaluation.ts',
+  },
+};
+
+await dispatch('bench', BENCHMARKS, process.argv.slice(2));

@@ -1,0 +1,26 @@
+/** `npm run sim -- NAME`: runs one of the simulator's development tools. */
+import { dispatch } from './lib/dispatch.mjs';
+
+const TOOLS = {
+  replay: {
+    summary: 'Replay one seed or scenario file; the default for `npm run sim -- --seed 7`',
+    file: 'scripts/sim/one.ts',
+  },
+  random: {
+    summary: 'Run many random scenarios and shrink those that fail',
+    file: 'scripts/sim/randomized.ts',
+  },
+  mutations: {
+    summary: 'Mutation testing: check that random scenarios find injected bugs',
+    file: 'test/sim/mutations/run.ts',
+  },
+  duties: { summary: 'Measure the failover times of duties', file: 'test/sim/scenarios/duties/run.ts' },
+  versions: {
+    summary: 'Check that Node.js 20, 22 and 24 produce identical reports',
+    file: 'scripts/sim/versions.mjs',
+  },
+};
+
+const args = process.argv.slice(2);
+const isReplay = args[0]?.startsWith('--') && args[0] !== '--help';
+await dispatch('sim', TOOLS, isReplay ? ['replay', ...args] : args);
