@@ -20,7 +20,7 @@ import type { RpcBackend } from '../rpc/backend.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import { dispatchEvents } from './dispatch.ts';
 import { agentBackend } from './parts/backend.ts';
-import { httpBackend } from './parts/http-backend.ts';
+import { agentOperations } from './parts/operations.ts';
 import { startHttp } from './start-http.ts';
 import { readStartState, refuseConflicts, startCluster } from './start-node.ts';
 import { startRpc } from './start-rpc.ts';
@@ -249,7 +249,7 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
   const serverCounters = () => new Map(servers.flatMap(({ counters }) => [...counters]));
   const supervision = new AgentHandlerOperations({ ...context, runner: handlers, renderers });
-  const backend = agentBackend({
+  const operations = agentOperations({
     ...context,
     network,
     tags,
@@ -259,6 +259,14 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
     needsRestart: () => lifecycle.needsRestart,
     renderers,
     supervision,
+  });
+  const backend = agentBackend({
+    ...context,
+    network,
+    tags,
+    duties,
+    renderers,
+    operations,
     rpcCounters: serverCounters,
     onLeft: () => end(0),
   });
@@ -269,7 +277,16 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   servers.push(server);
   cleanups.push(() => server.close());
   start.ui.heading('Starting Serf agent RPC...');
-  const http = startHttp(context, httpBackend({ ...context, network, backend, serverCounters }));
+  const http = startHttp(context, {
+    operations,
+    history: context.history.journal,
+    nodeMetrics: () => ({
+      members: context.cluster.members(),
+      counters: new Map([...context.cluster.counters(), ...serverCounters()]),
+      stats: context.cluster.stats(),
+      loads: context.cluster.loads(),
+    }),
+  });
   servers.push(http);
   cleanups.push(() => http.close());
   await renderers.start(settings.renderers);

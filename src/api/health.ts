@@ -1,5 +1,4 @@
-import type { QueueUsage } from '../base/queue-usage.ts';
-import type { MemberInfo, MemberStatus } from '../events/event.ts';
+import type { MemberStatus } from '../events/event.ts';
 
 /** What an agent says of itself and of the members; `reeve health -json` and the HTTP server print these shapes. */
 
@@ -58,14 +57,4 @@ export interface MemberListRecord {
   /** Why the list may be wrong. */
   readonly warnings: readonly string[];
   readonly members: readonly MemberRecord[];
-}
-
-/** Figures of a node, for metrics. */
-export interface NodeMetrics {
-  readonly members: readonly MemberInfo[];
-  /** Counts since the start, by name. */
-  readonly counters: ReadonlyMap<string, number>;
-  /** Serf's statistics. */
-  readonly stats: ReadonlyMap<string, string>;
-  readonly loads: readonly QueueUsage[];
 }

@@ -12,7 +12,6 @@ import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
 import type { AgentContext } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { Renderers } from '../render/feature.ts';
-import type { HandlerOperations } from '../rpc/backend.ts';
 import type { RunOutcome } from './context.ts';
 import { eventOfJson } from './record/event-json.ts';
 import { eventOfRecord, type HandlerRunner } from './runner.ts';
@@ -25,7 +24,7 @@ interface Parts extends AgentContext {
 }
 
 /** What operators ask of handlers, for the RPC server. */
-export class AgentHandlerOperations implements HandlerOperations {
+export class AgentHandlerOperations {
   readonly #parts: Parts;
 
   constructor(parts: Parts) {

@@ -1,10 +1,10 @@
 import type { MemberListRecord, MemberRecord } from '../api/health.ts';
-import { statusOriginOf } from '../api/history.ts';
 import { ipText } from '../base/address.ts';
 import { type Coordinate, distance, isCompatible } from '../coordinates/coordinate.ts';
 import { Plane } from '../coordinates/plane.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { AgentContext } from '../feature/host.ts';
+import { statusOriginOf } from '../history/reader.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
 const MS_PER_SECOND = 1_000;

@@ -1,13 +1,8 @@
-import {
-  type History,
-  type HistoryEntry,
-  type HistoryFilter,
-  type HistoryType,
-  passes,
-} from '../api/history.ts';
+import type { HistoryEntry, HistoryType } from '../api/history.ts';
 import { keepNewest } from '../base/newest.ts';
 import { type BufferOptions, Subscription } from '../events/subscription.ts';
 import type { RecordStore } from '../system/record-file.ts';
+import { type History, type HistoryFilter, passes } from './reader.ts';
 
 /** What is kept, at most. */
 export interface JournalLimits {

@@ -1,20 +1,21 @@
-import type { CheckRecord } from '../api/checks.ts';
-import type { DutyList } from '../api/duties.ts';
-import type { HandlerRecord } from '../api/handlers.ts';
-import type { HealthRecord, MemberListRecord, NodeMetrics } from '../api/health.ts';
-import type { History, MemberDetail } from '../api/history.ts';
-import type { RendererRecord } from '../api/renderers.ts';
+import type { OperationHandlers } from '../api/operations.ts';
+import type { QueueUsage } from '../base/queue-usage.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { History } from '../history/reader.ts';
 
 /** What the HTTP server needs from an agent; the agent supplies it, so the server knows no agent. */
 export interface HttpBackend {
-  members(): MemberListRecord;
-  /** Throws a CodedError `ERR_MEMBER_UNKNOWN`. */
-  member(name: string): MemberDetail;
-  health(): HealthRecord;
-  duties(): DutyList;
-  checks(): readonly CheckRecord[];
-  handlers(): readonly HandlerRecord[];
-  renderers(): readonly RendererRecord[];
-  nodeMetrics(): NodeMetrics;
+  readonly operations: OperationHandlers;
   readonly history: History;
+  nodeMetrics(): NodeMetrics;
+}
+
+/** Figures of a node, for metrics. */
+export interface NodeMetrics {
+  readonly members: readonly MemberInfo[];
+  /** Counts since the start, by name. */
+  readonly counters: ReadonlyMap<string, number>;
+  /** Serf's statistics. */
+  readonly stats: ReadonlyMap<string, string>;
+  readonly loads: readonly QueueUsage[];
 }

@@ -1,16 +1,10 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import {
-  type EventList,
-  HISTORY_TYPES,
-  type History,
-  type HistoryEntry,
-  type HistoryFilter,
-  passes,
-} from '../api/history.ts';
+import { type EventList, HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
 import { parseDuration } from '../base/duration.ts';
 import { CodedError } from '../base/errors.ts';
 import { jsonText } from '../base/text.ts';
+import { type History, type HistoryFilter, passes } from '../history/reader.ts';
 import { repeat } from '../system/timers.ts';
 
 /** The history as a list, and live as server-sent events. */

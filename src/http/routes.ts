@@ -37,17 +37,18 @@ interface Asked {
 }
 
 /** Pages that are one value as JSON. */
-const JSON_PAGES: Readonly<Record<string, (backend: HttpBackend, asked: Asked) => unknown>> = {
-  '/v1/members': (backend) => backend.members(),
-  '/v1/members/:name': (backend, { name }) => backend.member(name),
-  '/v1/duties': (backend) => backend.duties(),
-  '/v1/checks': (backend) => ({ checks: redactChecks(backend.checks()) }),
-  '/v1/handlers': (backend) => ({ handlers: redactHandlers(backend.handlers()) }),
-  '/v1/renderers': (backend) => ({ renderers: redactRenderers(backend.renderers()) }),
-  '/v1/health': (backend) => backend.health(),
-  '/v1/sd': (backend, { search, port }) => targetsOf(backend.members().members, search, port),
-  '/v1/openapi.json': () => OPENAPI,
-};
+const JSON_PAGES: Readonly<Record<string, (operations: HttpBackend['operations'], asked: Asked) => unknown>> =
+  {
+    '/v1/members': (o) => o['member-list']({}),
+    '/v1/members/:name': (o, { name }) => o.member({ name }),
+    '/v1/duties': (o) => o.duties({}),
+    '/v1/checks': async (o) => ({ checks: redactChecks(await o.checks({})) }),
+    '/v1/handlers': async (o) => ({ handlers: redactHandlers(await o.handlers({})) }),
+    '/v1/renderers': async (o) => ({ renderers: redactRenderers(await o.renderers({})) }),
+    '/v1/health': (o) => o.health({}),
+    '/v1/sd': async (o, { search, port }) => targetsOf((await o['member-list']({})).members, search, port),
+    '/v1/openapi.json': () => OPENAPI,
+  };
 
 /** Every page of the server. */
 export function routesOf(parts: RouteParts): Routes {
@@ -65,8 +66,8 @@ export function routesOf(parts: RouteParts): Routes {
     routes.on(['GET', 'HEAD'], path, answer);
   };
   for (const [path, value] of Object.entries(JSON_PAGES)) {
-    on(path, (_request, response, { name = '' }, _store, search) =>
-      sendJson(response, value(backend, { search, name, port: port() })),
+    on(path, async (_request, response, { name = '' }, _store, search) =>
+      sendJson(response, await value(backend.operations, { search, name, port: port() })),
     );
   }
   on('/v1/events', (request, response, _params, _store, search) =>
@@ -78,7 +79,7 @@ export function routesOf(parts: RouteParts): Routes {
   });
   for (const what of ['live', 'ready'] as const) {
     on(`/${what}z`, async (request, response) => {
-      const health = backend.health();
+      const health = await backend.operations.health({});
       const text = (await isReader(request, access)) ? reasonsOf(health) : '';
       sendText(response, `${health[what] ? 'ok' : `not ${what}`}\n${text}`, health[what] ? 200 : 503);
     });

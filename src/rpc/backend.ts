@@ -1,20 +1,9 @@
-import type { CheckRecord } from '../api/checks.ts';
-import type { DutyList } from '../api/duties.ts';
-import type {
-  HandlerRecord,
-  HandlerTestRecord,
-  HandlerTestRequest,
-  OutcomeRecord,
-  RunRecord,
-} from '../api/handlers.ts';
-import type { HealthRecord } from '../api/health.ts';
-import type { Explanation, History } from '../api/history.ts';
-import type { MaintRecord, MaintRequest } from '../api/maintenance.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
+import type { OperationHandlers } from '../api/operations.ts';
 import type { KeyReport, KeyRequest, QueryParams, QueryReply } from '../base/requests.ts';
 import type { Coordinate } from '../coordinates/coordinate.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { BufferOptions } from '../events/subscription.ts';
+import type { History } from '../history/reader.ts';
 
 /** What the RPC server needs from an agent; the agent supplies it, so the server knows no agent. */
 export interface RpcBackend {
@@ -22,8 +11,6 @@ export interface RpcBackend {
   members(): readonly MemberInfo[];
   /** Problems of this node's own network, in sentences. With any of them `members` may be out of date. */
   networkProblems(): readonly string[];
-  /** How the agent is; no command or output of a handler is in it. */
-  health(): HealthRecord;
   /** Contacts each address; returns how many answered. Throws a CodedError with Serf's text when none did. */
   join(
     addresses: readonly string[],
@@ -56,47 +43,9 @@ export interface RpcBackend {
   coordinate(node: string): Coordinate | undefined;
   /** Cluster-wide key operations. */
   keys(request: KeyRequest): Promise<KeyReport>;
-  /** The state of every renderer, in the order of the configuration. */
-  renderers(): readonly RendererRecord[];
-  /** What a render would do; throws a CodedError for an unknown name, or when it could not be rendered. */
-  previewRenderer(name: string): Promise<PreviewRecord>;
-  /** Renders now. Throws a CodedError for an unknown name. */
-  runRenderer(name: string): Promise<RenderRunRecord>;
   /** What this node saw of its cluster. */
   readonly history: History;
-  /** Why a member has the status it has. */
-  explain(node: string): Explanation;
-  /** The same after a look at a failed one, which takes a moment. */
-  examine(node: string): Promise<Explanation>;
-  /** Where its checks stand, with what they printed. */
-  checks(): readonly CheckRecord[];
-  /** The maintenance of this node. */
-  readonly maintenance: {
-    readonly record: MaintRecord;
-    /** Resolves when others have been told. Throws a CodedError when there is no room for the tag. */
-    set(request: MaintRequest): Promise<MaintRecord>;
-  };
-  /** What one of many members does. */
-  readonly duties: {
-    list(): DutyList;
-    /** Takes a duty over. Throws a CodedError when that cannot be. */
-    take(name: string): void;
-  };
-  /** What operators ask of handlers. */
-  readonly supervision: HandlerOperations;
-}
-
-/** What the RPC server needs of an agent's handlers. An unknown name is a CodedError that lists the known ones. */
-export interface HandlerOperations {
-  /** In the order of the configuration. */
-  list(): readonly HandlerRecord[];
-  /** A handler's or renderer's runs, newest first. */
-  runs(name: string, limit: number): readonly RunRecord[];
-  /** Runs it once more on the event of a recorded run (0: the last one that holds its event). */
-  rerun(name: string, run: number): Promise<OutcomeRecord>;
-  test(request: HandlerTestRequest): Promise<HandlerTestRecord>;
-  /** Lets what a guard holds go ahead once: a handler or a renderer. */
-  approve(name: string): void;
+  readonly operations: OperationHandlers;
 }
 
 /** A running query: its replies, and after its end the nodes that stayed silent. */

@@ -8,24 +8,19 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { AgentTags } from '../../feature/agent-tags.ts';
 import type { AgentContext } from '../../feature/host.ts';
 import type { HandlerSpec } from '../../handlers/spec.ts';
-import { healthOf } from '../../health/health.ts';
 import type { NetworkMonitor } from '../../health/network-monitor.ts';
-import { examineMember, explainMember } from '../../history/operations.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import type { Renderers } from '../../render/feature.ts';
-import type { HandlerOperations, RpcBackend } from '../../rpc/backend.ts';
+import type { RpcBackend } from '../../rpc/backend.ts';
 import { joinAdvice } from '../../rpc/client/join-advice.ts';
 
 /** What the commands of the RPC port act on. */
 interface Parts extends AgentContext {
   readonly tags: AgentTags;
   readonly network: Pick<NetworkMonitor, 'problems'>;
-  readonly maintenance: RpcBackend['maintenance'];
-  readonly duties: RpcBackend['duties'] & { release(): Promise<void> };
-  readonly checks: RpcBackend['checks'];
-  readonly needsRestart: () => readonly string[];
-  readonly renderers: Pick<Renderers, 'summaries' | 'reports' | 'preview' | 'run'>;
-  readonly supervision: HandlerOperations;
+  readonly duties: { release(): Promise<void> };
+  readonly renderers: Pick<Renderers, 'summaries'>;
+  readonly operations: RpcBackend['operations'];
   /** Counts of the RPC server, once it runs. */
   readonly rpcCounters: () => ReadonlyMap<string, number>;
   /** A leave by RPC is over and answered: the agent ends. */
@@ -45,22 +40,13 @@ const GO_NAMES: Readonly<Record<string, string>> = { win32: 'windows', x64: 'amd
 
 /** The agent as the RPC server and the start sequence see it. */
 export function agentBackend(parts: Parts): RpcBackend {
-  const { cluster, log, tags, network, renderers, supervision, history } = parts;
+  const { cluster, log, tags, operations, history } = parts;
   return {
     ...clusterRequests(parts),
-    supervision,
-    maintenance: parts.maintenance,
-    duties: parts.duties,
-    checks: parts.checks,
+    operations,
     history: history.journal,
-    explain: (node) => explainMember(parts, parts, node),
-    examine: (node) => examineMember(parts, parts, node),
     members: () => cluster.members(),
-    health: () => healthOf({ ...parts, handlers: () => supervision.list() }),
-    networkProblems: () => [
-      ...network.problems().values(),
-      ...incompatiblePeers(cluster).map(({ text, next }) => `${text}; ${next}`),
-    ],
+    networkProblems: () => networkProblems(parts),
     afterLeave: parts.onLeft,
     respond: (queryId, payload) => cluster.respond(queryId, payload),
     updateTags: (set, remove) => tags.update(set, remove),
@@ -68,13 +54,15 @@ export function agentBackend(parts: Parts): RpcBackend {
     events: (options) => cluster.subscribe({ ...options, overflow: 'drop-newest' }),
     logs: (options) => log.follow(options),
     coordinate: (node) => cluster.coordinate(node),
-    renderers: () => renderers.reports(),
-    previewRenderer: (name) => renderers.preview(name),
-    runRenderer: (name) => {
-      log.write('INFO', 'agent', `Rendering by request: ${oneLine(name)}`);
-      return renderers.run(name);
-    },
   };
+}
+
+/** Problems of this node's own network, in sentences. */
+export function networkProblems({ network, cluster }: Pick<Parts, 'network' | 'cluster'>): readonly string[] {
+  return [
+    ...network.problems().values(),
+    ...incompatiblePeers(cluster).map(({ text, next }) => `${text}; ${next}`),
+  ];
 }
 
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;

@@ -1,5 +1,6 @@
-import type { History, HistoryEntry } from '../../api/history.ts';
+import type { HistoryEntry } from '../../api/history.ts';
 import type { MemberStatus } from '../../events/event.ts';
+import type { History } from '../reader.ts';
 
 /** What an explanation goes by. */
 

@@ -1,8 +1,11 @@
 import { readdirSync } from 'node:fs';
+import type { CheckRecord } from '../../api/checks.ts';
+import type { HealthRecord } from '../../api/health.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../api/public-status.ts';
 import { outOfService, VERDICTS } from '../../api/service.ts';
 import { VERSION } from '../../base/release.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
-import type { HttpBackend } from '../backend.ts';
+import type { HttpBackend, NodeMetrics } from '../backend.ts';
 import { redactHandlers, redactRenderers } from '../redact.ts';
 
 /** What `/metrics` tells of the moment of a scrape, by Prometheus' conventions. */
@@ -44,18 +47,25 @@ function counter(
 }
 
 /** Everything but histograms. The names are always the same; of values there may be none. */
-export function metricsOf(backend: HttpBackend): readonly MetricFamily[] {
+export async function metricsOf(backend: HttpBackend): Promise<readonly MetricFamily[]> {
+  const node = backend.nodeMetrics();
+  const { operations } = backend;
   return [
-    ...memberMetrics(backend),
-    ...protocolMetrics(backend),
-    ...workMetrics(backend),
+    ...memberMetrics(node, await operations.health({}), await operations.checks({})),
+    ...protocolMetrics(node),
+    ...workMetrics(
+      redactHandlers(await operations.handlers({})),
+      redactRenderers(await operations.renderers({})),
+    ),
     ...processMetrics(),
   ];
 }
 
-function memberMetrics(backend: HttpBackend): readonly MetricFamily[] {
-  const { members } = backend.nodeMetrics();
-  const health = backend.health();
+function memberMetrics(
+  { members }: NodeMetrics,
+  health: HealthRecord,
+  checks: readonly CheckRecord[],
+): readonly MetricFamily[] {
   const alive = members.filter(({ status }) => status === 'alive');
   const failed = members.filter(({ status }) => status === 'failed');
   return [
@@ -84,9 +94,7 @@ function memberMetrics(backend: HttpBackend): readonly MetricFamily[] {
       'reeve_check_status',
       'What each check of this node says: 0 passing, 1 warning, 2 failing.',
       ['check'],
-      backend
-        .checks()
-        .flatMap(({ name, verdict }) => (verdict === null ? [] : [[VERDICTS.indexOf(verdict), name]])),
+      checks.flatMap(({ name, verdict }) => (verdict === null ? [] : [[VERDICTS.indexOf(verdict), name]])),
     ),
     gauge(
       'reeve_agents',
@@ -120,8 +128,7 @@ function counted(all: readonly (readonly string[])[]): readonly Value[] {
   return [...counts.values()];
 }
 
-function protocolMetrics(backend: HttpBackend): readonly MetricFamily[] {
-  const { counters, stats, loads } = backend.nodeMetrics();
+function protocolMetrics({ counters, stats, loads }: NodeMetrics): readonly MetricFamily[] {
   const of = (name: string): number => counters.get(name) ?? 0;
   const dropped = [...counters].filter(([name]) => name.startsWith('drop:'));
   const queue = (what: string): string => what.replaceAll(' ', '_');
@@ -186,9 +193,10 @@ function protocolMetrics(backend: HttpBackend): readonly MetricFamily[] {
 }
 
 /** Handlers and renderers. */
-function workMetrics(backend: HttpBackend): readonly MetricFamily[] {
-  const handlers = redactHandlers(backend.handlers());
-  const renderers = redactRenderers(backend.renderers());
+function workMetrics(
+  handlers: readonly PublicHandlerStatus[],
+  renderers: readonly PublicRendererStatus[],
+): readonly MetricFamily[] {
   const all = [
     ...handlers.map((handler) => ({ what: 'handler', ...handler })),
     ...renderers.map((renderer) => ({ what: 'renderer', ...renderer })),

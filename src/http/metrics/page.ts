@@ -20,7 +20,7 @@ export async function metricsText(
   const registry = new Registry();
   // The library's types tell registries of both kinds apart; its metrics are the same.
   if (accept.includes(OPEN_METRICS)) registry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
-  for (const metric of metricsOf(backend)) register(registry, metric);
+  for (const metric of await metricsOf(backend)) register(registry, metric);
   for (const histogram of histograms) registry.registerMetric(histogram);
   return { type: registry.contentType, text: await registry.metrics() };
 }

@@ -1,12 +1,12 @@
-import { type StatusOrigin, statusOriginOf } from '../../../api/history.ts';
 import type { MemberInfo } from '../../../events/event.ts';
+import { type StatusOrigin, statusOriginOf } from '../../../history/reader.ts';
+import { Expressions } from '../../../system/expressions.ts';
 import type { RpcBackend } from '../../backend.ts';
 import type { WireStruct } from '../../protocol.ts';
 import { wireListStruct, wireText } from '../../wire/codec.ts';
 import { boolField, textField, textMapField } from '../../wire/fields.ts';
 import { memberBody } from '../../wire/records.ts';
 import type { Command } from './command.ts';
-import { Expressions } from './expressions.ts';
 
 /** Every known member, failed and left ones included. */
 export const members: Command = {

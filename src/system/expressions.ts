@@ -1,7 +1,6 @@
 import { RE2JS } from 're2js';
-import { messageOf } from '../../../base/errors.ts';
-import { costlyClasses, MAX_COSTLY_CLASSES } from '../../../base/expression-cost.ts';
-import { refusal } from './command.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
+import { costlyClasses, MAX_COSTLY_CLASSES } from '../base/expression-cost.ts';
 
 /** Compiling takes time and memory in proportion; room for a list of some hundred names. */
 const MAX_LENGTH = 8192;
@@ -62,4 +61,8 @@ export class Expressions {
       this.#spentMs += performance.now() - began;
     }
   }
+}
+
+function refusal(text: string): CodedError {
+  return new CodedError('ERR_RPC_REFUSED', text);
 }

@@ -1,0 +1,78 @@
+import type { HistoryEntry, HistoryType } from '../api/history.ts';
+import { HEALTH_TAG, MAINT_TAG } from '../api/service.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { BufferOptions, Subscription } from '../events/subscription.ts';
+
+/** Which entries to read; all conditions must hold. */
+export interface HistoryFilter {
+  /** Only those with a higher id. */
+  readonly after?: number | undefined;
+  /** ISO 8601, UTC, in the length of `at`. */
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+  /** Chosen by the member that an entry is about, or by who told it. */
+  readonly node?: ((name: string) => boolean) | undefined;
+  readonly types?: readonly string[] | undefined;
+  /** Keeps the newest. */
+  readonly limit?: number | undefined;
+}
+
+/** True for an entry that a filter lets through; its limit is for whole lists. */
+export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
+  const { after = 0, since = '', until, node, types } = filter;
+  return (
+    entry.id > after &&
+    entry.at >= since &&
+    (until === undefined || entry.at <= until) &&
+    (types === undefined ||
+      types.includes(entry.type) ||
+      impliedTypes(entry).some((type) => types.includes(type))) &&
+    (node === undefined || [entry.node, entry.by].some((name) => name !== undefined && node(name)))
+  );
+}
+
+/** Of other members, maintenance and checks are known by their tags. */
+function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryType[] {
+  if (type !== 'update') return [];
+  return [
+    ...(changed.includes(MAINT_TAG) ? (['maint'] as const) : []),
+    ...(changed.includes(HEALTH_TAG) ? (['check'] as const) : []),
+  ];
+}
+
+/** The history as RPC and HTTP read it. */
+export interface History {
+  /** Oldest first. */
+  entries(filter?: HistoryFilter): readonly HistoryEntry[];
+  /** From this id on no entry is missing. 0 when there are none. */
+  readonly first: number;
+  readonly last: number;
+  /** Entries from now on. */
+  follow(options: BufferOptions<HistoryEntry>): Subscription<HistoryEntry>;
+  /** The `join`, `leave` or `failed` that gave a member the status it has, however old it is. */
+  statusOf(node: string): HistoryEntry | undefined;
+}
+
+/** Since when a member has its status, and who told of that, where it is on record. */
+export interface StatusOrigin {
+  /** ISO 8601, UTC. */
+  readonly since?: string;
+  readonly reportedBy?: string;
+}
+
+/** The entry that goes with each status. */
+const TYPE_OF: Readonly<Partial<Record<MemberInfo['status'], HistoryType>>> = {
+  alive: 'join',
+  failed: 'failed',
+  left: 'leave',
+};
+
+export function statusOriginOf(
+  history: Pick<History, 'statusOf'>,
+  { name, status }: Pick<MemberInfo, 'name' | 'status'>,
+): StatusOrigin {
+  const entry = history.statusOf(name);
+  if (entry === undefined || entry.type !== TYPE_OF[status]) return {};
+  const reporter = entry.by === name ? undefined : entry.by;
+  return { since: entry.at, ...(reporter !== undefined && { reportedBy: reporter }) };
+}
