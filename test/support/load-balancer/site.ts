@@ -106,17 +106,12 @@ export class Site {
         .filter((one) => one !== host)
         .map((one) => net.address(one)),
       retry_interval: '1s',
+      profile: 'local',
       ...more,
     };
     const file = join(folder, `${host}.json`);
     writeFileSync(file, JSON.stringify(config));
-    const words = [
-      `-node=${host}`,
-      `-bind=${ip}`,
-      `-rpc-addr=${ip}:7373`,
-      '-profile=local',
-      '-log-level=INFO',
-    ];
+    const words = [`-node=${host}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-log-level=INFO'];
     const child = this.#spawn(host, [
       process.execPath,
       program,
