@@ -3,7 +3,6 @@ import type { LeftOut, Preview } from '../api/renderers.ts';
 import { asBuffer } from '../base/bytes.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { runInSlices } from '../system/time-slices.ts';
-import { unifiedDiff } from './diff.ts';
 import { composeInSteps } from './file/compose.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import type { RendererSpec } from './spec.ts';
@@ -39,6 +38,8 @@ export async function preview(input: PreviewInput): Promise<Preview> {
     emptyApproved: true,
   });
   const { bytes, leftOut } = await runInSlices(steps);
+  // Loaded on first use, because most agents never compute a diff.
+  const { unifiedDiff } = await import('./diff.ts');
   return {
     target: path,
     same: known?.bytes.equals(bytes) === true,

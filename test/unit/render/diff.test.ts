@@ -70,7 +70,17 @@ describe('a unified diff', () => {
     );
   });
 
-  it('shows two files that have little in common as one change, in no time', () => {
+  it('keeps the context and line numbers when a change exceeds the edit limit', () => {
+    const lines = (word: string, count: number) =>
+      Array.from({ length: count }, (_, at) => `${word} ${at}\n`).join('');
+    const file = (middle: string) => lines('head', 10) + middle + lines('tail', 10);
+    const [before, after] = [file(lines('a', 600)), file(lines('b', 700))];
+    const diff = unifiedDiff('/f', before, after);
+    expect(diff.match(/^@@.*/gm)).toEqual(['@@ -8,606 +8,706 @@']);
+    expect(patched(before, diff)).toBe(after);
+  });
+
+  it('shows two files that have little in common as one change', () => {
     const many = (word: string) => Array.from({ length: 20_000 }, (_, at) => `${word} ${at}\n`).join('');
     expect(unifiedDiff('/f', many('a'), many('b')).split('\n')).toHaveLength(40_003);
   });
