@@ -8,16 +8,22 @@ const FAST = ['unit', 'property', 'vectors', 'sim', 'contract', 'tidy'];
 const SMOKE = ['smoke'];
 /** Suites that run daemons; two files at a time, so that the daemons keep their deadlines on a small machine. */
 const LIVE = ['interop', 'e2e'];
+/** Tests of any suite that take long: seed bands, large simulated clusters, other vendors' programs. They run with LIVE. */
+const SLOW = 'test/**/*.slow.test.ts';
 
 function files(suites: readonly string[]): string[] {
   return suites.map((suite) => `test/${suite}/**/*.test.ts`);
 }
 
-/** The machine-readable report has the message of a failure and no difference, so the message tells all. */
-const IN_FULL = { chaiConfig: { truncateThreshold: 1_000 } };
+const COMMON = {
+  // The JSON report has a failure's message but no diff, so the message must be complete.
+  chaiConfig: { truncateThreshold: 1_000 },
+  // The default of one second is too short on a busy machine.
+  expect: { poll: { timeout: 15_000 } },
+  setupFiles: ['test/support/property-seed.ts'],
+};
 
-/** Gossip is a matter of chance and these clusters are real: a test may be repeated once, and the report says so. */
-const DAEMONS = { ...IN_FULL, maxWorkers: 2, testTimeout: 90_000, hookTimeout: 60_000, retry: 1 };
+const DAEMONS = { ...COMMON, maxWorkers: 2, testTimeout: 90_000, hookTimeout: 60_000 };
 
 /** `REEVE_TEST_REPORT` names a file for a machine-readable report beside the printed one. */
 const report = process.env['REEVE_TEST_REPORT'];
@@ -32,8 +38,9 @@ export default defineConfig({
       {
         test: {
           name: 'fast',
-          ...IN_FULL,
+          ...COMMON,
           include: files(FAST),
+          exclude: [SLOW],
           // Generous, for machines that do other things as well.
           testTimeout: 60_000,
           // Files of one worker share what they import: loading it for each took longer than most tests.
@@ -44,7 +51,7 @@ export default defineConfig({
         },
       },
       { test: { name: 'smoke', include: files(SMOKE), ...DAEMONS, sequence: { groupOrder: 1 } } },
-      { test: { name: 'live', include: files(LIVE), ...DAEMONS, sequence: { groupOrder: 2 } } },
+      { test: { name: 'live', include: [...files(LIVE), SLOW], ...DAEMONS, sequence: { groupOrder: 2 } } },
     ],
   },
 });

@@ -1,5 +1,5 @@
 /**
- * `npm test`: every suite that needs no live cluster, and a thin slice through those that do. `--all`, which is
+ * `npm test`: every suite that needs no live cluster, except for `*.slow.test.ts`, and the smoke tests. `--all`, which is
  * `npm run test:all`, runs everything. Other arguments go to vitest; a named file, folder or project is run alone.
  */
 import { existsSync } from 'node:fs';

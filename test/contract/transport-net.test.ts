@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NetTransport } from '../../src/runtime/network/net-transport.ts';
+import { until } from '../support/until.ts';
 import { type TransportLab, transportContract } from './transport.ts';
 
 /** Loopback sockets; each transport of a test has its own address, as two hosts would. */
@@ -12,13 +13,8 @@ function loopbackLab(addresses: readonly string[]): () => TransportLab {
         next += 1;
         return { ip, transport: new NetTransport({ ip, port: 0 }) };
       },
-      until: async (done) => {
-        const giveUpAt = performance.now() + 5_000;
-        while (!done()) {
-          if (performance.now() > giveUpAt) throw new Error('the network did not get there in 5 s');
-          await sleep(2);
-        }
-      },
+      until: (done) => until(done),
+      // Precedes only assertions that nothing more happened, so a busy machine cannot fail them.
       settle: () => sleep(30),
     };
   };

@@ -7,7 +7,7 @@ import type { Target } from './target.ts';
 
 /** Coverage is taken once for so many inputs, since taking it costs as much as they do. */
 const BATCH = 500;
-/** One input may take so long; a real hang is far beyond. */
+/** CPU time that one input may use. Unlike elapsed time, it does not depend on the machine's load. */
 const SLOW_MS = 2_000;
 
 /** An input that broke something, and what it broke. */
@@ -31,15 +31,16 @@ export interface FuzzResult {
 
 /** Runs one input; a text says what it broke. */
 export async function tryInput(target: Target, input: Uint8Array): Promise<string | undefined> {
-  const from = performance.now();
+  const from = process.cpuUsage();
   try {
     const run = target.run(input);
     if (run instanceof Promise) await run;
   } catch (error) {
     return error instanceof Error ? (error.stack ?? error.message) : messageOf(error);
   }
-  const tookMs = performance.now() - from;
-  return tookMs > SLOW_MS ? `took ${Math.round(tookMs)} ms` : undefined;
+  const { user, system } = process.cpuUsage(from);
+  const tookMs = (user + system) / 1_000;
+  return tookMs > SLOW_MS ? `took ${Math.round(tookMs)} ms of CPU time` : undefined;
 }
 
 /** Changes inputs at random, prefers those that reached something new, and stops when `goesOn` says so. */

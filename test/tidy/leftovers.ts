@@ -36,6 +36,8 @@ function complaintAbout(node: ts.Node, source: Source): string | undefined {
   }
   if (node.kind === ts.SyntaxKind.ProtectedKeyword) return 'protected: nothing inherits';
   if (!ts.isPropertyAccessExpression(node)) return undefined;
+  const isConsole = ts.isIdentifier(node.expression) && node.expression.text === 'console';
+  if (!isConsole && !isFocus(node)) return undefined;
   const text = node.getText(source.ast);
   if (isConsoleOutput(text, source)) return text;
   return isFocus(node) ? `${text}: a focused or skipped test` : undefined;

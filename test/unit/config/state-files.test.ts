@@ -164,13 +164,14 @@ describe('the lock of a state directory', () => {
     },
   );
 
-  it('is said to be held by the command that a script was installed as', () => {
+  it('is said to be held by the command that a script was installed as', async () => {
     const command = path('installed-agent');
     writeFileSync(path('run.mjs'), 'setTimeout(() => {}, 30_000)');
     symlinkSync(path('run.mjs'), command);
     const child = spawn(process.execPath, ['--no-warnings', command], { stdio: 'ignore' });
     onTestFinished(() => void child.kill());
-    expect(commandOf(child.pid ?? 0)).toMatch(/ installed-agent$/);
+    // The kernel publishes the command line shortly after the exec.
+    await expect.poll(() => commandOf(child.pid ?? 0)).toMatch(/ installed-agent$/);
   });
 
   it('refuses a second agent and names the first', async () => {
@@ -208,7 +209,7 @@ describe('the lock of a state directory', () => {
     rmSync(path('disk'));
     mkdirSync(path('disk'));
     vi.advanceTimersByTime(30_000);
-    await vi.waitFor(() => expect(told[1]).toMatch(/can be used again$/));
+    await vi.waitFor(() => expect(told[1]).toMatch(/can be used again$/), 15_000);
     await expect(lock('disk/state')).rejects.toThrow('is in use by');
     held.release();
     (await lock('disk/state')).release();

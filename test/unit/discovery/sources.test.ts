@@ -14,6 +14,7 @@ import {
   searching,
 } from '../../../src/discovery/sources.ts';
 import { folderOfFile } from '../../support/folder.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 
 const folder = folderOfFile();
 const pipe = join(folder, 'pipe');
@@ -122,7 +123,10 @@ describe('an SRV source', () => {
 describe('a command source', () => {
   it('that takes too long is killed with all it started', async () => {
     const path = join(folder, 'child');
+    const timeout = holdTimers(500);
     const run = runSource(`sleep 30 & echo $! > ${path}; wait`, { ...options, timeoutMs: 500 });
+    await expect.poll(() => readFileSync(path, 'utf8')).toMatch(/\n$/);
+    await timeout.expire();
     await expect(run).rejects.toThrow('it took longer than 0.5s and was killed');
     const child = Number(readFileSync(path, 'utf8'));
     await expect.poll(() => isRunning(child)).toBe(false);

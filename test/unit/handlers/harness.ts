@@ -15,6 +15,8 @@ import { DEFAULT_GUARDS } from '../policy/samples.ts';
 /** A context that remembers what handlers did. */
 class FakeContext implements HandlerContext {
   readonly lines: string[] = [];
+  /** Kept apart from `lines`, because any script can be slow on a busy machine. */
+  readonly slowWarnings: string[] = [];
   readonly answers: { readonly id: number; readonly text: string }[] = [];
   readonly secretNames = ['MY_TOKEN'];
   tags = new Map([['role', 'web']]);
@@ -35,7 +37,7 @@ class FakeContext implements HandlerContext {
   }
 
   log(level: string, text: string): void {
-    this.lines.push(`[${level}] ${text}`);
+    (text.includes('slow, execution exceeding') ? this.slowWarnings : this.lines).push(`[${level}] ${text}`);
   }
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { textOfBytes } from '../../../src/base/bytes.ts';
 import { CodedError } from '../../../src/base/errors.ts';
 import type { ClusterEvent } from '../../../src/events/event.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
 import { alive, realRunner } from './harness.ts';
@@ -16,6 +17,12 @@ function withoutPipes(): void {
     Object.defineProperty(process, 'platform', { value: platform });
   });
 }
+/** A shell command that returns once the file exists, or once the test has removed its folder. */
+const awaitFile = (name: string): string => `while [ -d DIR ] && [ ! -e DIR/${name} ]; do sleep 0.01; done`;
+/** Timers of this length are held, so the tests decide when a handler times out. */
+const TIMEOUT_MS = 600;
+/** A limit that no test outlasts: a test that waited for it would time out. */
+const HOUR_MS = 3_600_000;
 const openFiles = (): number => readdirSync('/proc/self/fd').length;
 
 describe('a script', () => {
@@ -58,8 +65,9 @@ describe('a script', () => {
   });
 
   test('that is left behind with its input never gets the input of a later run', async () => {
-    const script =
-      'user=if [ "$SERF_USER_LTIME" = 1 ]; then exec 3<&0; (sleep 0.4; cat <&3 > DIR/late) >/dev/null 2>&1 & else sleep 0.6; cat >> DIR/out; fi';
+    const first = `exec 3<&0; (${awaitFile('second')}; cat <&3 > DIR/late; touch DIR/read) >/dev/null 2>&1 &`;
+    const second = `touch DIR/second; ${awaitFile('read')}; cat >> DIR/out`;
+    const script = `user=if [ "$SERF_USER_LTIME" = 1 ]; then ${first} else ${second}; fi`;
     const { runner, file } = realRunner([script]);
     for (const n of [1, 2]) runner.dispatch(user('u', n, payload(`input ${n}`)));
     await runner.stop();
@@ -67,25 +75,31 @@ describe('a script', () => {
   });
 
   test('that left a child with its output open holds up neither its answer nor the next event, and the child lives', async () => {
-    const left = '(sleep 0.8; echo late; echo late; echo lives > DIR/left) &';
-    const { runner, context, file } = realRunner([`*=${left} echo "$SERF_EVENT"`]);
-    const began = performance.now();
+    const left = `(${awaitFile('go')}; echo late; echo late; echo lives > DIR/left) &`;
+    const { runner, context, folder, file } = realRunner([`*=${left} echo "$SERF_EVENT"`]);
     for (const id of [1, 2]) runner.dispatch(query('q', { id }));
     await until(() => context.answers.length === 2, 'two answers');
-    expect(performance.now() - began).toBeLessThan(2 * 500);
+    writeFileSync(`${folder}/go`, '');
     expect(context.answers.map(({ text }) => text)).toEqual(['query\n', 'query\n']);
     await until(() => file('left') === 'lives\n', 'the end of what was left');
   });
 
   test('answers after those before it, as in Serf, unless they take long', async () => {
-    const { runner, context } = realRunner(['query=sleep 0.1; echo first', 'query=echo second']);
+    // The second handler waits this long for the first.
+    holdTimers(250);
+    const { runner, context, folder } = realRunner([
+      `query=${awaitFile('go')}; echo first`,
+      'query=echo second',
+    ]);
     runner.dispatch(query('a', { id: 1 }));
+    await until(() => context.lines.some((line) => line.includes('output: second')), 'the second script');
+    writeFileSync(`${folder}/go`, '');
     await until(() => context.answers.length === 2, 'both answers');
     expect(context.answers.map(({ text }) => text)).toEqual(['first\n', 'second\n']);
   });
 
   test('that hangs keeps no other from answering', async () => {
-    const { runner, context } = realRunner(['query=sleep 5', 'query=echo second']);
+    const { runner, context } = realRunner(['query=exec sleep 600', 'query=echo second']);
     runner.dispatch(query('a', { id: 1 }));
     await until(() => context.answers.length === 1, 'the answer');
     expect(runner.units[0]?.status.running).toBe(1);
@@ -186,11 +200,16 @@ describe('a script', () => {
   });
 
   test('slower than a second is warned of once', async () => {
-    const { runner, context } = realRunner(['user=sleep 1.1']);
+    const second = holdTimers(1_000);
+    const { runner, context, folder } = realRunner([`user=${awaitFile('go')}`]);
     runner.dispatch(user('u', 1));
+    await second.expire();
+    writeFileSync(`${folder}/go`, '');
     await runner.stop();
-    expect(context.lines[0]).toBe("[WARN] Script 'sleep 1.1' slow, execution exceeding 1s");
-    expect(context.lines).toHaveLength(2);
+    expect(context.slowWarnings).toEqual([
+      `[WARN] Script '${awaitFile('go').replaceAll('DIR', folder)}' slow, execution exceeding 1s`,
+    ]);
+    expect(context.lines).toHaveLength(1);
   });
 
   test('gets values that are no UTF-8 as the peer sent them', async () => {
@@ -246,9 +265,7 @@ describe('a script', () => {
 
 describe('process groups', () => {
   test('a daemon that a script started and detached from its output outlives the run and the agent', async () => {
-    const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid'], {
-      timeoutMs: 600,
-    });
+    const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
     await until(() => runner.units[0]?.status.runs === 1, 'the run');
     await runner.stop();
@@ -258,10 +275,13 @@ describe('process groups', () => {
   });
 
   test('the timeout ends the whole group', async () => {
+    const timeout = holdTimers(TIMEOUT_MS);
     const { runner, context, file } = realRunner(['user=sleep 30 & echo $! > DIR/pid; wait'], {
-      timeoutMs: 600,
+      timeoutMs: TIMEOUT_MS,
     });
     runner.dispatch(user('u', 1));
+    await until(() => file('pid') !== '', 'the start');
+    await timeout.expire();
     await runner.stop();
     await until(() => !alive(Number(file('pid'))), 'the end of the child');
     expect(context.lines.at(-1)).toContain('ended after its timeout of 0.6s');
@@ -270,42 +290,41 @@ describe('process groups', () => {
   test('one that ignores TERM gets KILL after the grace', async () => {
     const script =
       'user=trap "" TERM; sh -c \'trap "" TERM; echo $$ > DIR/pid; while :; do sleep 0.05; done\'';
-    const { runner, file } = realRunner([script], { timeoutMs: 600 });
+    const timeout = holdTimers(TIMEOUT_MS);
+    const { runner, file } = realRunner([script], { timeoutMs: TIMEOUT_MS, stopWaitMs: HOUR_MS });
     runner.dispatch(user('u', 1));
     await until(() => file('pid') !== '', 'the start');
+    await timeout.expire();
     await runner.stop();
     expect(alive(Number(file('pid')))).toBe(false);
   });
 
   test('a stopping agent ends what still runs, and a grandchild elsewhere that holds the output hangs nobody', async () => {
-    const script = 'user=setsid sleep 30 & echo $! > DIR/pid; sleep 30';
+    const script = "user=setsid sh -c 'echo $$ > DIR/pid; exec sleep 600' & exec sleep 600";
     const { runner, file } = realRunner([script], { stopWaitMs: 100, timeoutMs: 0 });
     runner.dispatch(user('u', 1));
     await until(() => file('pid') !== '', 'the start');
-    const start = performance.now();
     await runner.stop();
-    expect(performance.now() - start).toBeLessThan(2_000);
     const pid = Number(file('pid'));
-    if (alive(pid)) process.kill(pid);
+    expect(alive(pid)).toBe(true);
+    process.kill(pid);
   });
 });
 
 describe('an abort', () => {
   test('ends what runs within its short grace, also one that ignores TERM, and drops what waits', async () => {
     const script = 'user=trap "" TERM; echo $$ >> DIR/pids; while :; do sleep 0.05; done';
-    const { runner, file } = realRunner([script], { abortGraceMs: 100, termGraceMs: 30_000, timeoutMs: 0 });
+    const { runner, file } = realRunner([script], { abortGraceMs: 100, termGraceMs: HOUR_MS, timeoutMs: 0 });
     for (const n of [1, 2]) runner.dispatch(user('u', n));
     await until(() => file('pids') !== '', 'the start');
-    const start = performance.now();
     await runner.abort();
-    expect(performance.now() - start).toBeLessThan(2_000);
     expect(file('pids').trim().split('\n').map(Number).map(alive)).toEqual([false]);
   });
 
   test('cuts a stop short that waits for a script to finish or to heed TERM', async () => {
     const script =
       'user=trap "echo > DIR/term" TERM; echo $$ > DIR/pid; while :; do sleep 0.05; done 2> /dev/null';
-    const limits = { abortGraceMs: 100, stopWaitMs: 50, termGraceMs: 30_000, timeoutMs: 0 };
+    const limits = { abortGraceMs: 100, stopWaitMs: 50, termGraceMs: HOUR_MS, timeoutMs: 0 };
     const { runner, context, file } = realRunner([script], limits);
     runner.dispatch(user('u', 1));
     await until(() => file('pid') !== '', 'the start');
@@ -330,7 +349,7 @@ describe('an abort', () => {
 
 describe('HandlerRunner', () => {
   test('a hung handler delays no other', async () => {
-    const { runner, file } = realRunner(['user=sleep 30', 'user=cat >> DIR/out'], {
+    const { runner, file } = realRunner(['user=exec sleep 600', 'user=cat >> DIR/out'], {
       stopWaitMs: 0,
       timeoutMs: 0,
     });
@@ -355,7 +374,7 @@ describe('HandlerRunner', () => {
   });
 
   test('a burst of ten thousand events waits for a slow script without a loss', async () => {
-    const { runner } = realRunner(['user=sleep 30'], { abortGraceMs: 100 });
+    const { runner } = realRunner(['user=exec sleep 600'], { abortGraceMs: 100 });
     for (let n = 0; n <= 10_000; n += 1) runner.dispatch(user('u', n));
     expect(runner.units[0]?.status).toMatchObject({ running: 1, queued: 10_000, dropped: 0 });
     await runner.abort();
@@ -390,8 +409,8 @@ describe('HandlerRunner', () => {
 describe('a module handler', () => {
   const events: readonly ClusterEvent[] = [query('q', { id: 9 })];
 
-  async function run(source: string, limits = {}) {
-    const setup = realRunner(['module=DIR/handler.mjs'], limits);
+  async function run(source: string) {
+    const setup = realRunner(['module=DIR/handler.mjs']);
     writeFileSync(`${setup.folder}/handler.mjs`, source);
     for (const event of events) setup.runner.dispatch(event);
     await setup.runner.stop();
@@ -426,16 +445,25 @@ describe('a module handler', () => {
   });
 
   test('is aborted at its timeout and left behind after the grace', async () => {
-    const context = await run(
+    const timeout = holdTimers(TIMEOUT_MS);
+    const limits = { timeoutMs: TIMEOUT_MS, termGraceMs: 50 };
+    const { runner, context, folder } = realRunner(['module=DIR/handler.mjs'], limits);
+    writeFileSync(
+      `${folder}/handler.mjs`,
       `export function handle(_event, context) {
         context.signal.addEventListener('abort', () => context.log('aborted'));
+        context.log('started');
         return new Promise(() => {});
       }`,
-      { timeoutMs: 400, termGraceMs: 50 },
     );
+    runner.dispatch(query('q'));
+    await until(() => context.lines.length > 0, 'the start');
+    await timeout.expire();
+    await runner.stop();
     expect(context.lines).toEqual([
+      '[INFO] started',
       '[INFO] aborted',
-      expect.stringContaining('ended after its timeout of 0.4s'),
+      expect.stringContaining('ended after its timeout of 0.6s'),
     ]);
   });
 });

@@ -2,6 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { viewFilter } from '../../../src/policy/view.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
 import { alive, supervised, supervisedRunner } from './harness.ts';
@@ -106,12 +107,15 @@ describe('a supervised handler', () => {
 
   test('is ended by its own timeout, with the whole group', async () => {
     const run = 'sleep 30 & echo $! > DIR/pid; wait';
-    const { runner, context, file } = supervisedRunner([supervised('h', { run, timeoutMs: 300 })]);
+    const timeout = holdTimers(600);
+    const { runner, context, file } = supervisedRunner([supervised('h', { run, timeoutMs: 600 })]);
     runner.dispatch(user('u', 1));
+    await until(() => file('pid') !== '', 'the start');
+    await timeout.expire();
     await runner.stop();
     await until(() => !alive(Number(file('pid'))), 'the end of the child');
     expect(context.lines.at(-1)).toBe(
-      "[ERR] Handler 'h' failed on user-event: u: ended after its timeout of 0.3s",
+      "[ERR] Handler 'h' failed on user-event: u: ended after its timeout of 0.6s",
     );
   });
 

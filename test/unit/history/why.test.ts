@@ -113,7 +113,12 @@ describe('why a member is failed', () => {
     expect(verdict).toContain('its packets arrive, but it does not answer');
     expect(sentences.at(-1)).toMatch(/^Its packets still arrived here at 14:01:\d\d\.$/);
     expect(next[0]).toMatch(/^On 127\.0\.0\.6: let port 7946 in/);
-    expect(words(at('web1').why('web2'))).toContain('db1 is failed now, so the fault was there.');
+    // db1 suspects the members that it happens to probe, and each of them refutes the suspicion.
+    const suspected = NAMES.filter((name) => name !== 'db1')
+      .map((name) => words(at('web1').why(name)))
+      .filter((text) => text.includes('got no answer from it'));
+    expect(suspected.length).toBeGreaterThanOrEqual(3);
+    for (const text of suspected) expect(text).toContain('db1 is failed now, so the fault was there.');
   });
 
   it('finds the site that several share, and on the other side doubts itself', () => {

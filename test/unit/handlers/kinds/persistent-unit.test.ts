@@ -1,5 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
 import { query, user } from '../../events/samples.ts';
 import { alive, supervised, supervisedRunner } from '../harness.ts';
@@ -101,9 +102,12 @@ describe('a persistent handler', () => {
 
   test('that hangs is ended after its timeout and started again', async () => {
     const run = 'echo x >> DIR/lives; exec sleep 60';
+    const timeout = holdTimers(200);
     const spec = supervised('h', { kind, run, acknowledge: true, timeoutMs: 200 });
     const { runner, context, file } = supervisedRunner([spec]);
     runner.dispatch(user('u', 1));
+    await until(() => file('lives') === 'x\n', 'the first life');
+    await timeout.expire();
     await until(() => file('lives') === 'x\nx\n', 'the second life');
     expect(context.lines).toContain(
       "[ERR] Handler 'h' has taken and acknowledged nothing for 0.2s, it is ended",

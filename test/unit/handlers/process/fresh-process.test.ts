@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
 import type { HandlerRunner } from '../../../../src/handlers/runner.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
 import { query, user } from '../../events/samples.ts';
 import { alive, realRunner, supervised, supervisedRunner } from '../harness.ts';
@@ -59,9 +60,11 @@ describe('a handler line', () => {
 
   test('that times out does not kill a process that an earlier run left behind', async () => {
     const daemon = 'query=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid';
-    const { runner, file } = realRunner([daemon, 'user=sleep 30'], { timeoutMs: 1_000 });
+    const timeout = holdTimers(600);
+    const { runner, file } = realRunner([daemon, 'user=exec sleep 30'], { timeoutMs: 600 });
     await runOnce(runner);
     runner.dispatch(user('u', 1));
+    await timeout.expire();
     await runner.stop();
     expect(runner.units[1]?.status.failures).toBe(1);
     const pid = Number(file('pid'));

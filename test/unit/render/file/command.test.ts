@@ -1,6 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { type CommandRequest, OUTPUT_TAIL_BYTES, runCommand } from '../../../../src/render/file/command.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
+import { until } from '../../../support/until.ts';
 import { scratch, sh } from '../samples.ts';
 
 const files = scratch();
@@ -8,6 +10,16 @@ const PATH = process.env['PATH'] ?? '';
 
 const run = (argv: readonly string[], more: Partial<CommandRequest> = {}) =>
   runCommand({ step: 'check', argv, env: { PATH }, timeoutMs: 10_000, ...more });
+
+/** Runs `setup` in a shell that then waits for its children, and lets the command time out after the setup. */
+async function timeOut(setup: string) {
+  const timeout = holdTimers(100);
+  const ready = files.path('ready');
+  const record = run(sh(`${setup}; : > ${ready}; wait`), { timeoutMs: 100 });
+  await until(() => existsSync(ready), 'the start');
+  await timeout.expire();
+  return record;
+}
 
 function isRunning(pid: number): boolean {
   return existsSync(`/proc/${pid}`) && !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
@@ -40,13 +52,13 @@ describe('a command', () => {
 
   it('that takes too long is ended with all it started', async () => {
     const pid = files.path('pid');
-    const record = await run(sh(`sleep 60 & echo $! > ${pid}; wait`), { timeoutMs: 300 });
-    expect([record.ok, record.outcome]).toEqual([false, 'timeout after 0.3s']);
+    const record = await timeOut(`sleep 60 & echo $! > ${pid}`);
+    expect([record.ok, record.outcome]).toEqual([false, 'timeout after 0.1s']);
     expect(isRunning(Number(readFileSync(pid, 'utf8')))).toBe(false);
   });
 
   it('that ignores TERM is killed', async () => {
-    const record = await run(sh("trap '' TERM; while :; do sleep 0.1; done"), { timeoutMs: 100 });
+    const record = await timeOut("trap '' TERM; sleep 600 & true");
     expect(record.outcome).toBe('timeout after 0.1s');
   });
 

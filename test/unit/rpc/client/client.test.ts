@@ -5,6 +5,7 @@ import { CLIENT_STREAM_CAPACITY, RpcClient } from '../../../../src/rpc/client/cl
 import type { WireValue } from '../../../../src/rpc/protocol.ts';
 import { encodeFrame } from '../../../../src/rpc/wire/codec.ts';
 import type { ClientQueryRecord } from '../../../../src/rpc/wire/records.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { member, NO_REPORT } from '../fake-backend.ts';
 import { HOST, rig, until } from '../harness.ts';
 
@@ -81,6 +82,8 @@ describe('connecting', () => {
       server.once('connection', (socket) => socket.resume().once('close', resolve)),
     );
     const { port } = server.address() as { port: number };
+    const timeout = holdTimers(20);
+    server.once('connection', (socket) => socket.once('data', () => void timeout.expire()));
     await expect(RpcClient.connect({ address: { host: HOST, port }, timeoutMs: 20 })).rejects.toMatchObject({
       code: 'ERR_RPC_TIMEOUT',
       message: expect.stringContaining("no answer to 'handshake' within 0.02 s"),
@@ -334,13 +337,19 @@ describe('calls against an odd agent', () => {
   });
 
   it('a late answer after a timeout does not shift the next one', async () => {
+    let isAsked = false;
     await using agent = await scripted((socket, turn) => {
+      isAsked = true;
       if (turn === 1) return;
       socket.write(frame(2, '', { Members: [] }));
       socket.write(frame(3, '', new Map([['agent', new Map([['name', 'late']])]])));
     });
+    const timeout = holdTimers(50);
     await using client = await RpcClient.connect({ address: agent.address, timeoutMs: 50 });
-    await expect(client.members()).rejects.toMatchObject({
+    const members = client.members();
+    await until(() => isAsked, 'the request');
+    await timeout.expire();
+    await expect(members).rejects.toMatchObject({
       code: 'ERR_RPC_TIMEOUT',
       message: expect.stringContaining("no answer to 'members' within 0.05 s"),
     });

@@ -3,6 +3,7 @@ import { WireError } from '../../../../src/base/errors.ts';
 import { COMMANDS, type CommandName } from '../../../../src/rpc/protocol.ts';
 import { COMMAND_TABLE } from '../../../../src/rpc/server/commands/index.ts';
 import { encodeFrame } from '../../../../src/rpc/wire/codec.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { member } from '../fake-backend.ts';
 import { failed, ok, rig, until } from '../harness.ts';
 
@@ -50,9 +51,12 @@ describe('handshake', () => {
   });
 
   it('a client that never completes it is let go', async () => {
-    await using rigged = await rig({ handshakeTimeoutMs: 10, authKey: 'k' });
+    const timeout = holdTimers(250);
+    await using rigged = await rig({ handshakeTimeoutMs: 250, authKey: 'k' });
     const silent = await rigged.client({ handshake: false });
     const halfway = await rigged.client();
+    await until(() => rigged.server.clients === 2);
+    await timeout.expire();
     expect(await silent.rest()).toEqual([]);
     expect(await halfway.rest()).toEqual([]);
     await until(() => rigged.server.clients === 0);
@@ -60,9 +64,11 @@ describe('handshake', () => {
   });
 
   it('a client that has completed it may be idle', async () => {
+    const timeout = holdTimers(250);
     await using rigged = await rig({ handshakeTimeoutMs: 250 });
     const idle = await rigged.client();
     const late = await rigged.client({ handshake: false });
+    await timeout.expire();
     await late.rest();
     expect(await idle.ask('stop', 1, { Stop: 1 })).toEqual([ok(1)]);
   });

@@ -76,20 +76,31 @@ describe('what SWIM notices', () => {
   it('thousands that join are not compared with each of thousands that failed', () => {
     const on = bench();
     const statuses = statusesOn(on);
-    const COUNT = 10_000;
-    for (const prefix of ['old', 'new']) {
-      const began = performance.now();
-      for (let i = 0; i < COUNT; i += 1) {
-        const { address, ...rest } = facts(`${prefix}${i}`);
-        statuses.joined(0, { ...rest, address: { ...address, port: i + (prefix === 'old' ? 0 : COUNT) } });
+    const COUNT = 2_000;
+    const join = (name: string, port: number): void =>
+      statuses.joined(0, { ...facts(name), address: { ...facts(name).address, port } });
+    for (let i = 0; i < COUNT; i += 1) join(`old${i}`, i);
+    for (let i = 0; i < COUNT; i += 1) statuses.gone(1, `old${i}`);
+    let reads = 0;
+    for (let i = 0; i < COUNT; i += 1) {
+      const record = statuses.members.get(`old${i}`) ?? {};
+      for (const [key, initial] of Object.entries(record)) {
+        let value = initial;
+        const get = (): unknown => {
+          reads += 1;
+          return value;
+        };
+        Object.defineProperty(record, key, { get, set: (next) => (value = next) });
       }
-      // It took minutes.
-      expect(performance.now() - began).toBeLessThan(5_000);
-      if (prefix === 'old') for (let i = 0; i < COUNT; i += 1) statuses.gone(1, `old${i}`);
     }
+    for (let i = 0; i < COUNT; i += 1) join(`new${i}`, COUNT + i);
+    // A scan of the failed members for each join would read COUNT * COUNT fields.
+    expect(reads).toBeLessThan(10 * COUNT);
     expect(statuses.members.failed.size).toBe(COUNT);
+    reads = 0;
     statuses.joined(2, { ...facts('heir'), address: { ...facts('heir').address, port: 7 } });
     expect(statuses.members.get('old7')).toBeUndefined();
+    expect(reads).toBeGreaterThan(0);
   });
 
   it('a second departure is a warning with the number of the status', () => {
