@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Syslog } from '../../../src/log/syslog.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 
 let directory = '';
 beforeEach(() => {
@@ -76,13 +77,16 @@ describe('syslog', () => {
   it('starts a program that died again, tells of it once, and keeps the lines of the meantime', async () => {
     const told: string[] = [];
     const often = path('often');
+    // A program that outlives this wait counts as running.
+    const startup = holdTimers(200);
     // It dies three times.
     const program = command(`echo >> ${often}; [ $(wc -l < ${often}) -gt 3 ] || { echo no >&2; exit 1; }`);
     const syslog: Syslog = start(program, (text) => {
       told.push(text);
       if (told.length === 1) syslog.write('INFO', 'agent: meanwhile');
     });
-    await vi.waitFor(() => expect(told).toHaveLength(2), 5_000);
+    await expect.poll(() => read('often')).toBe('\n'.repeat(4));
+    await startup.expire();
     expect(told).toEqual([
       "syslog: 'logger' does not run (no); up to 1024 lines are kept, next try in 0.01s",
       "syslog: 'logger' runs again",
