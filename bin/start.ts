@@ -102,17 +102,17 @@ export function linker(
   const load = (name: string): unknown => {
     if (!loaded.has(name)) {
       loaded.set(name, undefined);
-      chunk(name)(load, (exported) => loaded.set(name, exported), late, lent, programUrl);
+      chunk(name)(load, (exported) => loaded.set(name, exported), late, injectedRequire, programUrl);
     }
     return loaded.get(name);
   };
-  const lent = (name: string): unknown =>
+  const injectedRequire = (name: string): unknown =>
     name === 're2js' ? load('expressions/re2js') : builtin(require, name);
   /** Node's own modules and re2js are loaded when they are first used: they are about a third of a start. */
   const late = (name: string): (() => unknown) => {
     let module: unknown;
     return () => {
-      module ??= lent(name);
+      module ??= injectedRequire(name);
       return module;
     };
   };

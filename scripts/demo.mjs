@@ -170,7 +170,7 @@ async function forming(stage) {
   await showMembers(stage);
 }
 
-async function telling(stage) {
+async function eventsStep(stage) {
   const { show, files } = stage;
   show.section('One event reaches every node, once');
   show.command(`reeve event -rpc-addr=${rpc(ADDRESS.beta)} -coalesce=false deploy v42`);
@@ -289,7 +289,7 @@ await main(async () => {
   });
   const play = async () => {
     await forming(stage);
-    await telling(stage);
+    await eventsStep(stage);
     await killing(stage);
     await leaving(stage);
     await returning(stage);

@@ -3,7 +3,7 @@ const root = document.currentScript.dataset.root;
 const input = document.querySelector('search input');
 const list = document.querySelector('search ul');
 const menu = document.querySelector('header details');
-const MOST = 12;
+const MAX_RESULTS = 12;
 let index;
 
 menu.addEventListener('toggle', () => document.body.classList.toggle('menu', menu.open));
@@ -41,7 +41,7 @@ async function search() {
   const words = input.value.trim();
   const engine = await load();
   if (words !== input.value.trim()) return;
-  const found = words === '' ? [] : engine.search(words).slice(0, MOST);
+  const found = words === '' ? [] : engine.search(words).slice(0, MAX_RESULTS);
   list.replaceChildren(
     ...found.map(({ title, page, url }) => {
       const item = document.createElement('li');

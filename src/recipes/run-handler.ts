@@ -39,7 +39,7 @@ export interface HandlerTrial {
   readonly files: ReadonlyMap<string, string>;
   readonly path: string | undefined;
   /** A folder with programs that stand in for real ones; it need not exist. */
-  readonly standIns: string;
+  readonly stubDirectory: string;
 }
 
 /**
@@ -63,7 +63,7 @@ export function runHandlerFixture(trial: HandlerTrial, fixture: Fixture): Buffer
       copyFileSync(real, copy);
       places.set(installed, copy);
     }
-    for (const happened of fixture.events) runOnce(trial, fixture, happened, places, work);
+    for (const event of fixture.events) runOnce(trial, fixture, event, places, work);
     return existsSync(file) ? readFileSync(file) : Buffer.alloc(0);
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -71,18 +71,18 @@ export function runHandlerFixture(trial: HandlerTrial, fixture: Fixture): Buffer
 }
 
 function runOnce(
-  { spec, path, standIns }: HandlerTrial,
+  { spec, path, stubDirectory }: HandlerTrial,
   { self }: Fixture,
-  happened: FixtureEvent,
+  event: FixtureEvent,
   places: ReadonlyMap<string, string>,
   work: string,
 ): void {
-  const invocation = handlerInputOf(spec, happened, self);
+  const invocation = handlerInputOf(spec, event, self);
   if (invocation === undefined) return;
   const [program = '', ...args] = spec.command.map((word) => places.get(word) ?? word);
   const set = new Map([...spec.environment.set].map(([name, value]) => [name, places.get(value) ?? value]));
   const env = supervisedEnvironment(
-    { inherited: { PATH: standIns + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
+    { inherited: { PATH: stubDirectory + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
     { rule: { inherit: undefined, set }, user: undefined, about: invocation.about },
   );
   // Files replace Node's default sockets, on which a handler could not open `/dev/stdin` or `/dev/stderr`.
@@ -100,15 +100,15 @@ function runOnce(
   if (run.error === undefined && run.status === 0) return;
   const why =
     run.error?.message ?? `exit ${run.status ?? run.signal}: ${readFileSync(errors, 'utf8').trim()}`;
-  throw new CodedError('ERR_RECIPE', `the handler failed on ${happened.event}: ${why}`);
+  throw new CodedError('ERR_RECIPE', `the handler failed on ${event.event}: ${why}`);
 }
 
 /** What the program hears of an event; undefined if it does not want it. */
-function handlerInputOf(spec: SupervisedSpec, happened: FixtureEvent, self: MemberInfo) {
-  const transition = DUTY_TRANSITIONS.find((one) => happened.event === `duty-${one}`);
+function handlerInputOf(spec: SupervisedSpec, fixtureEvent: FixtureEvent, self: MemberInfo) {
+  const transition = DUTY_TRANSITIONS.find((one) => fixtureEvent.event === `duty-${one}`);
   if (transition !== undefined)
     return dutyWork({ name: spec.name.replace(/^duty\./, ''), transition, epoch: 1, self });
-  const event = selectEvent(spec.filters, spec.members, eventOf(happened), self.name);
+  const event = selectEvent(spec.filters, spec.members, eventOf(fixtureEvent), self.name);
   return event && { about: eventVariables(event), input: handlerInput(event) };
 }
 

@@ -183,7 +183,7 @@ function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?
     ]),
   );
   const bytes = runHandlerFixture(
-    { spec, target: targetOf(recipe, choice), files, path, standIns: stubsOf(recipe) },
+    { spec, target: targetOf(recipe, choice), files, path, stubDirectory: stubsOf(recipe) },
     fixture,
   );
   return { bytes, leftOut: [], held: false };
@@ -191,17 +191,21 @@ function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?
 
 function asInstalled({ recipe, load, path }: TestRequest, fixture: Fixture, copy: InstalledCopy): Outcome {
   if (recipe.renderer !== undefined) {
-    const mine = load.renderer(copy.fragment, copy.name);
+    const installed = load.renderer(copy.fragment, copy.name);
     // With the recipe's own tags, because the fixtures do not have those of this cluster.
-    const tags = copy.choice.tags === undefined ? mine.policy.filter.tags : shippedTags(recipe, load, copy);
-    const filter = { ...mine.policy.filter, tags };
-    return renderFixture({ ...mine, policy: { ...mine.policy, filter } }, copy.template, fixture);
+    const tags =
+      copy.choice.tags === undefined ? installed.policy.filter.tags : shippedTags(recipe, load, copy);
+    const filter = { ...installed.policy.filter, tags };
+    return renderFixture({ ...installed, policy: { ...installed.policy, filter } }, copy.template, fixture);
   }
   const spec = load.handler(copy.fragment, copy.name);
   const paths = [...recipe.files.values()].map((file) => installedPath(copy.directory, copy.name, file));
   const files = new Map(paths.map((file) => [file, file]));
   return {
-    bytes: runHandlerFixture({ spec, target: copy.target, files, path, standIns: stubsOf(recipe) }, fixture),
+    bytes: runHandlerFixture(
+      { spec, target: copy.target, files, path, stubDirectory: stubsOf(recipe) },
+      fixture,
+    ),
     leftOut: [],
     held: false,
   };

@@ -25,11 +25,11 @@ export async function findRejected(
 ): Promise<readonly LeftOut[] | undefined> {
   const accepted = new Set<MemberInfo>();
   const rejected: LeftOut[] = [];
-  const isHopeless = (): boolean =>
+  const hasTooManyRejected = (): boolean =>
     rejected.length > (accepted.size === 0 ? MAX_REJECTED_BEFORE_SUCCESS : MAX_REJECTED);
   const add = async (group: readonly MemberInfo[]): Promise<void> => {
     const [first] = group;
-    if (first === undefined || isHopeless()) return;
+    if (first === undefined || hasTooManyRejected()) return;
     const tried = new Set([...accepted, ...group]);
     const message = await trial(members.filter((member) => tried.has(member)));
     if (message === undefined) for (const member of group) accepted.add(member);
@@ -42,5 +42,5 @@ export async function findRejected(
   const words = new Set(present.split(/[^\w.-]+/));
   await add(members.filter(({ name }) => words.has(name)));
   await add(members.filter(({ name }) => !words.has(name)));
-  return isHopeless() || accepted.size === 0 || rejected.length === 0 ? undefined : rejected;
+  return hasTooManyRejected() || accepted.size === 0 || rejected.length === 0 ? undefined : rejected;
 }

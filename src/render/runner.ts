@@ -28,7 +28,7 @@ import { type Rendered, render } from './transaction.ts';
 const READ_BY_ALL = 0o004;
 
 /** Attempts kept for people; the log has them all. */
-const ATTEMPTS_KEPT = 16;
+const MAX_ATTEMPTS_KEPT = 16;
 
 /** A renderer whose template was read and found good. */
 export interface PreparedRenderer {
@@ -244,7 +244,7 @@ export class RendererRunner implements Governed {
     const attempt = attemptOf({ at, durationMs: performance.now() - began, action, result });
     note.end(attempt);
     this.#attempts.push(attempt);
-    if (this.#attempts.length > ATTEMPTS_KEPT) this.#attempts.shift();
+    if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
     if (!('error' in result)) {
       this.#leftOut = result.leftOut;
       this.#written(spec, result);

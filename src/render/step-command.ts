@@ -53,6 +53,6 @@ export function checkFailure(record: CommandRecord): CodedError {
 
 /** How a command went, with the last line it printed. */
 export function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
-  const said = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
-  return `${argv[0]}: ${outcome}${said === '' ? '' : `: ${said}`}`;
+  const lastLine = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
+  return `${argv[0]}: ${outcome}${lastLine === '' ? '' : `: ${lastLine}`}`;
 }

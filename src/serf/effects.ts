@@ -21,7 +21,7 @@ export interface QueryTally {
 }
 
 /** Another member that uses our name; `votes` when the members decide who keeps it. */
-export interface NameRival {
+export interface ConflictingMember {
   readonly address: Address;
   readonly votes: boolean;
 }
@@ -33,7 +33,7 @@ export type Outcome =
       readonly contacted: number;
       readonly failures: readonly JoinFailure[];
       /** Another member that has our name, where the join met one. */
-      readonly rival?: NameRival;
+      readonly rival?: ConflictingMember;
     }
   /** Leave, force-leave or tag update whose broadcast was sent, or that nobody needed to hear. */
   | { readonly type: 'done' }

@@ -77,7 +77,7 @@ export class Gossiper {
     }
     this.#wakeAt(now + this.#intervalShare * config.gossipIntervalMs);
     // Pings and acks repeat a trickle of events for nothing.
-    if (this.#eagerPush.trickles(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
+    if (this.#eagerPush.isLowTraffic(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));
     for (const target of targets) {
       if (!sender.gossip(now, target)) return;

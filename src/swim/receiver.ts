@@ -26,7 +26,7 @@ import type { SuspectPings } from './probe/suspect-pings.ts';
 import type { Sender } from './sender.ts';
 
 /** Messages of one datagram that each of its two queues holds, as in memberlist. */
-export const HANDOFF_DEPTH = 1_024;
+export const MAX_HANDOFF_DEPTH = 1_024;
 
 /** The parts that messages are handed to. */
 export interface ReceiverParts {
@@ -121,7 +121,7 @@ export class Receiver {
   }
 
   #put(parts: Uint8Array[], part: Uint8Array): void {
-    if (parts.length < HANDOFF_DEPTH) parts.push(part);
+    if (parts.length < MAX_HANDOFF_DEPTH) parts.push(part);
     else this.#context.counters.add('drop:handoff-full');
   }
 

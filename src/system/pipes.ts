@@ -179,11 +179,11 @@ function makePipes(): Promise<Pipe[]> {
       env: {},
       timeout: MAKE_TIMEOUT_MS,
     });
-    let told = '';
+    let stderrText = '';
     let pipes: Pipe[] = [];
     holder.stdout.on('data', (chunk: Buffer) => {
-      told += chunk.toString('latin1');
-      const pid = /^(\d+)\n/.exec(told)?.[1];
+      stderrText += chunk.toString('latin1');
+      const pid = /^(\d+)\n/.exec(stderrText)?.[1];
       if (pid === undefined || pipes.length > 0) return;
       try {
         pipes = openHeld(pid);

@@ -172,10 +172,10 @@ export interface WritableByOthers {
  * @param user one more who may, such as the one that is to run the file
  */
 export function writableByOthers(path: string, user?: number): WritableByOthers | undefined {
-  const ways: string[] = [];
-  const place = locate(path, (link) => ways.push(link));
+  const traversed: string[] = [];
+  const place = locate(path, (link) => traversed.push(link));
   place.close();
-  const found = [place.path, ...ways].flatMap((way) => writersAbove(way, user) ?? []);
+  const found = [place.path, ...traversed].flatMap((way) => writersAbove(way, user) ?? []);
   return found.find(({ isOwner }) => !isOwner) ?? found[0];
 }
 
@@ -216,12 +216,13 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
       if (!isOwner) return found;
       owned ??= found;
     }
-    const isEveryone = (mode & OTHERS_WRITE) !== 0;
+    const isWorldWritable = (mode & OTHERS_WRITE) !== 0;
     const isClosed =
-      stats.isSymbolicLink() || (stats.isDirectory() && (isSticky(stats) || isOpenToNobody(stats)));
+      stats.isSymbolicLink() ||
+      (stats.isDirectory() && (isSticky(stats) || isWritableOnlyByEmptyGroup(stats)));
     // A user's group of his own number has nobody else in it.
-    if (!isClosed && isOpenToWriters(at, stats) && (isEveryone || gid !== uid)) {
-      const who = isEveryone ? 'every user' : `group ${gid}`;
+    if (!isClosed && isOpenToWriters(at, stats) && (isWorldWritable || gid !== uid)) {
+      const who = isWorldWritable ? 'every user' : `group ${gid}`;
       return { path: at, who, remedy: `run: chmod go-w ${at}`, isOwner: false };
     }
     if (at === dirname(at)) return owned;
@@ -241,8 +242,8 @@ function isLikeTmp(directory: string): boolean {
 
 /** Other users may write in a file, or make names in a directory. */
 export function isOpenToWriters(path: string, { mode, gid }: Pick<Stats, 'mode' | 'gid'>): boolean {
-  const letsWrite = (mode & OTHERS_WRITE) !== 0 || ((mode & GROUP_WRITES) !== 0 && !isOwnGroup(gid));
-  return letsWrite && !isReadOnly(path);
+  const isWritableByOthers = (mode & OTHERS_WRITE) !== 0 || ((mode & GROUP_WRITES) !== 0 && !isOwnGroup(gid));
+  return isWritableByOthers && !isReadOnly(path);
 }
 
 /**
@@ -287,7 +288,7 @@ function isOwnGroup(gid: number): boolean {
 }
 
 /** Debian lets the group `staff` write in `/usr/local`; the group is empty. */
-function isOpenToNobody({ mode, gid }: Stats): boolean {
+function isWritableOnlyByEmptyGroup({ mode, gid }: Stats): boolean {
   return (mode & OTHERS_WRITE) === 0 && isEmptyGroup(gid);
 }
 

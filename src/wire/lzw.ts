@@ -96,12 +96,12 @@ function needsAtLeast(input: Uint8Array, bytes: number): boolean {
 /** Where output is made before it is copied out at its right length; never handed out. */
 let scratch = new Uint8Array(65_536);
 /** A bigger workspace than this is not kept. */
-const KEPT_BYTES = 1_048_576;
+const MAX_KEPT_BYTES = 1_048_576;
 
 function workspace(size: number): Uint8Array<ArrayBuffer> {
   if (size <= scratch.length) return scratch;
   const bigger = new Uint8Array(size);
-  if (size <= KEPT_BYTES) scratch = bigger;
+  if (size <= MAX_KEPT_BYTES) scratch = bigger;
   return bigger;
 }
 

@@ -49,11 +49,11 @@ export class ValueScan {
 
   /** Goes on over `bytes`, of which the first `length` are valid. True once the whole value is there. */
   advance(bytes: Uint8Array, length: number): boolean {
-    const owed = this.#remaining;
-    while (owed.length > 0) {
-      const top = owed.length - 1;
-      if (owed[top] === 0) {
-        owed.pop();
+    const remaining = this.#remaining;
+    while (remaining.length > 0) {
+      const top = remaining.length - 1;
+      if (remaining[top] === 0) {
+        remaining.pop();
         continue;
       }
       const at = this.#at;
@@ -65,7 +65,7 @@ export class ValueScan {
       const lengthBytes = LENGTH_BYTES[head] as number;
       const content = at + 1 + lengthBytes;
       if (content > length) return false;
-      owed[top] = (owed[top] as number) - 1;
+      remaining[top] = (remaining[top] as number) - 1;
       const count = lengthAt(bytes, at, lengthBytes);
       const each = valuesEach(head);
       this.#at = content + (FIXED_BYTES[head] as number) + (each === 0 ? count : 0);

@@ -1,7 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineReader } from '../../src/serf/snapshot/line-reader.ts';
-import { SNAPSHOT_LINE_BYTES, Snapshot, snapshotLine, stamped } from '../../src/serf/snapshot/snapshot.ts';
+import {
+  MAX_SNAPSHOT_LINE_BYTES,
+  Snapshot,
+  snapshotLine,
+  stamped,
+} from '../../src/serf/snapshot/snapshot.ts';
 
 const name = fc.oneof(
   fc.constantFrom('a', 'b', 'c d', ' ', '# x', 'alive: a'),
@@ -38,7 +43,7 @@ const lines = fc.array(recorded, { maxLength: 40 }).map((all) => all.filter((lin
 function stateOf(content: Uint8Array | readonly string[], rejoin: boolean): unknown {
   const snapshot = new Snapshot(rejoin);
   if (content instanceof Uint8Array) {
-    new LineReader(SNAPSHOT_LINE_BYTES, (line) => snapshot.apply(line)).push(content);
+    new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => snapshot.apply(line)).push(content);
   } else for (const line of content) snapshot.apply(line);
   const { alive, failed, lastTimes } = snapshot;
   return { alive: [...alive].sort((a, b) => (a.name < b.name ? -1 : 1)), failed, lastTimes };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LineReader } from '../../src/serf/snapshot/line-reader.ts';
-import { SNAPSHOT_LINE_BYTES, Snapshot } from '../../src/serf/snapshot/snapshot.ts';
+import { MAX_SNAPSHOT_LINE_BYTES, Snapshot } from '../../src/serf/snapshot/snapshot.ts';
 import { loadVectors, unhex } from './load.ts';
 
 const NODES = [1, 2, 3].map((i) => ({
@@ -19,7 +19,7 @@ const vectors = loadVectors('files').filter(({ name }) => name.startsWith('snaps
 function replayed(bytes: Uint8Array, rejoin: boolean): { snapshot: Snapshot; remarks: string[] } {
   const snapshot = new Snapshot(rejoin);
   const remarks: string[] = [];
-  const reader = new LineReader(SNAPSHOT_LINE_BYTES, (line) => {
+  const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => {
     const remark = snapshot.apply(line);
     if (remark !== undefined) remarks.push(remark.text);
   });

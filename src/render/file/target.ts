@@ -103,13 +103,13 @@ export function requireHelpers({ path, file, place, helpers }: Target): void {
     );
   }
   if (isWritable(helpers)) return;
-  const ways =
+  const fixes =
     helpers === place
       ? "let the agent's user write there, or give the agent a 'state_dir', so that the file is written in place from a journal there"
       : "let the agent's user write in its 'state_dir', where the journal belongs";
   throw targetError(
     path,
-    `nothing can be written in ${helpers.directory}, so a new version has no place to be checked; ${ways}`,
+    `nothing can be written in ${helpers.directory}, so a new version has no place to be checked; ${fixes}`,
   );
 }
 

@@ -4,7 +4,7 @@ import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../../base/host-port.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
-import type { NameRival } from '../../serf/effects.ts';
+import type { ConflictingMember } from '../../serf/effects.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 import { codeOf } from '../../system/errors.ts';
 import { sleep } from '../../system/timers.ts';
@@ -217,12 +217,12 @@ export function joinError(entries: readonly ResolvedEntry[], failures: readonly 
 }
 
 /** A join met another member under this node's own name: what follows, and what to do. */
-export function nameTaken(name: string, { address, votes }: NameRival): string {
-  const fate = votes
+export function nameTaken(name: string, { address, votes }: ConflictingMember): string {
+  const consequence = votes
     ? 'the members vote, and this node stops if they know the name by that address'
     : 'the members go on with that one and do not see this node';
   return (
-    `the name '${name}' is already used by ${hostPort(address)}: ${fate}. ` +
+    `the name '${name}' is already used by ${hostPort(address)}: ${consequence}. ` +
     'Start this node under another name, or stop the other one first'
   );
 }

@@ -5,8 +5,8 @@ import type { Trace } from '../../base/trace.ts';
 import type { PreviousNode } from '../../serf/config.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
+  MAX_SNAPSHOT_LINE_BYTES,
   SNAPSHOT_FAILED_SECONDS,
-  SNAPSHOT_LINE_BYTES,
   Snapshot,
   type StartSettings,
   startSettingsOf,
@@ -105,17 +105,17 @@ export class SnapshotFile {
  * when that failed.
  */
 async function replay(disk: SnapshotDisk, snapshot: Snapshot, trace: Trace | undefined): Promise<boolean> {
-  let remarks = 0;
-  const reader = new LineReader(SNAPSHOT_LINE_BYTES, (line) => {
-    const remark = snapshot.apply(line);
-    if (remark === undefined) return;
-    remarks += 1;
-    if (remarks > MAX_LINE_WARNINGS) return;
-    const { level, message, text } = remark;
+  let warningCount = 0;
+  const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => {
+    const warning = snapshot.apply(line);
+    if (warning === undefined) return;
+    warningCount += 1;
+    if (warningCount > MAX_LINE_WARNINGS) return;
+    const { level, message, text } = warning;
     trace?.note({ level, source: 'serf', message, text: text.slice(0, WARNING_EXCERPT_CHARS) });
   });
   const skipped = await disk.read((chunk) => reader.push(chunk));
-  const ignored = Math.max(0, remarks - MAX_LINE_WARNINGS) + reader.tooLong;
+  const ignored = Math.max(0, warningCount - MAX_LINE_WARNINGS) + reader.tooLong;
   if (ignored > 0) warn(trace, 'More snapshot lines ignored', `${ignored}`);
   if (skipped > 0) warn(trace, 'Snapshot is too large, its beginning is ignored', `${skipped} bytes`);
   const whole = skipped + reader.completeBytes;

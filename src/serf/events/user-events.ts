@@ -15,7 +15,7 @@ import type { SerfQueues } from './queues.ts';
  * Bytes of names and payloads that are remembered: an event of the largest size any configuration allows at each time, and
  * room. Every push/pull carries them, so that the oldest make room when there are more.
  */
-export const EVENT_MEMORY_BYTES = 8 * 1024 * 1024;
+export const MAX_EVENT_MEMORY_BYTES = 8 * 1024 * 1024;
 /** So much is left of them then: room is not made for every single event. */
 const KEPT_SHARE = 0.75;
 
@@ -157,7 +157,7 @@ export class UserEvents {
     const cost = name.length + (payload?.length ?? 0) + EVENT_OVERHEAD_BYTES;
     slot.bytes += cost;
     this.#bytes += cost;
-    if (this.#bytes > EVENT_MEMORY_BYTES) this.#evictOldest();
+    if (this.#bytes > MAX_EVENT_MEMORY_BYTES) this.#evictOldest();
     return true;
   }
 
@@ -170,7 +170,7 @@ export class UserEvents {
     const recent = movedBy(clocks.event.time, -config.eventBuffer);
     let gone = 0;
     for (const slot of this.#recent.slots()) {
-      if (this.#bytes <= EVENT_MEMORY_BYTES * KEPT_SHARE) break;
+      if (this.#bytes <= MAX_EVENT_MEMORY_BYTES * KEPT_SHARE) break;
       if (slot.isClosed) continue;
       slot.isClosed = true;
       const events = slot.events.splice(0);

@@ -35,7 +35,7 @@ interface JoinResult {
 export class Joins {
   readonly #context: SerfContext;
   readonly #statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>;
-  readonly #conflict: Pick<NameConflict, 'rival' | 'forgetRival'>;
+  readonly #conflict: Pick<NameConflict, 'rival' | 'clearConflict'>;
   readonly #wanted: Pick<ReconnectTargets, 'nameAt'>;
   readonly #running = new Set<Join>();
   readonly #operators: Lane = { waiting: [], current: undefined };
@@ -44,7 +44,7 @@ export class Joins {
   constructor(
     context: SerfContext,
     statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>,
-    conflict: Pick<NameConflict, 'rival' | 'forgetRival'>,
+    conflict: Pick<NameConflict, 'rival' | 'clearConflict'>,
     wanted: Pick<ReconnectTargets, 'nameAt'>,
   ) {
     this.#context = context;
@@ -121,7 +121,7 @@ export class Joins {
     const join = lane.waiting.shift();
     if (join === undefined) return;
     lane.current = join;
-    this.#conflict.forgetRival();
+    this.#conflict.clearConflict();
     this.#run(now, join, [join.targets], (at, result) => {
       lane.current = undefined;
       if (result.contacted > 0) this.#statuses.announceJoin(at);

@@ -33,15 +33,25 @@ interface RetrySchedule {
   readonly keepMs: Millis;
   readonly everyMs: Millis;
   /** How many nodes of the cluster try the same member in that time, on average. */
-  readonly seekers: number;
+  readonly reconnectingNodes: number;
 }
 
 export const RETRY_SCHEDULES = {
-  failed: { limit: 128, keepMs: Number.POSITIVE_INFINITY, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
+  failed: {
+    limit: 128,
+    keepMs: Number.POSITIVE_INFINITY,
+    everyMs: RECONNECT_PING_INTERVAL_MS,
+    reconnectingNodes: 256,
+  },
   // After a week somebody else may have the address.
-  lost: { limit: 128, keepMs: 7 * 24 * 60 * MINUTE_MS, everyMs: RECONNECT_PING_INTERVAL_MS, seekers: 256 },
+  lost: {
+    limit: 128,
+    keepMs: 7 * 24 * 60 * MINUTE_MS,
+    everyMs: RECONNECT_PING_INTERVAL_MS,
+    reconnectingNodes: 256,
+  },
   // A claim that still holds is repeated with every push/pull. The first node that takes it tells the others.
-  claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, seekers: 4 },
+  claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, reconnectingNodes: 4 },
 } as const satisfies Record<ReconnectReason, RetrySchedule>;
 
 /** The members that should be here and are not: why, where, since when, and when to try again. */

@@ -74,7 +74,7 @@ export class Reconnector {
     const present = this.#present;
     for (const member of this.#targets.due(now)) {
       if (member.why === 'claimed' && !this.#isFree(now, member.name)) continue;
-      if (random.float() * present >= RETRY_SCHEDULES[member.why].seekers) continue;
+      if (random.float() * present >= RETRY_SCHEDULES[member.why].reconnectingNodes) continue;
       counters.add('seek:pings');
       swim.contact(now, member.address, member.name, (at) => this.#answered(at, member));
     }

@@ -11,7 +11,7 @@ import { keyRequestCodec } from '../messages.ts';
 import type { OutgoingQueries, RunningQuery } from '../queries/ask.ts';
 import { InternalQuery, LISTABLE_KEYS } from '../queries/params.ts';
 import { lockedOutBy, lockOutText } from './guard.ts';
-import { KeyTally, unasked } from './report.ts';
+import { KeyTally, unsentReport } from './report.ts';
 
 /** Key operations that may wait at once; each lasts as long as a query, so more would wait for minutes. */
 export const WAITING_KEY_OPERATIONS = 64;
@@ -68,7 +68,7 @@ export class KeyManager {
       if (action !== 'list') key = decodeBase64(request.key ?? '');
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#context.effects.settle(operation, { type: 'keys', report: unasked(error.message) });
+      this.#context.effects.settle(operation, { type: 'keys', report: unsentReport(error.message) });
       return;
     }
     if (this.#waiting.length >= WAITING_KEY_OPERATIONS) {
@@ -118,7 +118,7 @@ export class KeyManager {
       const text =
         `key not removed: the keyring holds ${held} keys, and listing more than ${LISTABLE_KEYS} to see who has ` +
         'confirmed the primary key may end Serf 0.9.4 agents; override with -force';
-      this.#finish(now, job, unasked(text));
+      this.#finish(now, job, unsentReport(text));
       return;
     }
     this.#ask(now, job, 'list', (at, listing, answers) => {
@@ -130,7 +130,7 @@ export class KeyManager {
         return;
       }
       const { numNodes, numResp } = listing;
-      const refusal = { ...unasked(lockOutText(problems)), numNodes, numResp };
+      const refusal = { ...unsentReport(lockOutText(problems)), numNodes, numResp };
       this.#finish(at, job, { ...refusal, numErr: problems.size, messages: problems });
     });
   }
@@ -166,7 +166,7 @@ export class KeyManager {
       numNodes = members.liveCount;
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#finish(now, job, unasked(error.message));
+      this.#finish(now, job, unsentReport(error.message));
     }
   }
 

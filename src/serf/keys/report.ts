@@ -4,7 +4,7 @@ import type { SerfContext } from '../context.ts';
 import { type KeyResponseMessage, keyResponseCodec, SerfType } from '../messages.ts';
 
 /** The report of an operation that asked nobody. */
-export function unasked(error: string): KeyReport {
+export function unsentReport(error: string): KeyReport {
   const none = new Map<string, never>();
   return { numNodes: 0, numResp: 0, numErr: 0, messages: none, keys: none, primaryKeys: none, error };
 }

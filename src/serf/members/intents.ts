@@ -5,7 +5,7 @@ import type { MemberStatus } from '../../events/event.ts';
 /** Names remembered at once: nodes that spoke of themselves before SWIM showed them; overflow forgets the oldest. */
 export const MAX_RECENT_INTENTS = 8192;
 /** Characters of those names together; a datagram can bring a name of sixty thousand. */
-export const RECENT_INTENTS_CHARS = 1024 * 1024;
+export const MAX_RECENT_INTENTS_CHARS = 1024 * 1024;
 /** So much is left of them after an overflow: to find the oldest takes a while, and a peer's state can name a million. */
 const KEPT_SHARE = 7 / 8;
 
@@ -53,7 +53,7 @@ export class RecentIntents {
   }
 
   #isWithin(share: number): boolean {
-    return this.#byName.size <= share * MAX_RECENT_INTENTS && this.#chars <= share * RECENT_INTENTS_CHARS;
+    return this.#byName.size <= share * MAX_RECENT_INTENTS && this.#chars <= share * MAX_RECENT_INTENTS_CHARS;
   }
 
   #evict(): void {

@@ -129,9 +129,9 @@ class Row implements MemberRecord {
     return (this.#columns.statusLTime[this.row] as number) < 0;
   }
 
-  set isSecondHand(hearsay: boolean) {
+  set isSecondHand(isSecondHand: boolean) {
     const time = Math.abs(this.#columns.statusLTime[this.row] as number);
-    this.#columns.statusLTime[this.row] = hearsay ? -time : time;
+    this.#columns.statusLTime[this.row] = isSecondHand ? -time : time;
   }
 }
 
@@ -196,10 +196,10 @@ export class SerfMembers implements SerfMemberView {
   }
 
   /** Adds those who are unknown, as alive, with no room left over. */
-  load(stories: readonly MemberFacts[]): void {
+  load(members: readonly MemberFacts[]): void {
     const { rows } = this.#columns;
-    rows.reserve(stories.length);
-    for (const facts of stories) if (rows.find(facts.name) < 0) this.add(facts, 'alive');
+    rows.reserve(members.length);
+    for (const facts of members) if (rows.find(facts.name) < 0) this.add(facts, 'alive');
   }
 
   /** Adds an unknown member. */

@@ -5,7 +5,7 @@ import type { Address, Millis } from '../../base/machine.ts';
 import { plainQuery } from '../../base/requests.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
-import type { NameRival } from '../effects.ts';
+import type { ConflictingMember } from '../effects.ts';
 import type { ReconnectTargets } from '../join/reconnect-targets.ts';
 import { type ConflictMember, conflictCodec, SerfType } from '../messages.ts';
 import type { OutgoingQueries } from './ask.ts';
@@ -26,20 +26,20 @@ export class NameConflict {
   readonly #context: ConflictContext;
   readonly #parts: ConflictParts;
   #voting = false;
-  #rival: NameRival | undefined;
+  #conflicting: ConflictingMember | undefined;
 
   constructor(context: ConflictContext, parts: ConflictParts) {
     this.#context = context;
     this.#parts = parts;
   }
 
-  /** Who was last seen under our own name since `forgetRival`; undefined for nobody, and once a vote is won. */
-  get rival(): NameRival | undefined {
-    return this.#rival;
+  /** Who was last seen under our own name since `clearConflict`; undefined for nobody, and once a vote is won. */
+  get rival(): ConflictingMember | undefined {
+    return this.#conflicting;
   }
 
-  forgetRival(): void {
-    this.#rival = undefined;
+  clearConflict(): void {
+    this.#conflicting = undefined;
   }
 
   /** SWIM kept `existing` and saw `other` claim its name. */
@@ -54,7 +54,7 @@ export class NameConflict {
       this.#context.log('WARN', 'Name conflict', text);
       return;
     }
-    this.#rival = { address: other.address, votes: resolve };
+    this.#conflicting = { address: other.address, votes: resolve };
     const text = `Node name conflicts with another node at ${claimant}. Names must be unique! (Resolution enabled: ${resolve})`;
     this.#context.log('ERR', 'Node name conflicts with another node', text);
     if (resolve && !this.#voting) this.#vote(now, other.address);
@@ -115,7 +115,7 @@ export class NameConflict {
   /** Nobody voted, and nobody is there who has our name: one forged message, or an old address of ours, ends no node. */
   #dismiss(claimant: Address): void {
     this.#voting = false;
-    this.forgetRival();
+    this.clearConflict();
     const message = 'nobody voted in name conflict resolution, and nobody there has our name';
     this.#context.log('WARN', message, `${message}: ${hostPort(claimant)}`);
   }
@@ -128,7 +128,7 @@ export class NameConflict {
     const isWon = matching >= majority;
     this.#context.onFinding?.({ type: 'vote', isWon, score });
     if (isWon) {
-      this.forgetRival();
+      this.clearConflict();
       const message = 'majority in name conflict resolution';
       this.#context.log('INFO', message, `${message} ${score}`);
       return;

@@ -2,7 +2,7 @@ import { parseHostPort } from '../../base/address.ts';
 import type { PreviousNode } from '../config.ts';
 
 /** No line is longer, its newline included: longer ones are neither written nor read. */
-export const SNAPSHOT_LINE_BYTES = 4_096;
+export const MAX_SNAPSHOT_LINE_BYTES = 4_096;
 
 /** Parses `NAME ADDRESS`. A name may contain spaces, so the address follows the last one. */
 export function nodeOf(text: string): PreviousNode | undefined {
@@ -19,5 +19,5 @@ export function wholeNumber(text: string): number | undefined {
 /** Returns the line, unless it would be read back as something else: names come from untrusted peers. */
 export function whole(line: string): string | undefined {
   // UTF-8 takes at most three bytes for each UTF-16 code unit.
-  return /[\n\0]/.test(line) || line.length * 3 >= SNAPSHOT_LINE_BYTES ? undefined : line;
+  return /[\n\0]/.test(line) || line.length * 3 >= MAX_SNAPSHOT_LINE_BYTES ? undefined : line;
 }

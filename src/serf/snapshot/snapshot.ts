@@ -8,7 +8,7 @@ import { FailedMembers, failedLine } from './failed-members.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
 export { MAX_SNAPSHOT_FAILED, stamped } from './failed-members.ts';
-export { SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
+export { MAX_SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
 
 /**
  * The snapshot: lines that are only ever appended, and what they add up to (serf.md 16). Serf reads what we write and
@@ -24,7 +24,7 @@ export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
  * No cluster counts up to here: a hundred thousand events a second take 89 years. A clock beyond was led there, and the
  * others may not be; so a new run starts without it, and learns from them where they are.
  */
-const LAST_CREDIBLE_TIME = 2 ** 48;
+const MAX_PLAUSIBLE_TIME = 2 ** 48;
 
 /** A file up to this size is never compacted, nor one that holds two lines of usual length for each live member. */
 const COMPACT_FLOOR_BYTES = 128 * 1024;
@@ -191,10 +191,10 @@ export class Snapshot {
         `strconv.ParseUint: parsing ${JSON.stringify(text)}: ${why}`,
       );
     }
-    const isCredible = time <= LAST_CREDIBLE_TIME;
-    this.#times[clock] = isCredible ? time : 0;
-    if (clock === 'event') this.#knowsEvents = isCredible;
-    return isCredible ? undefined : warning('WARN', `Ignoring ${what}, which nobody counts up to`, text);
+    const isPlausible = time <= MAX_PLAUSIBLE_TIME;
+    this.#times[clock] = isPlausible ? time : 0;
+    if (clock === 'event') this.#knowsEvents = isPlausible;
+    return isPlausible ? undefined : warning('WARN', `Ignoring ${what}, which nobody counts up to`, text);
   }
 }
 

@@ -4,9 +4,9 @@ import type { Random } from '../../base/random.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
   isLeaveLine,
+  MAX_SNAPSHOT_LINE_BYTES,
   needsCompaction,
   SNAPSHOT_FAILED_SECONDS,
-  SNAPSHOT_LINE_BYTES,
   Snapshot,
   type StartSettings,
   stamped,
@@ -49,14 +49,14 @@ export class VirtualDisk {
   }
 
   /** The process dies. `random` says where a torn line ends. */
-  crash(now: Millis, fate: CrashOutcome, random: Random): void {
+  crash(now: Millis, outcome: CrashOutcome, random: Random): void {
     this.#write(now - FLUSH_MS);
     this.#waiting = [];
-    if (fate === 'lost') {
+    if (outcome === 'lost') {
       this.#lines = [];
       this.#bytes = 0;
     }
-    const last = fate === 'torn' ? this.#lines.pop() : undefined;
+    const last = outcome === 'torn' ? this.#lines.pop() : undefined;
     if (last === undefined) return;
     this.#bytes -= last.length + 1;
     this.#torn = last.slice(0, random.below(last.length));
@@ -65,7 +65,7 @@ export class VirtualDisk {
   /** Reads the file as the real host does; an unfinished last line is cut off. */
   boot(now: Millis): StartSettings {
     this.#snapshot = new Snapshot(false);
-    const reader = new LineReader(SNAPSHOT_LINE_BYTES, (line) => void this.#snapshot.apply(line));
+    const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => void this.#snapshot.apply(line));
     reader.push(bytesOfText(this.#lines.map((line) => `${line}\n`).join('') + this.#torn));
     this.#torn = '';
     this.#snapshot.forgetFailedBefore(EPOCH_SECONDS + now / 1000 - SNAPSHOT_FAILED_SECONDS);

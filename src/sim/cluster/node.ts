@@ -31,7 +31,7 @@ export class SimNode {
   #config: SerfConfig | undefined;
   #serf: Serf | undefined;
   #swim: Swim | undefined;
-  #lives = 0;
+  #startCount = 0;
   #isPaused = false;
   /** The leave that ends this process. */
   #leaving: OperationId | undefined;
@@ -61,8 +61,8 @@ export class SimNode {
   }
 
   /** Processes so far. */
-  get lives(): number {
-    return this.#lives;
+  get startCount(): number {
+    return this.#startCount;
   }
 
   /** The keys on this node's disk, the primary first. */
@@ -107,8 +107,8 @@ export class SimNode {
   boot(address: Address = this.#address): void {
     assert(this.#serf === undefined, `${this.name} is running already`);
     const { world } = this.#cluster;
-    this.#lives += 1;
-    if (this.#lives > 1) world.count('restart', address);
+    this.#startCount += 1;
+    if (this.#startCount > 1) world.count('restart', address);
     if (hostPort(address) !== hostPort(this.#address)) world.count('new-address', address);
     this.#address = address;
     this.#cluster.notify((watcher) => watcher.started?.(this));
@@ -187,7 +187,7 @@ export class SimNode {
       },
     });
     this.#config = config;
-    const life = this.#lives;
+    const life = this.#startCount;
     const serf = new Serf({
       config,
       random,
@@ -224,7 +224,7 @@ export class SimNode {
 
   #endLater(life: number, how: NodeEnd): void {
     this.#cluster.world.after(0, () => {
-      if (this.#lives !== life || this.#serf === undefined) return;
+      if (this.#startCount !== life || this.#serf === undefined) return;
       this.#cluster.world.command(this.#address, (now) => this.#serf?.shutdown(now));
       this.#end(how);
     });

@@ -124,12 +124,12 @@ export function oneOf<const T extends string>(words: readonly T[]): (value: unkn
   };
 }
 
-const SHOWN_LENGTH = 40;
+const MAX_SHOWN_LENGTH = 40;
 
 /** A value as the message quotes it. */
 export function shown(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
-  return text.length <= SHOWN_LENGTH ? text : `${text.slice(0, SHOWN_LENGTH)}…`;
+  return text.length <= MAX_SHOWN_LENGTH ? text : `${text.slice(0, MAX_SHOWN_LENGTH)}…`;
 }
 
 /** The weather by its names in scenario files. */

@@ -24,7 +24,7 @@ function membersChart(simulation: Simulation): string {
   const zero = simulation.zero ?? 0;
   const { known } = simulation.observer;
   const curve = (of: (point: (typeof known)[number]) => number): Point[] =>
-    thinned(known.map((point): Point => [(point.at - zero) / 1000, of(point)]));
+    downsampled(known.map((point): Point => [(point.at - zero) / 1000, of(point)]));
   if (known.length === 0) return '';
   return lineChart({
     title: 'Members believed alive',
@@ -110,7 +110,7 @@ function bandwidthChart(simulation: Simulation): string {
   if (traffic === undefined || traffic.points.length === 0) return '';
   const { points } = traffic;
   const curve = (of: (point: (typeof points)[number]) => number): Point[] =>
-    thinned(points.map((point): Point => [(point.at - zero) / 1000, of(point) / 1000]));
+    downsampled(points.map((point): Point => [(point.at - zero) / 1000, of(point) / 1000]));
   return lineChart({
     title: 'Sent by a node',
     subtitle: 'Datagrams and streams together, without UDP and TCP headers; shaded while a step lasts',
@@ -152,7 +152,7 @@ function shares(times: readonly number[], total: number): Point[] {
 }
 
 /** At most so many points: of each stretch its lowest and its highest, so that no spike is lost. */
-function thinned(points: readonly Point[], most: number = MAX_POINTS): Point[] {
+function downsampled(points: readonly Point[], most: number = MAX_POINTS): Point[] {
   if (points.length <= most) return [...points];
   const stretch = Math.ceil((2 * points.length) / most);
   const kept: Point[] = [];

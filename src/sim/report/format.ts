@@ -90,17 +90,17 @@ export function seconds(ms: number | null): string {
 /** Bytes a second: 840 B/s, 1.24 kB/s. */
 export function bytes(value: number): string {
   if (value < 1000) return `${Math.round(value)} B/s`;
-  if (value < 1_000_000) return `${tidy(value / 1000)} kB/s`;
-  return `${tidy(value / 1_000_000)} MB/s`;
+  if (value < 1_000_000) return `${threeDigits(value / 1000)} kB/s`;
+  return `${threeDigits(value / 1_000_000)} MB/s`;
 }
 
 /** How often in a second. */
 export function perSecond(value: number): string {
-  return `${tidy(value)} /s`;
+  return `${threeDigits(value)} /s`;
 }
 
 /** Three digits that say something. */
-function tidy(value: number): string {
+function threeDigits(value: number): string {
   if (value === 0) return '0';
   if (value >= 100) return value.toFixed(0);
   return value >= 10 ? value.toFixed(1) : value >= 0.01 ? value.toFixed(2) : value.toFixed(4);

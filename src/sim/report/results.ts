@@ -99,7 +99,7 @@ function convergedMs({ steps, observer, zero }: Simulation): number | null {
 
 function propagationResults(propagations: readonly Propagation[]) {
   const firsts = propagations.flatMap(({ at, first }) => (first === undefined ? [] : [first - at]));
-  const alls = propagations.flatMap(({ at, all }) => (all === undefined ? [] : [all - at]));
+  const fullPropagationTimes = propagations.flatMap(({ at, all }) => (all === undefined ? [] : [all - at]));
   const since = propagations.flatMap(({ at, first, learned }) =>
     first === undefined ? [] : learned.map((ms) => at + ms - first),
   );
@@ -107,7 +107,7 @@ function propagationResults(propagations: readonly Propagation[]) {
     count: propagations.length,
     unknown_to_some: propagations.filter(({ all }) => all === undefined).length,
     first: percentilesOf(firsts),
-    all: percentilesOf(alls),
+    all: percentilesOf(fullPropagationTimes),
     each: percentilesOf(propagations.flatMap(({ learned }) => learned)),
     dissemination: percentilesOf(since),
   };
@@ -119,7 +119,7 @@ function eventResults({ observer, cluster }: Simulation) {
   const reach = sent.map(({ audience, reached }) => {
     const there = [...audience].filter(([node, life]) => {
       const one = nodes[node];
-      return one?.isRunning === true && one.lives === life;
+      return one?.isRunning === true && one.startCount === life;
     });
     return { of: there.length, got: there.filter(([node]) => reached.has(node)).length };
   });

@@ -87,11 +87,11 @@ export class FalsePositives {
   announced(by: SimNode, member: SimNode, now: Millis): FailureClass {
     const isLeaver = this.#leavers.has(member.name);
     if (!member.isRunning && !isLeaver) return 'right';
-    const judgement = isLeaver ? 'leaver' : this.#classify(by, member, now);
-    const count = this[judgement];
+    const failureClass = isLeaver ? 'leaver' : this.#classify(by, member, now);
+    const count = this[failureClass];
     count.announcements += 1;
     count.members.add(member.name);
-    return judgement;
+    return failureClass;
   }
 
   #classify(by: SimNode, member: SimNode, now: Millis): 'unreachable' | 'aftermath' | 'quiet' {

@@ -86,9 +86,9 @@ export class MembershipViews {
     let own = 0;
     const gone: number[] = [];
     for (let member = 0; member < this.#capacity; member += 1) {
-      const believed = this.seesAlive(node, member);
-      if (believed !== this.isRunning(member)) own += 1;
-      if (!believed) continue;
+      const wasAlive = this.seesAlive(node, member);
+      if (wasAlive !== this.isRunning(member)) own += 1;
+      if (!wasAlive) continue;
       this.#put(node, member, false);
       this.#aliveCounts[member] = this.aliveCount(member) - 1;
       gone.push(member);

@@ -60,12 +60,12 @@ export class Observer implements Watcher {
     const index = this.indexOf(node);
     this.propagation.end(index);
     this.views.start(index);
-    if (node.lives > 1) this.falsePositives.restarted(node.name, this.#now);
+    if (node.startCount > 1) this.falsePositives.restarted(node.name, this.#now);
   }
 
   published(node: SimNode, event: ClusterEvent): void {
     const index = this.indexOf(node);
-    if (event.type === 'user') this.events.published(index, node.lives, event, this.#now);
+    if (event.type === 'user') this.events.published(index, node.startCount, event, this.#now);
     if (!('members' in event) || event.type === 'member-update') return;
     const alive = event.type === 'member-join';
     for (const { name } of event.members) {

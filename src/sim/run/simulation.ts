@@ -51,7 +51,7 @@ export class Simulation {
     this.steps = new StepRunner(plan, this.cluster, this.observer);
     this.cluster.watch({
       started: (node) => {
-        if (node.lives === 1) this.traffic?.add(node, this.now);
+        if (node.startCount === 1) this.traffic?.add(node, this.now);
       },
     });
     this.#until = plan.nodes * START_EVERY_MS + maxSettleMs(plan);

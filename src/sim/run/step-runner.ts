@@ -68,9 +68,9 @@ export class StepRunner implements Watcher {
     if (node === undefined) return;
     this.#joins.delete(operation);
     if (outcome.type !== 'joined' || outcome.contacted > 0) return;
-    const { lives } = node;
+    const { startCount: lives } = node;
     this.#cluster.world.after(RETRY_JOIN_MS, () => {
-      if (!node.isRunning || node.lives !== lives || node.isPaused) return;
+      if (!node.isRunning || node.startCount !== lives || node.isPaused) return;
       const [other] = this.#pick(
         { type: 'count', count: 1 },
         this.#up().filter((one) => one !== node),
@@ -150,12 +150,12 @@ export class StepRunner implements Watcher {
 
   #pause(who: NodeSelector, forMs: Millis | undefined): string[] {
     return this.#each(who, this.#up(), (node) => {
-      const { lives } = node;
+      const { startCount: lives } = node;
       node.pause();
       this.#observer.falsePositives.paused(node.name);
       if (forMs === undefined) return;
       this.#cluster.world.after(forMs, () => {
-        if (node.lives === lives && node.isPaused) this.#resume(node);
+        if (node.startCount === lives && node.isPaused) this.#resume(node);
       });
     });
   }
@@ -214,7 +214,7 @@ export class StepRunner implements Watcher {
     const [sender] = this.#pick(who, this.#up());
     if (sender === undefined) return;
     const others = this.#cluster.running.filter((node) => node !== sender);
-    const audience = new Map(others.map((node) => [this.#observer.indexOf(node), node.lives]));
+    const audience = new Map(others.map((node) => [this.#observer.indexOf(node), node.startCount]));
     const name = this.#observer.events.begin(this.#now, audience);
     // One that is refused reaches nobody, and the report says so.
     sender.userEvent(name, this.#random.bytes(bytes));

@@ -6,7 +6,7 @@ import type { Timeline } from './time/timeline.ts';
 import type { TraceHash } from './trace-hash.ts';
 
 /** Datagrams a kernel keeps for a process that does not read: the buffer the real host asks for. */
-export const INBOX_BYTES = 2 * 1024 * 1024;
+export const MAX_INBOX_BYTES = 2 * 1024 * 1024;
 /** What a kernel charges for a datagram beside its bytes. */
 const INBOX_OVERHEAD_BYTES = 512;
 
@@ -61,7 +61,7 @@ export class Hosts {
     };
     site.host = host;
     site.boots += 1;
-    site.isDark = false;
+    site.isPoweredOff = false;
     return host;
   }
 

@@ -54,7 +54,7 @@ export interface StreamEnd {
   isRetrying: boolean;
   retryMs: Millis;
   /** What this end sends never arrives. */
-  isDeaf: boolean;
+  isBlackholed: boolean;
   /** Bytes this connection still carries before it is cut; shared by both ends. */
   budget: { left: number } | undefined;
 }
@@ -70,7 +70,7 @@ export interface Site {
   /** Processes started here so far. */
   boots: number;
   /** The machine has no power: nothing there refuses a connection. */
-  isDark: boolean;
+  isPoweredOff: boolean;
 }
 
 /** Addresses interned to sites. */
@@ -95,7 +95,7 @@ export class Sites {
       traffic: noTraffic(),
       host: undefined,
       boots: 0,
-      isDark: false,
+      isPoweredOff: false,
     };
     this.#count += 1;
     this.#byIp.set(ip, [...(this.#byIp.get(ip) ?? []), site]);

@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts';
 import type { Address, Millis, NetworkEffects, StreamId } from '../../base/machine.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { type FaultCounts, type FaultName, FaultTally } from './faults.ts';
-import { Hosts, INBOX_BYTES, type WorldContext, type WorldObserver } from './hosts.ts';
+import { Hosts, MAX_INBOX_BYTES, type WorldContext, type WorldObserver } from './hosts.ts';
 import type { Cut, NetworkConditions } from './network/conditions.ts';
 import { Network } from './network/network.ts';
 import { Connections } from './network/streams.ts';
@@ -50,7 +50,7 @@ export class World {
       fault: (fault, from, to) => this.count(fault, from, to),
       observer: () => this.observer,
     };
-    this.#hosts = new Hosts(world, limits.inboxBytes ?? INBOX_BYTES);
+    this.#hosts = new Hosts(world, limits.inboxBytes ?? MAX_INBOX_BYTES);
     this.#network = new Network(world, this.#hosts, limits.clogDatagrams ?? CLOG_DATAGRAMS);
     this.#connections = new Connections(world, this.#network, this.#hosts);
   }
@@ -235,7 +235,7 @@ export class World {
   #end(address: Address, isSilent: boolean): void {
     const host = this.#find(address);
     this.#hosts.end(host);
-    host.site.isDark = isSilent;
+    host.site.isPoweredOff = isSilent;
     this.#connections.abandon(host, isSilent);
   }
 

@@ -23,7 +23,7 @@ export class EagerPush {
   readonly #wake: DeadlineSlot;
   readonly #budget: SendBudget;
   /** The end of the pause after the last datagram that had room to spare. */
-  #tricklesUntil: Millis = Number.NEGATIVE_INFINITY;
+  #lowTrafficUntil: Millis = Number.NEGATIVE_INFINITY;
   /** Bytes of news when they began to wait; 0 while none do. */
   #waitedBytes = 0;
 
@@ -64,7 +64,7 @@ export class EagerPush {
     }
     this.#wake.cancel();
     this.#budget.spend(now, targets.length, this.#isFull(bytes));
-    if (!this.#isFull(bytes)) this.#tricklesUntil = now + this.#budget.pauseMs(targets.length);
+    if (!this.#isFull(bytes)) this.#lowTrafficUntil = now + this.#budget.pauseMs(targets.length);
     // What waited came from others too.
     const skipPeer = hasWaited ? undefined : source;
     this.#sender.sendEager(now, targets, skipPeer);
@@ -75,8 +75,8 @@ export class EagerPush {
   }
 
   /** News has taken this gossip interval's datagrams, and was too little to fill them. */
-  trickles(now: Millis): boolean {
-    return now <= this.#tricklesUntil;
+  isLowTraffic(now: Millis): boolean {
+    return now <= this.#lowTrafficUntil;
   }
 
   #isFull(bytes: number): boolean {

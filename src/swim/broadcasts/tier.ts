@@ -53,10 +53,10 @@ export class BroadcastTier<T extends Ranked> {
     return (runs[at] as Run<T>).takeNewest();
   }
 
-  /** Takes entries, the worst first, while `goesOn` returns true. */
-  takeWorst(goesOn: () => boolean, take: (entry: T) => void): void {
+  /** Takes entries, the worst first, while `shouldContinue` returns true. */
+  takeWorst(shouldContinue: () => boolean, take: (entry: T) => void): void {
     for (const run of this.#runs) {
-      while (!run.isEmpty && goesOn()) {
+      while (!run.isEmpty && shouldContinue()) {
         this.#size -= 1;
         take(run.takeOldest());
       }

@@ -57,9 +57,9 @@ export class Dialer {
         stream.close();
         this.#dial(now, target, exchange);
       },
-      failed: (now, _isRefused, trouble) => {
-        const isUnreachable = trouble !== undefined && (!trouble.opened || trouble.type === 'timeout');
-        if (isUnreachable) done(now, explainStreamError(target.address, trouble));
+      failed: (now, _isRefused, error) => {
+        const isUnreachable = error !== undefined && (!error.opened || error.type === 'timeout');
+        if (isUnreachable) done(now, explainStreamError(target.address, error));
         else if (target.allowsReplacement) this.#dial(now, target, this.#preview(target, exchange, done));
         else done(now, this.#reused(target, 'has another name, encryption key or label'));
       },

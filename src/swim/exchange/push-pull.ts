@@ -142,9 +142,9 @@ export class StateExchange {
         return refusal;
       }
     }
-    const knewNobody = !membership.hasOthers();
+    const hadNoPeers = !membership.hasOthers();
     for (const member of remote.members) this.#mergeMember(now, member);
-    if (joining && from.isAsked && knewNobody && membership.hasOthers()) membership.introduce();
+    if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
     // One member is new to everybody: it joins. Several are known elsewhere, where nobody would pass them on along the rings.
     // That we are back, though, nobody knows, and it must not arrive after what we do next, such as leave again.
     if (queue.newCount > 1) queue.settleEager(config.name);
@@ -194,7 +194,7 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
   const delegate: Range = { low: 0, high: 255, lowest: 255, highest: 0 };
   let last: Uint8Array | undefined;
   let lastNarrows = false;
-  const meet = (vsn: Uint8Array, narrows: boolean): void => {
+  const intersectVersions = (vsn: Uint8Array, narrows: boolean): void => {
     // The same versions again change nothing, and most members share the very array.
     if (vsn === last && narrows === lastNarrows) return;
     last = vsn;
@@ -209,8 +209,8 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
     see(delegate, versionInUse(vsn, 5));
   };
   for (const { facts, state } of remote)
-    meet(facts.vsn, state === 0 && facts.vsn.length >= VERSION_BYTES - 1);
-  members.each((facts, _incarnation, status) => meet(facts.vsn, status === 'alive'));
+    intersectVersions(facts.vsn, state === 0 && facts.vsn.length >= VERSION_BYTES - 1);
+  members.each((facts, _incarnation, status) => intersectVersions(facts.vsn, status === 'alive'));
   if (isMet(protocol) && isMet(delegate)) return undefined;
   for (const { facts } of [...remote, ...members.values()]) {
     const [current, currentDelegate] = [versionInUse(facts.vsn, 2), versionInUse(facts.vsn, 5)];

@@ -3,7 +3,7 @@ import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 
 /** Members listened for; the one that died first gives way. */
-const MAX_VOICES = 1_024;
+const MAX_DEAD_SENDERS = 1_024;
 /** Datagrams that were under way when a member died, or that announce its return, say nothing. */
 const GRACE_MS = 3_000;
 /** How often the same member is told of. */
@@ -33,7 +33,7 @@ export class DeadSenders {
   died(name: string, address: Address): void {
     if (this.#context.onFinding === undefined) return;
     const sender = { name, since: Number.NaN, reportedAt: Number.NEGATIVE_INFINITY };
-    keepNewest(this.#dead, keyOf(address), sender, MAX_VOICES);
+    keepNewest(this.#dead, keyOf(address), sender, MAX_DEAD_SENDERS);
   }
 
   /** A datagram has come. */

@@ -3,7 +3,7 @@ import { log, log10 } from '../../base/math.ts';
 import type { SwimProfile } from '../config.ts';
 
 /** Accusers that are told of by name. */
-const MAX_WITNESSES = 8;
+const MAX_NAMED_CONFIRMERS = 8;
 
 /** Limits of a suspicion timer. */
 export interface SuspicionBounds {
@@ -71,7 +71,7 @@ export class Suspicion {
 
   /** True once for each of the first accusers, whether or not they shorten anything. */
   isNewConfirmer(from: string): boolean {
-    if (this.#confirmers.size > MAX_WITNESSES || this.#confirmers.has(from)) return false;
+    if (this.#confirmers.size > MAX_NAMED_CONFIRMERS || this.#confirmers.has(from)) return false;
     this.#confirmers.add(from);
     return true;
   }

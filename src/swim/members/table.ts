@@ -166,9 +166,9 @@ export class MemberTable implements MemberView {
     this.counts[status] += 1;
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#columns.since[record.row] = now;
-    const lives = isLive(record);
-    if (lives) this.#tombstones.delete(record.facts.name);
-    if (lived !== lives) this.#lifeChanged(record.facts);
+    const isNowLive = isLive(record);
+    if (isNowLive) this.#tombstones.delete(record.facts.name);
+    if (lived !== isNowLive) this.#lifeChanged(record.facts);
   }
 
   /**

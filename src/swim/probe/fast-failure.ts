@@ -13,7 +13,7 @@ import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
 
 /** Members looked into at one time; whoever is left out is found by probes. */
-const MAX_INQUESTS = 32;
+const MAX_CONCURRENT_CHECKS = 32;
 /** An agent that is back within this time was never gone. */
 const GRACE_MS = 1_250;
 /** Relays answer after a probe timeout, and a busy host takes its time. */
@@ -55,7 +55,7 @@ interface FailureCheck {
   everyMs: Millis;
   /** Others who were asked, and the answers of those who could not reach the member either. */
   asked: number;
-  witnesses: number;
+  confirmations: number;
 }
 
 /**
@@ -111,7 +111,7 @@ export class FastFailureDetector {
   /** A relay could not reach the member either. */
   nack(seq: number): void {
     const check = this.#find(seq);
-    if (check !== undefined) check.witnesses += 1;
+    if (check !== undefined) check.confirmations += 1;
   }
 
   /** So many are rather cut off than dead: then silence has all the time that a suspicion gives it. */
@@ -130,7 +130,7 @@ export class FastFailureDetector {
       if (!isGone) return undefined;
       this.#close(open);
     }
-    if (this.#open.size >= MAX_INQUESTS) {
+    if (this.#open.size >= MAX_CONCURRENT_CHECKS) {
       counters.add('drop:inquest');
       return undefined;
     }
@@ -145,7 +145,7 @@ export class FastFailureDetector {
       endsAt: 0,
       everyMs: 0,
       asked: 0,
-      witnesses: 0,
+      confirmations: 0,
     };
     this.#open.set(name, check);
     counters.add(isGone ? 'inquests' : 'inquests:silent');
@@ -199,14 +199,14 @@ export class FastFailureDetector {
 
   #decide(now: Millis, check: FailureCheck): void {
     const { config, members, rings, counters, trace } = this.#context;
-    const { target, incarnation, startedAt, isGone, asked, witnesses } = check;
+    const { target, incarnation, startedAt, isGone, asked, confirmations } = check;
     const { name } = target;
     this.#close(check);
     const member = members.get(name);
     if (member === undefined || !isLive(member) || member.incarnation !== incarnation) return;
     // Where there is nobody else to ask, a refusal is proof enough and silence is none.
-    const isConfirmed = witnesses >= REQUIRED_NACKS || (isGone && asked === 0);
-    const isUnreliable = this.#areManyMissing || witnesses < MIN_NACK_SHARE * asked;
+    const isConfirmed = confirmations >= REQUIRED_NACKS || (isGone && asked === 0);
+    const isUnreliable = this.#areManyMissing || confirmations < MIN_NACK_SHARE * asked;
     if (!isConfirmed || (!isGone && isUnreliable)) {
       counters.add('inquests:unconfirmed');
       return;
@@ -219,7 +219,7 @@ export class FastFailureDetector {
     const by = config.name;
     // Silence is part of a suspicion, which knows how long it lasted.
     const death = isGone
-      ? ({ proof: 'process-gone', by, confirmations: witnesses, tookMs: now - startedAt } as const)
+      ? ({ proof: 'process-gone', by, confirmations, tookMs: now - startedAt } as const)
       : ({ proof: 'timeout', by } as const);
     membership.dead(now, { name, incarnation, from: config.name, death });
     if (membership.isCutOff) return;

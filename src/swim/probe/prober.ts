@@ -49,7 +49,7 @@ interface Probe {
 export type Detour = 'others' | 'tcp';
 
 /** Where there are more, the way is broken between two sites, and nobody goes by single members. */
-const MAX_DETOURS = 1_024;
+const MAX_FALLBACK_PATHS = 1_024;
 
 /**
  * SWIM's failure detector with Lifeguard's health-aware probing: ping, then indirect pings and a ping over a stream,
@@ -263,7 +263,7 @@ export class Prober {
   #succeed(now: Millis, probe: Probe, detour: Detour = 'others'): void {
     const { name } = probe.target;
     if (!probe.indirect) this.detours.delete(name);
-    else if (this.detours.size < MAX_DETOURS) this.detours.set(name, detour);
+    else if (this.detours.size < MAX_FALLBACK_PATHS) this.detours.set(name, detour);
     if (!probe.sendFailed) this.#context.awareness.apply(-1);
     this.#succeeded.add();
     this.#finish(now, probe);

@@ -18,7 +18,7 @@ import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import { compileTemplate } from '../../../src/render/template/template.ts';
 import { parseJoinEntry } from '../../../src/runtime/network/resolve.ts';
 import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
-import { SNAPSHOT_LINE_BYTES, Snapshot } from '../../../src/serf/snapshot/snapshot.ts';
+import { MAX_SNAPSHOT_LINE_BYTES, Snapshot } from '../../../src/serf/snapshot/snapshot.ts';
 import { readScenario } from '../../../src/sim/plan/read-scenario.ts';
 import { unhex } from '../../vectors/load.ts';
 import { hold, refusable, type Target } from '../target.ts';
@@ -41,7 +41,7 @@ const SNAPSHOT =
 
 function snapshotOf(input: Uint8Array, cut: number): Snapshot {
   const snapshot = new Snapshot(false);
-  const reader = new LineReader(SNAPSHOT_LINE_BYTES, (line) => void snapshot.apply(line));
+  const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => void snapshot.apply(line));
   reader.push(input.subarray(0, cut));
   reader.push(input.subarray(cut));
   return snapshot;

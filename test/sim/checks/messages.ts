@@ -63,7 +63,7 @@ export class QueryCheck implements Check {
     const until = cluster.world.localTime(node.address) + timeoutMs;
     this.#queries.set(operation, {
       node,
-      life: node.lives,
+      life: node.startCount,
       until,
       only: new Set(only),
       heard: new Set(),

@@ -83,7 +83,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'rounds go on beside a trickle of events',
     file: 'src/swim/gossiper.ts',
-    from: 'this.#eagerPush.trickles(now) &&',
+    from: 'this.#eagerPush.isLowTraffic(now) &&',
     to: 'false &&',
   },
   {

@@ -281,7 +281,7 @@ function dissenters({ wanted, cluster }: Stage): string[] {
 function metOthersAt(node: SimNode): Millis {
   const met = historyOf(node).find(
     ({ life, event }) =>
-      life === node.lives &&
+      life === node.startCount &&
       event.type === 'member-join' &&
       event.members.some(({ name }) => name !== node.name),
   );
@@ -299,14 +299,14 @@ function wants(node: SimNode, name: string, teller: SimNode): boolean {
 
 function hasHeard(node: SimNode, name: string): boolean {
   return historyOf(node).some(
-    ({ event, life }) => life === node.lives && event.type === 'user' && event.name === name,
+    ({ event, life }) => life === node.startCount && event.type === 'user' && event.name === name,
   );
 }
 
 /** The latest Lamport time of the user events that a node heard in its present life up to a moment; 0 without any. */
 function lastHeard(node: SimNode, until: Millis): number {
   const times = historyOf(node).map(({ event, life, at }) =>
-    life === node.lives && at <= until && event.type === 'user' ? Number(event.ltime) : 0,
+    life === node.startCount && at <= until && event.type === 'user' ? Number(event.ltime) : 0,
   );
   return Math.max(0, ...times);
 }

@@ -18,7 +18,7 @@ const histories = new WeakMap<SimNode, NodeEvent[]>();
 export function keepHistory(cluster: SimCluster): void {
   cluster.watch({
     published: (node, event) => {
-      historyOf(node).push({ at: cluster.world.now, life: node.lives, event });
+      historyOf(node).push({ at: cluster.world.now, life: node.startCount, event });
     },
   });
 }

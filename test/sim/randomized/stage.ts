@@ -65,10 +65,10 @@ export class Stage implements Watcher {
   /** Every node answers the queries of `mark`. */
   published(node: SimNode, event: ClusterEvent): void {
     if (event.type !== 'query' || !event.name.startsWith('q')) return;
-    const { lives } = node;
+    const { startCount: lives } = node;
     const { world } = this.cluster;
     world.after(0, () => {
-      if (!node.isRunning || node.lives !== lives || node.isPaused) return;
+      if (!node.isRunning || node.startCount !== lives || node.isPaused) return;
       world.command(node.address, (now) => node.serf.respond(now, event.id, new Uint8Array([1])));
     });
   }
@@ -180,13 +180,13 @@ export class Stage implements Watcher {
     const { world } = this.cluster;
     const node = this.#find(action.type === 'force-leave' ? action.by : action.node);
     if (node === undefined || !node.isRunning) return;
-    const { lives } = node;
+    const { startCount: lives } = node;
     switch (action.type) {
       case 'pause':
         if (node.isPaused) return;
         node.pause();
         world.after(action.forMs, () => {
-          if (node.lives === lives && node.isPaused) node.resume();
+          if (node.startCount === lives && node.isPaused) node.resume();
         });
         return;
       case 'clock-rate':
@@ -218,11 +218,11 @@ export class Stage implements Watcher {
         const { returnAfterMs, newAddress = false } = action;
         if (returnAfterMs === undefined) return;
         this.#wanted.add(node.name);
-        const { lives } = node;
+        const { startCount: lives } = node;
         const comeBack = (): void => {
           if (!this.#wanted.has(node.name)) return;
           if (!node.isRunning) this.#restart(node, true, newAddress);
-          else if (node.lives === lives) this.cluster.world.after(STILL_LEAVING_MS, comeBack);
+          else if (node.startCount === lives) this.cluster.world.after(STILL_LEAVING_MS, comeBack);
         };
         this.cluster.world.after(returnAfterMs, comeBack);
         return;
@@ -287,8 +287,8 @@ export class Stage implements Watcher {
     if (joins || previousNodes.alive.length + previousNodes.failed.length === 0) this.#join(node);
   }
 
-  #join(node: SimNode, life: number = node.lives): void {
-    if (!node.isRunning || node.lives !== life || node.serf.state !== 'alive') return;
+  #join(node: SimNode, life: number = node.startCount): void {
+    if (!node.isRunning || node.startCount !== life || node.serf.state !== 'alive') return;
     if (node.isPaused) {
       this.cluster.world.after(RETRY_JOIN_MS, () => this.#join(node, life));
       return;

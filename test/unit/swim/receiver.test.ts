@@ -16,7 +16,7 @@ import {
   MessageType,
   type PushPullNode,
 } from '../../../src/swim/messages/messages.ts';
-import { HANDOFF_DEPTH } from '../../../src/swim/receiver.ts';
+import { MAX_HANDOFF_DEPTH } from '../../../src/swim/receiver.ts';
 import { encodeCompound } from '../../../src/wire/compound.ts';
 import { Keyring } from '../../../src/wire/keyring.ts';
 import {
@@ -333,8 +333,8 @@ describe('streams we accept', () => {
     const node = loneSwim(STILL);
     const many = encodeCompound(Array.from({ length: 127 }, () => Uint8Array.of(MessageType.user)));
     node.receive(encodeCompound(Array.from({ length: 10 }, () => many)));
-    expect(node.received).toHaveLength(HANDOFF_DEPTH);
-    expect(node.swim.counters.get('drop:handoff-full')).toBe(1270 - HANDOFF_DEPTH);
+    expect(node.received).toHaveLength(MAX_HANDOFF_DEPTH);
+    expect(node.swim.counters.get('drop:handoff-full')).toBe(1270 - MAX_HANDOFF_DEPTH);
   });
 
   it('a message is understood in any chunking', () => {

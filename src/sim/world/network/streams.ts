@@ -62,7 +62,7 @@ export class Connections {
   /** Both directions must pass for a connection to open; until then the kernel tries again. */
   #connect(near: StreamEnd, to: Site, retryMs: Millis): void {
     const from = near.host;
-    if (to.isDark || this.#isBlocked(from.site, to)) {
+    if (to.isPoweredOff || this.#isBlocked(from.site, to)) {
       this.#fault('stream-stall', from.site, to);
       this.#later(retryMs, () => {
         if (isOpen(near)) this.#connect(near, to, Math.min(2 * retryMs, MAX_RETRY_MS));
@@ -89,7 +89,7 @@ export class Connections {
       near.budget = { left: this.#random.below(CUT_WITHIN_BYTES) };
       far.budget = near.budget;
     } else if (this.#chance(conditions.streamHalfOpen)) {
-      (this.#random.below(2) === 0 ? near : far).isDeaf = true;
+      (this.#random.below(2) === 0 ? near : far).isBlackholed = true;
       this.#fault('stream-half-open', from, host.site);
     }
     this.#hosts.stream(host, far.id, { type: 'accepted', from: from.address });
@@ -105,7 +105,7 @@ export class Connections {
   #flush(end: StreamEnd): void {
     const { far } = end;
     if (far === undefined) return;
-    if (end.isDeaf || end.host.state === 'down') {
+    if (end.isBlackholed || end.host.state === 'down') {
       end.pending.length = 0;
       return;
     }
@@ -140,7 +140,7 @@ export class Connections {
     this.#later(end.clearAt - this.#world.timeline.now, () => this.#arrive(far, sent));
     if (!isCut) return;
     this.#fault('stream-cut', end.host.site, far.host.site);
-    end.isDeaf = true;
+    end.isBlackholed = true;
     this.#later(end.clearAt - this.#world.timeline.now, () => {
       this.#arrive(far, { type: 'failed', why: 'reset' });
       this.#arrive(end, { type: 'failed', why: 'reset' });
@@ -209,7 +209,7 @@ function newEnd(host: Host): StreamEnd {
     pending: [],
     isRetrying: false,
     retryMs: SEND_RETRY_MS,
-    isDeaf: false,
+    isBlackholed: false,
     budget: undefined,
   };
   host.nextStream += 1;

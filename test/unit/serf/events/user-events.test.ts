@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { EVENT_MEMORY_BYTES, EVENTS_PER_TIME } from '../../../../src/serf/events/user-events.ts';
+import { EVENTS_PER_TIME, MAX_EVENT_MEMORY_BYTES } from '../../../../src/serf/events/user-events.ts';
 import { userEventCodec } from '../../../../src/serf/messages.ts';
 import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
 
@@ -108,7 +108,7 @@ describe('receiving a user event', () => {
     const on = bench();
     const events = userEventsOn(on);
     const payload = new Uint8Array(60_000);
-    const count = Math.ceil((1.5 * EVENT_MEMORY_BYTES) / payload.length);
+    const count = Math.ceil((1.5 * MAX_EVENT_MEMORY_BYTES) / payload.length);
     for (let i = 1; i <= count; i += 1) expect(events.receive(0, event(i, 'burst', payload))).toBe(true);
     expect(events.receive(0, event(count + 1, 'after'))).toBe(true);
     expect(on.texts()[0]).toMatch(
@@ -116,7 +116,7 @@ describe('receiving a user event', () => {
     );
     for (let i = 1; i <= count; i += 1) expect(events.receive(0, event(i, 'burst', payload))).toBe(false);
     const kept = events.slots().reduce((sum, slot) => sum + slot.events.length, 0);
-    expect(kept * payload.length).toBeLessThan(EVENT_MEMORY_BYTES);
+    expect(kept * payload.length).toBeLessThan(MAX_EVENT_MEMORY_BYTES);
   });
 
   it('a burst of one single time fills no memory for good either', () => {

@@ -6,7 +6,7 @@ import {
   type JoinVerdict,
   type LeaveVerdict,
   MAX_RECENT_INTENTS,
-  RECENT_INTENTS_CHARS,
+  MAX_RECENT_INTENTS_CHARS,
   RecentIntents,
 } from '../../../../src/serf/members/intents.ts';
 
@@ -105,7 +105,7 @@ describe('recent intents', () => {
 
   it('forget the oldest when their names are too long together', () => {
     const intents = new RecentIntents();
-    const name = (i: number): string => `${i}`.padEnd(RECENT_INTENTS_CHARS / 8, 'x');
+    const name = (i: number): string => `${i}`.padEnd(MAX_RECENT_INTENTS_CHARS / 8, 'x');
     for (let i = 0; i < 8; i += 1) intents.upsert(0, name(i), 'join', 1);
     expect(intents.upsert(0, name(0), 'join', 2)).toBe(true);
     intents.upsert(0, name(8), 'join', 1);

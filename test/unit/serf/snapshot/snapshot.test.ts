@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { LineReader } from '../../../../src/serf/snapshot/line-reader.ts';
 import {
   MAX_SNAPSHOT_FAILED,
+  MAX_SNAPSHOT_LINE_BYTES,
   MAX_SNAPSHOT_NODES,
   needsCompaction,
-  SNAPSHOT_LINE_BYTES,
   Snapshot,
   snapshotLine,
   stamped,
@@ -198,7 +198,7 @@ describe('compaction', () => {
 
 describe('lines', () => {
   it('are not made of names that would break them', () => {
-    for (const name of ['a\nleave', 'a\0b', 'x'.repeat(SNAPSHOT_LINE_BYTES)]) {
+    for (const name of ['a\nleave', 'a\0b', 'x'.repeat(MAX_SNAPSHOT_LINE_BYTES)]) {
       expect(snapshotLine.alive(name, at(1))).toBeUndefined();
       expect(snapshotLine.notAlive(name)).toBeUndefined();
       expect(snapshotLine.failed(name, at(1))).toBeUndefined();
