@@ -69,12 +69,8 @@ export class Swim implements Machine {
     const sender: Sender = new Sender(context, (...ping) => contacts.ping(...ping));
     const acks = new AckTable(context);
     const suspectPings = new SuspectPings(context, acks, sender);
-    const membership = new Membership(
-      context,
-      tombstones,
-      suspectPings,
-      new SuspicionRepeater(context, suspectPings, sender),
-    );
+    const repeater = new SuspicionRepeater(context, suspectPings, sender);
+    const membership = new Membership(context, tombstones, suspectPings, repeater);
     const exchange = new StateExchange(context, membership);
     const streams: Streams = new Streams(
       context,
@@ -111,15 +107,8 @@ export class Swim implements Machine {
     this.#contacts = contacts;
     this.#prober = prober;
     this.#flushes = new Flushes(deadlines, delegate);
-    this.#receiver = new Receiver(context, {
-      membership,
-      pings,
-      prober,
-      contacts,
-      suspectPings,
-      fastFailure,
-      sender,
-    });
+    const parts = { membership, pings, prober, contacts, suspectPings, fastFailure, sender };
+    this.#receiver = new Receiver(context, parts);
     const dialer = new Dialer(context, {
       exchange,
       streams,

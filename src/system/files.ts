@@ -200,8 +200,8 @@ export function writeAll(file: number, bytes: Uint8Array, from?: number): void {
 }
 
 /**
- * The file of this name, or undefined when there is none; otherwise as `locate`, `readState` and `refuseUntrustedPath`: root's agent
- * goes by what it reads here.
+ * The file of this name, or undefined if it does not exist. Fails as `locate`, `readState` and `refuseUntrustedPath` do,
+ * because an agent running as root acts on what it reads here.
  */
 export function readFile(path: string, limit = MAX_SMALL_FILE_BYTES): FileState | undefined {
   let place: PinnedPath | undefined;
