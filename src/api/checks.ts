@@ -1,4 +1,5 @@
-import type { Verdict } from './service.ts';
+import * as s from './schema.ts';
+import { VERDICTS } from './service.ts';
 
 /** Checks as an agent reports them; `reeve checks -json` prints these shapes. */
 
@@ -7,35 +8,35 @@ export const CHECK_KINDS = ['command', 'http', 'tcp', 'unit'] as const;
 export type CheckKind = (typeof CHECK_KINDS)[number];
 
 /** One look. */
-export interface CheckResult {
-  readonly verdict: Verdict;
+const CHECK_RESULT_FIELDS = {
+  verdict: s.oneOf(VERDICTS),
   /** One phrase, such as `HTTP 503` or `exit status 2`; nothing that a program printed is in it. */
-  readonly text: string;
+  text: s.text,
   /** The end of what was printed or answered. */
-  readonly output: string;
-}
+  output: s.text,
+};
+const CHECK_RESULT = s.object(CHECK_RESULT_FIELDS);
+export type CheckResult = s.Infer<typeof CHECK_RESULT>;
 
 /** The last look, with its time. */
-export interface CheckRun extends CheckResult {
-  /** ISO 8601. */
-  readonly at: string;
-  readonly duration_ms: number;
-}
+const CHECK_RUN = s.object({ ...CHECK_RESULT_FIELDS, at: s.time, duration_ms: s.count });
+export type CheckRun = s.Infer<typeof CHECK_RUN>;
 
 /** Where a check stands. */
-export interface CheckRecord {
-  readonly name: string;
-  readonly kind: CheckKind;
+export const CHECK_RECORD = s.object({
+  name: s.text,
+  kind: s.oneOf(CHECK_KINDS),
   /** The command, URL, address or unit. */
-  readonly target: string;
+  target: s.text,
   /** The tag that it sets. */
-  readonly tag: string;
+  tag: s.text,
   /** Null before the first result. */
-  readonly verdict: Verdict | null;
-  /** Since when; ISO 8601. */
-  readonly since: string | null;
-  readonly last: CheckRun | null;
+  verdict: s.nullable(s.oneOf(VERDICTS)),
+  /** When the verdict last changed. */
+  since: s.nullable(s.time),
+  last: s.nullable(CHECK_RUN),
   /** Results in a row that speak for another verdict, and how many it takes. */
-  readonly against: number;
-  readonly needed: number;
-}
+  against: s.count,
+  needed: s.count,
+});
+export type CheckRecord = s.Infer<typeof CHECK_RECORD>;

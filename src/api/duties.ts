@@ -1,5 +1,6 @@
 import { byName } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
+import * as s from './schema.ts';
 
 /** Duties: what members say of them by ordinary tags, and what operators see; `reeve duty list -json` prints the records. */
 
@@ -70,28 +71,27 @@ export const DUTY_PHASES = ['free', 'claiming', 'owning', 'releasing'] as const;
 export type DutyPhase = (typeof DUTY_PHASES)[number];
 
 /** How this agent stands to a duty that it offers. */
-export interface LocalDutyStatus {
-  readonly phase: DutyPhase;
+const LOCAL_DUTY_STATUS = s.object({
+  phase: s.oneOf(DUTY_PHASES),
   /** Grows with each owner, so that what is written to can refuse an old one; 0 where it is `free`. */
-  readonly epoch: number;
+  epoch: s.count,
   /** Why it is so, in words. */
-  readonly why: string;
-}
+  why: s.text,
+});
 
-export interface DutyRecord {
-  readonly name: string;
+export const DUTY_RECORD = s.object({
+  name: s.text,
   /** Live members that say they own it, the newest first. */
-  readonly owners: readonly { readonly node: string; readonly epoch: number }[];
+  owners: s.list(s.object({ node: s.text, epoch: s.count })),
   /** Live members that offer it, by name. */
-  readonly offered: readonly { readonly node: string; readonly weight: number }[];
+  offered: s.list(s.object({ node: s.text, weight: s.count })),
   /** Absent where this agent does not offer it. */
-  readonly here?: LocalDutyStatus;
-}
+  here: s.optional(LOCAL_DUTY_STATUS),
+});
+export type DutyRecord = s.Infer<typeof DUTY_RECORD>;
 
-export interface DutyList {
-  readonly node: string;
-  readonly duties: readonly DutyRecord[];
-}
+export const DUTY_LIST = s.object({ node: s.text, duties: s.list(DUTY_RECORD) });
+export type DutyList = s.Infer<typeof DUTY_LIST>;
 
 /** All duties of the live members. */
 export function dutiesOf(members: readonly MemberInfo[]): readonly DutyRecord[] {

@@ -1,60 +1,64 @@
-import type { MemberStatus } from '../events/event.ts';
+import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
+import * as s from './schema.ts';
 
 /** What an agent says of itself and of the members; `reeve health -json` and the HTTP server print these shapes. */
 
 /** Something that a person should know of. */
-export interface HealthProblem {
+const HEALTH_PROBLEM = s.object({
   /** One word or two for programs, such as `peers` or `renderer`. */
-  readonly what: string;
+  what: s.text,
   /** `critical`: the agent does not do its work. */
-  readonly severity: 'warning' | 'critical';
+  severity: s.oneOf(['warning', 'critical']),
   /** One plain sentence, without a full stop. */
-  readonly text: string;
+  text: s.text,
   /** What to do or to look at. */
-  readonly next: string;
-}
+  next: s.text,
+});
+export type HealthProblem = s.Infer<typeof HEALTH_PROBLEM>;
 
 /** How an agent is. */
-export interface HealthRecord {
-  readonly node: string;
+export const HEALTH_RECORD = s.object({
+  node: s.text,
   /** The worst of its problems. */
-  readonly status: 'ok' | 'warning' | 'critical';
+  status: s.oneOf(['ok', 'warning', 'critical']),
   /** False when only a restart helps. */
-  readonly live: boolean;
+  live: s.flag,
   /** False while the node is no member that others can rely on. */
-  readonly ready: boolean;
+  ready: s.flag,
   /** Lifeguard's: 0 is well, higher values mean that this node is too slow to judge others. */
-  readonly score: number;
-  readonly problems: readonly HealthProblem[];
-}
+  score: s.count,
+  problems: s.list(HEALTH_PROBLEM),
+});
+export type HealthRecord = s.Infer<typeof HEALTH_RECORD>;
 
 /** One member as this node sees it. */
-export interface MemberRecord {
-  readonly name: string;
-  readonly address: string;
-  readonly port: number;
-  readonly status: MemberStatus;
-  /** Since when it has this status; ISO 8601. Absent where that is not known. */
-  readonly since?: string;
+export const MEMBER_RECORD = s.object({
+  name: s.text,
+  address: s.text,
+  port: s.count,
+  status: s.oneOf<MemberStatus>(VIEW_STATUSES),
+  /** Since when it has this status. Absent where that is not known. */
+  since: s.optional(s.time),
   /** Who told this node of it. */
-  readonly reported_by?: string;
-  readonly tags: Readonly<Record<string, string>>;
+  reported_by: s.optional(s.text),
+  tags: s.map(s.text),
   /** `reeve 0.2.0`; empty for other programs. */
-  readonly agent: string;
-  readonly self: boolean;
+  agent: s.text,
+  self: s.flag,
   /** Estimated round trip from this node, in milliseconds. */
-  readonly rtt_ms?: number;
+  rtt_ms: s.optional(s.number),
   /** Where it is on a plane whose unit is a millisecond of round trip. */
-  readonly position?: readonly [x: number, y: number];
-}
+  position: s.optional(s.point),
+});
+export type MemberRecord = s.Infer<typeof MEMBER_RECORD>;
 
 /** Every known member. */
-export interface MemberListRecord {
+export const MEMBER_LIST_RECORD = s.object({
   /** The node that tells. */
-  readonly node: string;
-  /** ISO 8601. */
-  readonly now: string;
+  node: s.text,
+  now: s.time,
   /** Why the list may be wrong. */
-  readonly warnings: readonly string[];
-  readonly members: readonly MemberRecord[];
-}
+  warnings: s.texts,
+  members: s.list(MEMBER_RECORD),
+});
+export type MemberListRecord = s.Infer<typeof MEMBER_LIST_RECORD>;

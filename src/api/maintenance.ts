@@ -1,30 +1,34 @@
+import * as s from './schema.ts';
+
 /** Maintenance of a node as operators ask for it and see it; `reeve maint -json` prints the record. */
 
 /** A query by which one member asks another to begin or end its maintenance; a `MaintRequest` as JSON. */
 export const MAINT_QUERY = 'reeve:maint';
 
-export interface MaintRequest {
-  readonly on: boolean;
+/** A new field must be `optional` if members that run an older release are to keep asking for maintenance. */
+export const MAINT_REQUEST = s.request({
+  on: s.flag,
   /** Empty for none. */
-  readonly reason: string;
+  reason: s.text,
   /** Who asks: a name for people, not proved. */
-  readonly by: string;
+  by: s.text,
   /** Ends by itself after this time; 0 for never. */
-  readonly forMs: number;
-}
+  forMs: s.duration,
+});
+export type MaintRequest = s.Infer<typeof MAINT_REQUEST>;
 
-export interface MaintRecord {
-  readonly node: string;
-  readonly on: boolean;
-  readonly reason?: string;
-  readonly by?: string;
-  /** ISO 8601. */
-  readonly since?: string;
+export const MAINT_RECORD = s.object({
+  node: s.text,
+  on: s.flag,
+  reason: s.optional(s.text),
+  by: s.optional(s.text),
+  since: s.optional(s.time),
   /** When it ends by itself. */
-  readonly until?: string;
+  until: s.optional(s.time),
   /** What else an operator should know, in sentences. */
-  readonly notes: readonly string[];
-}
+  notes: s.texts,
+});
+export type MaintRecord = s.Infer<typeof MAINT_RECORD>;
 
 /** The answer to a `MAINT_QUERY`. */
 export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: string };

@@ -1,47 +1,142 @@
-import type { CheckRecord } from './checks.ts';
-import type { DutyList } from './duties.ts';
-import type {
-  HandlerRecord,
-  HandlerTestRecord,
-  HandlerTestRequest,
-  OutcomeRecord,
-  RunRecord,
+import { CHECK_RECORD } from './checks.ts';
+import { DUTY_LIST } from './duties.ts';
+import {
+  HANDLER_RECORD,
+  HANDLER_TEST_RECORD,
+  HANDLER_TEST_REQUEST,
+  OUTCOME_RECORD,
+  RUN_RECORD,
 } from './handlers.ts';
-import type { HealthRecord, MemberListRecord } from './health.ts';
-import type { HistoryPage, HistoryRequest, MemberDetail, WhyAnswer } from './history.ts';
-import type { MaintRecord, MaintRequest } from './maintenance.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from './renderers.ts';
+import { HEALTH_RECORD, MEMBER_LIST_RECORD } from './health.ts';
+import { HISTORY_PAGE, HISTORY_REQUEST, MEMBER_DETAIL, WHY_ANSWER } from './history.ts';
+import { MAINT_RECORD, MAINT_REQUEST } from './maintenance.ts';
+import * as redacted from './public-status.ts';
+import { PREVIEW_RECORD, RENDER_RUN_RECORD, RENDERER_RECORD } from './renderers.ts';
+import * as s from './schema.ts';
 
-type Empty = Record<never, never>;
-type Named = { readonly name: string };
-
-/** The request and the reply of each of reeve's own operations. */
-interface Operations {
-  'member-list': [Empty, MemberListRecord];
-  member: [Named, MemberDetail];
-  history: [HistoryRequest, HistoryPage];
-  why: [Named, WhyAnswer];
-  health: [Empty, HealthRecord];
-  maint: [Empty, MaintRecord];
-  'maint-set': [MaintRequest, MaintRecord];
-  duties: [Empty, DutyList];
-  'duty-take': [Named, Empty];
-  checks: [Empty, readonly CheckRecord[]];
-  renderers: [Empty, readonly RendererRecord[]];
-  'render-preview': [Named, PreviewRecord];
-  render: [Named, RenderRunRecord];
-  handlers: [Empty, readonly HandlerRecord[]];
-  'handler-log': [Named & { readonly limit: number }, readonly RunRecord[]];
-  'handler-rerun': [Named & { readonly run: number }, OutcomeRecord];
-  'handler-test': [HandlerTestRequest, HandlerTestRecord];
-  approve: [Named, Empty];
+export interface Operation {
+  /** Over RPC, a field's name starts with a capital letter, and a missing field has its zero value. */
+  readonly request: s.RequestSchema;
+  readonly reply: s.Schema;
+  /**
+   * The lowest `rpc_others` with which any user may call it. `never` is for operations that run programs, change files or
+   * show program output. Absent if the operation is not an RPC command.
+   */
+  readonly access?: 'read' | 'use' | 'all' | 'never';
+  /** The client waits for `longTimeoutMs`. */
+  readonly isSlow?: boolean;
+  /** Its GET endpoint. A `{field}` in the path is a field of the request. */
+  readonly http?: {
+    readonly path: string;
+    readonly summary: string;
+    readonly redaction?: redacted.Redaction;
+  };
 }
 
-export type OperationName = keyof Operations;
-export type RequestOf<N extends OperationName> = Operations[N][0];
-export type ReplyOf<N extends OperationName> = Operations[N][1];
+const NOTHING = s.request({});
+const NAME = s.request({ name: s.text });
+
+/** reeve's own operations. RPC dispatch, `RpcClient.call`, the JSON endpoints and the OpenAPI document derive from this table. */
+export const OPERATIONS = {
+  'member-list': {
+    request: NOTHING,
+    reply: MEMBER_LIST_RECORD,
+    http: { path: '/v1/members', summary: 'Every member as this node sees it' },
+  },
+  member: {
+    request: NAME,
+    reply: MEMBER_DETAIL,
+    http: { path: '/v1/members/{name}', summary: 'One member, why it has its status, and its history' },
+  },
+  history: { request: HISTORY_REQUEST, reply: HISTORY_PAGE, access: 'read' },
+  why: { request: NAME, reply: WHY_ANSWER, access: 'read' },
+  health: {
+    request: NOTHING,
+    reply: HEALTH_RECORD,
+    access: 'read',
+    http: { path: '/v1/health', summary: 'How this agent is, and what to do about it' },
+  },
+  maint: { request: NOTHING, reply: MAINT_RECORD, access: 'read' },
+  'maint-set': { request: MAINT_REQUEST, reply: MAINT_RECORD, access: 'all', isSlow: true },
+  duties: {
+    request: NOTHING,
+    reply: DUTY_LIST,
+    access: 'read',
+    http: { path: '/v1/duties', summary: 'What one of many members does, and who owns it' },
+  },
+  'duty-take': { request: NAME, reply: NOTHING, access: 'all' },
+  checks: {
+    request: NOTHING,
+    reply: s.list(CHECK_RECORD),
+    access: 'never',
+    http: {
+      path: '/v1/checks',
+      summary: 'What this node checks of its services, and what came of it',
+      redaction: redacted.CHECKS,
+    },
+  },
+  renderers: {
+    request: NOTHING,
+    reply: s.list(RENDERER_RECORD),
+    access: 'never',
+    http: {
+      path: '/v1/renderers',
+      summary: 'Files kept in step with the cluster, and what holds them',
+      redaction: redacted.RENDERERS,
+    },
+  },
+  'render-preview': { request: NAME, reply: PREVIEW_RECORD, access: 'never' },
+  render: { request: NAME, reply: RENDER_RUN_RECORD, access: 'never', isSlow: true },
+  handlers: {
+    request: NOTHING,
+    reply: s.list(HANDLER_RECORD),
+    access: 'never',
+    http: {
+      path: '/v1/handlers',
+      summary: 'Handlers, and how their last run went',
+      redaction: redacted.HANDLERS,
+    },
+  },
+  'handler-log': {
+    request: s.request({ name: s.text, limit: s.count }),
+    reply: s.list(RUN_RECORD),
+    access: 'never',
+  },
+  'handler-rerun': {
+    request: s.request({ name: s.text, run: s.count }),
+    reply: OUTCOME_RECORD,
+    access: 'never',
+    isSlow: true,
+  },
+  'handler-test': {
+    request: HANDLER_TEST_REQUEST,
+    reply: HANDLER_TEST_RECORD,
+    access: 'never',
+    isSlow: true,
+  },
+  approve: { request: NAME, reply: NOTHING, access: 'never' },
+} as const satisfies Record<string, Operation>;
+
+type Table = typeof OPERATIONS;
+export type OperationName = keyof Table;
+export type RpcOperationName = {
+  [N in OperationName]: Table[N] extends { access: string } ? N : never;
+}[OperationName];
+export type RequestOf<N extends OperationName> = s.Infer<Table[N]['request']>;
+export type ReplyOf<N extends OperationName> = s.Infer<Table[N]['reply']>;
 
 /** The agent's implementation of every operation. The message of a thrown error goes to the client. */
 export type OperationHandlers = {
   readonly [N in OperationName]: (request: RequestOf<N>) => ReplyOf<N> | Promise<ReplyOf<N>>;
 };
+
+export const OPERATION_LIST = Object.entries(OPERATIONS) as readonly [OperationName, Operation][];
+
+/** An object with one value for each operation that is an RPC command. */
+export function mapRpcOperations<T>(make: (operation: Operation, name: OperationName) => T) {
+  const rows = OPERATION_LIST.filter(([, { access }]) => access !== undefined);
+  return Object.fromEntries(rows.map(([name, row]) => [name, make(row, name)])) as Record<
+    RpcOperationName,
+    T
+  >;
+}

@@ -1,38 +1,139 @@
-/** Handlers and renderers as everybody may see them who may list members; the HTTP server answers with these shapes. */
+import { CHECK_KINDS, type CheckRecord } from './checks.ts';
+import { type HandlerRecord, shownHandler } from './handlers.ts';
+import { LEFT_OUT, type RendererRecord } from './renderers.ts';
+import * as s from './schema.ts';
+import { VERDICTS } from './service.ts';
+
+/**
+ * Checks, handlers and renderers as the HTTP server shows them to anyone who may list members. Commands and their output
+ * are left out, because they may contain passwords.
+ */
 
 /** The last run of a handler or renderer. */
-export interface LastRun {
-  /** ISO 8601. */
-  readonly at: string;
-  readonly ok: boolean;
-  readonly duration_ms?: number;
-}
+export const LAST_RUN = s.object({ at: s.time, ok: s.flag, duration_ms: s.optional(s.number) });
+export type LastRun = s.Infer<typeof LAST_RUN>;
 
 /** What both have. */
-export interface ShownRecord {
-  readonly name: string;
-  readonly state: string;
-  readonly runs: number;
-  readonly failures: number;
+const SHOWN_RECORD_FIELDS = {
+  name: s.text,
+  state: s.text,
+  runs: s.count,
+  failures: s.count,
   /** What holds it back, in sentences. */
-  readonly holds: readonly string[];
-  readonly last: LastRun | null;
-}
+  holds: s.texts,
+  last: s.nullable(LAST_RUN),
+};
+const SHOWN_RECORD = s.object(SHOWN_RECORD_FIELDS);
+export type ShownRecord = s.Infer<typeof SHOWN_RECORD>;
+
+/** One of `GET v1/checks`. */
+export const PUBLIC_CHECK_STATUS = s.object({
+  name: s.text,
+  kind: s.oneOf(CHECK_KINDS),
+  tag: s.text,
+  verdict: s.nullable(s.oneOf(VERDICTS)),
+  since: s.nullable(s.time),
+  last: s.nullable(s.object({ at: s.time, verdict: s.oneOf(VERDICTS), text: s.text, duration_ms: s.count })),
+  against: s.count,
+  needed: s.count,
+});
+type PublicCheckStatus = s.Infer<typeof PUBLIC_CHECK_STATUS>;
 
 /** One of `GET v1/handlers`. */
-export interface PublicHandlerStatus extends ShownRecord {
-  readonly kind: string;
-  readonly queued: number;
-  readonly dropped: number;
-}
+export const PUBLIC_HANDLER_STATUS = s.object({
+  ...SHOWN_RECORD_FIELDS,
+  kind: s.text,
+  queued: s.count,
+  dropped: s.count,
+});
+export type PublicHandlerStatus = s.Infer<typeof PUBLIC_HANDLER_STATUS>;
 
 /** One of `GET v1/renderers`. */
-export interface PublicRendererStatus extends ShownRecord {
+export const PUBLIC_RENDERER_STATUS = s.object({
+  ...SHOWN_RECORD_FIELDS,
   /** The file it keeps. */
-  readonly target: string;
+  target: s.text,
   /** Members in the file. */
-  readonly members: number;
+  members: s.count,
   /** Members that pass its filter and are still not in the file. */
-  readonly left_out: readonly { readonly name: string; readonly why: string }[];
-  readonly held_ms?: number;
+  left_out: s.list(LEFT_OUT),
+  held_ms: s.optional(s.number),
+});
+export type PublicRendererStatus = s.Infer<typeof PUBLIC_RENDERER_STATUS>;
+
+/** Converts the reply of an operation to the body that HTTP readers get. */
+export interface Redaction {
+  readonly body: s.Schema;
+  readonly apply: (reply: never) => unknown;
+}
+
+function redactedList<R, T>(key: string, item: s.Schema<T>, redact: (all: R) => readonly NoInfer<T>[]) {
+  return { body: s.object({ [key]: s.list(item) }), apply: (all: R) => ({ [key]: redact(all) }) };
+}
+
+export const CHECKS = redactedList('checks', PUBLIC_CHECK_STATUS, redactChecks);
+export const HANDLERS = redactedList('handlers', PUBLIC_HANDLER_STATUS, redactHandlers);
+export const RENDERERS = redactedList('renderers', PUBLIC_RENDERER_STATUS, redactRenderers);
+
+function redactChecks(checks: readonly CheckRecord[]): readonly PublicCheckStatus[] {
+  return checks.map(({ target: _target, last, ...check }) => {
+    if (last === null) return { ...check, last };
+    const { output: _output, ...run } = last;
+    return { ...check, last: run };
+  });
+}
+
+export function redactHandlers(handlers: readonly HandlerRecord[]): readonly PublicHandlerStatus[] {
+  const names = namesOf(handlers);
+  return handlers.map(({ kind, state, queued, runs, failures, dropped, holds, last }, index) => ({
+    name: names[index] ?? '',
+    kind,
+    state,
+    queued,
+    runs,
+    failures,
+    dropped,
+    holds,
+    last:
+      last === null || last.state === 'running'
+        ? null
+        : {
+            at: last.started,
+            ok: last.state === 'ok',
+            ...(last.duration_ms !== undefined && { duration_ms: last.duration_ms }),
+          },
+  }));
+}
+
+/** Their names, but for those of `event_handlers`, which are commands: these go by their program, each by another name. */
+function namesOf(handlers: readonly HandlerRecord[]): readonly string[] {
+  const names: string[] = [];
+  for (const { name, kind } of handlers) {
+    const shown = kind === 'script' || kind === 'module' ? shownHandler(name) : name;
+    const others = names.filter((other) => other.replace(/ \(\d+\)$/, '') === shown).length;
+    names.push(others === 0 ? shown : `${shown} (${others + 1})`);
+  }
+  return names;
+}
+
+export function redactRenderers(renderers: readonly RendererRecord[]): readonly PublicRendererStatus[] {
+  return renderers.map((renderer) => {
+    const { name, state, target, members, leftOut, holds, heldMs, counters, attempts } = renderer;
+    const last = attempts.at(-1);
+    return {
+      name,
+      state,
+      target,
+      members,
+      left_out: leftOut,
+      holds: holds.map(({ text }) => text),
+      ...(heldMs !== undefined && { held_ms: heldMs }),
+      runs: (counters['acted'] ?? 0) + (counters['failed'] ?? 0),
+      failures: counters['failed'] ?? 0,
+      last:
+        last === undefined
+          ? null
+          : { at: last.at, ok: last.outcome !== 'failed', duration_ms: last.durationMs },
+    };
+  });
 }

@@ -1,93 +1,94 @@
+import * as s from './schema.ts';
+
 /** What an agent reports about its renderers; `reeve render -json` prints these shapes. */
 
 /** A member that passes the filter and is still not in the file. */
-export interface LeftOut {
-  readonly name: string;
-  readonly why: string;
-}
+export const LEFT_OUT = s.object({ name: s.text, why: s.text });
+export type LeftOut = s.Infer<typeof LEFT_OUT>;
 
 /** What keeps a renderer from acting. */
-export interface HoldRecord {
-  readonly guard: string;
-  readonly text: string;
-}
+const HOLD_RECORD = s.object({ guard: s.text, text: s.text });
 
 /** How a command of a renderer went. */
-export interface CommandRecord {
+const COMMAND_RECORD = s.object({
   /** `check`, `reload` or `verify`. */
-  readonly step: string;
-  readonly argv: readonly string[];
-  readonly ok: boolean;
+  step: s.text,
+  argv: s.texts,
+  ok: s.flag,
   /** `exit 1`, `signal SIGKILL`, `timeout after 30s`, or why it did not start; `ok` when all went well. */
-  readonly outcome: string;
-  readonly durationMs: number;
+  outcome: s.text,
+  durationMs: s.number,
   /** The last bytes of each, as text. */
-  readonly stdout: string;
-  readonly stderr: string;
-}
+  stdout: s.text,
+  stderr: s.text,
+});
+export type CommandRecord = s.Infer<typeof COMMAND_RECORD>;
 
 /** One attempt to bring a file up to date. */
-export interface RenderAttempt {
-  /** ISO 8601, UTC. */
-  readonly at: string;
-  readonly durationMs: number;
+const RENDER_ATTEMPT = s.object({
+  at: s.time,
+  durationMs: s.number,
   /** `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
-  readonly reason: string;
+  reason: s.text,
   /** `unchanged`, `confirmed`, `created`, `replaced`, `in-place`, or `failed`. */
-  readonly outcome: string;
+  outcome: s.text,
   /** Of a failure: its code and text. */
-  readonly code?: string;
-  readonly error?: string;
-  readonly members: number;
-  readonly commands: readonly CommandRecord[];
-}
+  code: s.optional(s.text),
+  error: s.optional(s.text),
+  members: s.count,
+  commands: s.list(COMMAND_RECORD),
+});
+export type RenderAttempt = s.Infer<typeof RENDER_ATTEMPT>;
 
 /** The state of one renderer. */
-export interface RendererRecord {
-  readonly name: string;
-  readonly template: string;
-  readonly target: string;
-  readonly block: boolean;
-  readonly commands: readonly string[];
+export const RENDERER_RECORD = s.object({
+  name: s.text,
+  template: s.text,
+  target: s.text,
+  block: s.flag,
+  commands: s.texts,
   /** `starting`, `idle`, `waiting`, `held`, `running` or `retrying`. */
-  readonly state: string;
-  readonly members: number;
-  readonly generation: number;
-  readonly leftOut: readonly LeftOut[];
-  readonly damped: readonly string[];
-  readonly holds: readonly HoldRecord[];
+  state: s.text,
+  members: s.count,
+  generation: s.count,
+  leftOut: s.list(LEFT_OUT),
+  damped: s.texts,
+  holds: s.list(HOLD_RECORD),
   /** Members that are gone and still in the file, because it is held; absent where there are none. */
-  readonly kept?: readonly string[];
+  kept: s.optional(s.texts),
   /** How long it has been held, in milliseconds; absent when it is not. */
-  readonly heldMs?: number;
-  readonly counters: Readonly<Record<string, number>>;
+  heldMs: s.optional(s.number),
+  counters: s.map(s.number),
   /** Oldest first. */
-  readonly attempts: readonly RenderAttempt[];
-}
+  attempts: s.list(RENDER_ATTEMPT),
+});
+export type RendererRecord = s.Infer<typeof RENDERER_RECORD>;
 
 /** What a render would do. Nothing is run or changed to find out. */
-export interface Preview {
-  readonly target: string;
-  readonly same: boolean;
-  readonly members: number;
-  readonly leftOut: readonly LeftOut[];
+const PREVIEW_FIELDS = {
+  target: s.text,
+  same: s.flag,
+  members: s.count,
+  leftOut: s.list(LEFT_OUT),
   /** As `diff -u` prints it; empty when the file is up to date. */
-  readonly diff: string;
+  diff: s.text,
   /**
    * True if the target does not exist yet, or if its mode lets every user read it.
    *
    * @deprecated It no longer decides who receives `diff`; the RPC permissions do.
    */
-  readonly isPublic: boolean;
-}
+  isPublic: s.flag,
+};
+export const PREVIEW = s.object(PREVIEW_FIELDS);
+export type Preview = s.Infer<typeof PREVIEW>;
 
 /** The same with what would hold it back. */
-export interface PreviewRecord extends Preview {
-  readonly holds: readonly HoldRecord[];
-}
+export const PREVIEW_RECORD = s.object({ ...PREVIEW_FIELDS, holds: s.list(HOLD_RECORD) });
+export type PreviewRecord = s.Infer<typeof PREVIEW_RECORD>;
 
 /** The result of a render that was asked for; `attempt` is absent when a guard holds it back. */
-export interface RenderRunRecord {
-  readonly attempt?: RenderAttempt;
-  readonly holds: readonly HoldRecord[];
-}
+export const RENDER_RUN_RECORD = s.object({
+  attempt: s.optional(RENDER_ATTEMPT),
+  holds: s.list(HOLD_RECORD),
+});
+export type RenderRunRecord = s.Infer<typeof RENDER_RUN_RECORD>;

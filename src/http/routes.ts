@@ -2,14 +2,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import createRouter, { type Handler, type HTTPVersion, type Instance } from 'find-my-way';
 import type { Histogram } from 'prom-client';
 import type { HealthRecord } from '../api/health.ts';
+import { OPERATION_LIST } from '../api/operations.ts';
 import { CodedError } from '../base/errors.ts';
 import { type AccessRules, isReader } from './access.ts';
 import { type Asset, assetsOf } from './assets.ts';
 import type { HttpBackend } from './backend.ts';
 import { eventList, filterOf, type Search, streamEvents } from './events.ts';
 import { metricsText } from './metrics/page.ts';
-import { OPENAPI } from './openapi.ts';
-import { redactChecks, redactHandlers, redactRenderers } from './redact.ts';
+import { openApiDocument } from './openapi.ts';
 import { send, sendJson, sendRefusal, sendText } from './reply.ts';
 import { targetsOf } from './targets.ts';
 
@@ -29,27 +29,6 @@ export interface RouteParts {
 /** Longest part of a path: a node's name, each byte written as `%xx`, and some air. */
 const MAX_SEGMENT_LENGTH = 1_024;
 
-interface Asked {
-  readonly search: Search;
-  /** The last part of the path. */
-  readonly name: string;
-  readonly port: number;
-}
-
-/** Pages that are one value as JSON. */
-const JSON_PAGES: Readonly<Record<string, (operations: HttpBackend['operations'], asked: Asked) => unknown>> =
-  {
-    '/v1/members': (o) => o['member-list']({}),
-    '/v1/members/:name': (o, { name }) => o.member({ name }),
-    '/v1/duties': (o) => o.duties({}),
-    '/v1/checks': async (o) => ({ checks: redactChecks(await o.checks({})) }),
-    '/v1/handlers': async (o) => ({ handlers: redactHandlers(await o.handlers({})) }),
-    '/v1/renderers': async (o) => ({ renderers: redactRenderers(await o.renderers({})) }),
-    '/v1/health': (o) => o.health({}),
-    '/v1/sd': async (o, { search, port }) => targetsOf((await o['member-list']({})).members, search, port),
-    '/v1/openapi.json': () => OPENAPI,
-  };
-
 /** Every page of the server. */
 export function routesOf(parts: RouteParts): Routes {
   const { backend, access, histograms, page, port } = parts;
@@ -65,11 +44,18 @@ export function routesOf(parts: RouteParts): Routes {
   const on = (path: string, answer: Handler<HTTPVersion.V1>): void => {
     routes.on(['GET', 'HEAD'], path, answer);
   };
-  for (const [path, value] of Object.entries(JSON_PAGES)) {
-    on(path, async (_request, response, { name = '' }, _store, search) =>
-      sendJson(response, await value(backend.operations, { search, name, port: port() })),
-    );
+  for (const [name, { http }] of OPERATION_LIST) {
+    if (http === undefined) continue;
+    on(http.path.replace(/\{(\w+)\}/g, ':$1'), async (_request, response, params) => {
+      const reply = await backend.operations[name](params as never);
+      sendJson(response, http.redaction === undefined ? reply : http.redaction.apply(reply as never));
+    });
   }
+  on('/v1/sd', async (_request, response, _params, _store, search) => {
+    const { members } = await backend.operations['member-list']({});
+    sendJson(response, targetsOf(members, search, port()));
+  });
+  on('/v1/openapi.json', (_request, response) => sendJson(response, openApiDocument()));
   on('/v1/events', (request, response, _params, _store, search) =>
     events(request, response, backend, search),
   );

@@ -1,13 +1,11 @@
 import type { MemberRecord } from '../api/health.ts';
+import * as s from '../api/schema.ts';
 import { hostPort } from '../base/address.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Search } from './events.ts';
 
-/** One target of Prometheus' `http_sd`. */
-export interface Target {
-  readonly targets: readonly [string];
-  readonly labels: Readonly<Record<string, string>>;
-}
+/** The targets of Prometheus' `http_sd`. */
+export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map(s.text) }));
 
 /**
  * The members as targets. Failed ones stay, so that Prometheus can say that they do not answer; who left is gone.
@@ -19,7 +17,7 @@ export function targetsOf(
   members: readonly MemberRecord[],
   { port: text, tag = '' }: Search,
   ownPort: number,
-): readonly Target[] {
+): s.Infer<typeof TARGETS> {
   const port = text === undefined ? ownPort : Number(text);
   if (!(Number.isInteger(port) && port > 0 && port < 65_536)) {
     throw new CodedError('ERR_HTTP_QUERY', `port=${text} cannot be read: give a number such as 9100`);

@@ -1,3 +1,4 @@
+import { mapRpcOperations } from '../api/operations.ts';
 import { hostPort } from '../base/address.ts';
 import type { MemberEvent, QueryEvent, UserEvent } from '../events/event.ts';
 
@@ -50,25 +51,11 @@ export const COMMANDS = {
   'list-keys': { request: false, answer: true, others: 'all' },
   stats: { request: false, answer: true, others: 'read' },
   'get-coordinate': { request: true, answer: true, others: 'read' },
-  // Our own commands.
-  history: { request: true, answer: true, others: 'read' },
-  why: { request: true, answer: true, others: 'read' },
-  health: { request: false, answer: true, others: 'read' },
-  maint: { request: false, answer: true, others: 'read' },
-  duties: { request: false, answer: true, others: 'read' },
-  // As `tags`.
-  'maint-set': { request: true, answer: true, others: 'all' },
-  'duty-take': { request: true, answer: true, others: 'all' },
-  // They run programs, change files or show what was printed.
-  renderers: { request: false, answer: true, others: 'never' },
-  'render-preview': { request: true, answer: true, others: 'never' },
-  render: { request: true, answer: true, others: 'never' },
-  handlers: { request: false, answer: true, others: 'never' },
-  'handler-log': { request: true, answer: true, others: 'never' },
-  'handler-rerun': { request: true, answer: true, others: 'never' },
-  'handler-test': { request: true, answer: true, others: 'never' },
-  checks: { request: false, answer: true, others: 'never' },
-  approve: { request: true, answer: true, others: 'never' },
+  ...mapRpcOperations(({ request, access = 'never' }) => ({
+    request: Object.keys(request.entries).length > 0,
+    answer: true,
+    others: access,
+  })),
 } as const satisfies Record<string, CommandShape>;
 
 export type CommandName = keyof typeof COMMANDS;

@@ -6,13 +6,6 @@ import { runAgent } from '../../src/agent/agent.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { systemHost } from '../../src/config/host.ts';
 import { RpcClient } from '../../src/rpc/client/client.ts';
-import {
-  approve,
-  handlerLog,
-  listHandlers,
-  rerunHandler,
-  testHandler,
-} from '../../src/rpc/client/handler-client.ts';
 import type { RpcAddress } from '../../src/rpc/protocol.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
@@ -104,42 +97,57 @@ describe('handlers of a running agent', () => {
   it('are listed, tried, run again and approved over its socket', async () => {
     const client = await start({ handlers: handlersIn(directory), event_handlers: ['member-join=true'] });
     await client.event('deploy', Buffer.from('v7'), false);
-    await eventually('the run', async () => (await handlerLog(client, 'echo', 0))[0]?.state === 'ok');
-    const list = await listHandlers(client);
+    await eventually(
+      'the run',
+      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+    );
+    const list = await client.call('handlers');
     expect(list.map(({ name, kind }) => [name, kind])).toEqual([
       ['member-join=true', 'script'],
       ['echo', 'classic'],
       ['view', 'state'],
     ]);
     expect(list[2]).toMatchObject({ state: 'held', holds: [expect.stringContaining('min_members')] });
-    expect(await rerunHandler(client, 'echo', 0)).toMatchObject({ ok: true, stdout: 'v7\ngot user\n' });
+    expect(await client.call('handler-rerun', { name: 'echo', run: 0 })).toMatchObject({
+      ok: true,
+      stdout: 'v7\ngot user\n',
+    });
     const event = JSON.stringify({ event: 'user', name: 'other', payload: 'p' });
-    const rehearsal = await testHandler(client, { name: 'echo', event, execute: false });
+    const rehearsal = await client.call('handler-test', { name: 'echo', event, execute: false });
     expect(rehearsal).toMatchObject({ would_run: true, stdin: 'p\n', executed: null });
-    const [recorded] = await handlerLog(client, 'echo', 0);
-    const tried = await testHandler(client, { name: 'echo', run: recorded?.id, execute: true });
+    const [recorded] = await client.call('handler-log', { name: 'echo', limit: 0 });
+    const tried = await client.call('handler-test', { name: 'echo', run: recorded?.id ?? 0, execute: true });
     expect(tried.executed).toMatchObject({ ok: true, stdout: 'v7\ngot user\n' });
-    await approve(client, 'view');
-    await eventually('the approved run', async () => (await listHandlers(client))[2]?.last?.state === 'ok');
+    await client.call('approve', { name: 'view' });
+    await eventually(
+      'the approved run',
+      async () => (await client.call('handlers'))[2]?.last?.state === 'ok',
+    );
     expect(JSON.parse(readFileSync(join(directory, 'view'), 'utf8'))).toMatchObject({ reason: 'approve' });
-    await expect(approve(client, 'echo')).rejects.toThrow("Nothing holds 'echo' back");
-    await expect(handlerLog(client, 'nobody', 0)).rejects.toThrow("No handler 'nobody'");
-    await expect(approve(client, 'nobody')).rejects.toThrow("No handler 'nobody'; this agent has");
+    await expect(client.call('approve', { name: 'echo' })).rejects.toThrow("Nothing holds 'echo' back");
+    await expect(client.call('handler-log', { name: 'nobody', limit: 0 })).rejects.toThrow(
+      "No handler 'nobody'",
+    );
+    await expect(client.call('approve', { name: 'nobody' })).rejects.toThrow(
+      "No handler 'nobody'; this agent has",
+    );
   });
 
   it('can be read and run over TCP by the user of the agent', async () => {
     await start({ handlers: handlersIn(directory) });
     const client = await connect(TCP);
-    expect(await listHandlers(client)).toHaveLength(2);
+    expect(await client.call('handlers')).toHaveLength(2);
     const event = JSON.stringify({ event: 'user', name: 'u', payload: 'p' });
-    expect((await testHandler(client, { name: 'echo', event, execute: true })).executed?.ok).toBe(true);
+    expect((await client.call('handler-test', { name: 'echo', event, execute: true })).executed?.ok).toBe(
+      true,
+    );
   });
 
   it('can be run over TCP with the RPC key', async () => {
     await start({ handlers: handlersIn(directory), rpc_auth: 'k' });
     const client = await connect(TCP, 'k');
     const event = JSON.stringify({ event: 'user', name: 'u', payload: 'p' });
-    const result = await testHandler(client, { name: 'echo', event, execute: true });
+    const result = await client.call('handler-test', { name: 'echo', event, execute: true });
     expect(result.executed).toMatchObject({ ok: true, stdout: 'p\ngot user\n' });
   });
 
@@ -151,10 +159,10 @@ describe('handlers of a running agent', () => {
       Promise.resolve(lines.some((line) => line.includes('Failed to reload'))),
     );
     expect(lines.join('\n')).toContain("unknown key 'tiemout'");
-    expect(await listHandlers(client)).toHaveLength(2);
+    expect(await client.call('handlers')).toHaveLength(2);
     configure({ handlers: { fresh: { run: 'true' } } });
     signals.push('SIGHUP');
-    await eventually('the change', async () => (await listHandlers(client))[0]?.name === 'fresh');
+    await eventually('the change', async () => (await client.call('handlers'))[0]?.name === 'fresh');
   });
 
   it('keep their record over a restart', async () => {
@@ -163,16 +171,27 @@ describe('handlers of a running agent', () => {
     const config = { handlers: handlersIn(directory), renderers };
     const client = await start(config);
     await client.event('deploy', Buffer.from('v7'), false);
-    await eventually('the run', async () => (await handlerLog(client, 'echo', 0))[0]?.state === 'ok');
-    await eventually('the file', async () => (await handlerLog(client, 'file', 0))[0]?.state === 'ok');
+    await eventually(
+      'the run',
+      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+    );
+    await eventually(
+      'the file',
+      async () => (await client.call('handler-log', { name: 'file', limit: 0 }))[0]?.state === 'ok',
+    );
     signals.push('SIGTERM');
     await ended;
     const again = await start(config);
-    expect((await handlerLog(again, 'file', 0)).at(-1)).toMatchObject({ cause: 'start', exit: 'created' });
-    await expect(rerunHandler(again, 'file', 0)).rejects.toThrow("'file' is a renderer: 'reeve render file'");
-    const [run] = await handlerLog(again, 'echo', 0);
+    expect((await again.call('handler-log', { name: 'file', limit: 0 })).at(-1)).toMatchObject({
+      cause: 'start',
+      exit: 'created',
+    });
+    await expect(again.call('handler-rerun', { name: 'file', run: 0 })).rejects.toThrow(
+      "'file' is a renderer: 'reeve render file'",
+    );
+    const [run] = await again.call('handler-log', { name: 'echo', limit: 0 });
     expect(run).toMatchObject({ state: 'ok', event: 'user-event: deploy', stdout: 'v7\ngot user\n' });
-    expect(await rerunHandler(again, 'echo', run?.id ?? 0)).toMatchObject({
+    expect(await again.call('handler-rerun', { name: 'echo', run: run?.id ?? 0 })).toMatchObject({
       ok: true,
       stdout: 'v7\ngot user\n',
     });

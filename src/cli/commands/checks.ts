@@ -25,7 +25,7 @@ export const command = defineCommand({
     if (more.length > 0) throw usageError('Give the name of one check, or none');
     const format = outputFormat(flags);
     return withAgent(context, flags, async (client) => {
-      const all = await explained('Error asking for checks', client.ask<readonly CheckRecord[]>('checks'));
+      const all = await explained('Error asking for checks', client.call('checks'));
       const checks = name === undefined ? all : all.filter((check) => check.name === name);
       if (name !== undefined && checks.length === 0) {
         const known = all.map((check) => `'${check.name}'`).join(', ');

@@ -1,6 +1,5 @@
 import { DUTY_QUERY, type DutyList, type DutyRecord } from '../../api/duties.ts';
 import { jsonIn } from '../../base/text.ts';
-import { wireText } from '../../rpc/wire/codec.ts';
 import { sleep } from '../../system/timers.ts';
 import {
   type AgentClient,
@@ -54,8 +53,8 @@ export const command = defineCommand({
 });
 
 /** The duties as the agent sees them now. */
-export function askDuties(client: Pick<AgentClient, 'ask'>): Promise<DutyList> {
-  return explained('Error asking the agent', client.ask<DutyList>('duties'));
+export function askDuties(client: Pick<AgentClient, 'call'>): Promise<DutyList> {
+  return explained('Error asking the agent', client.call('duties'));
 }
 
 interface Move {
@@ -78,7 +77,7 @@ async function move(
     const able = duty.offered.map((one) => one.node).join(', ');
     throw failure(`${prefix}: that member does not offer it; ${able} could take it`);
   }
-  if (member === node) await explained(prefix, client.ask('duty-take', { Name: wireText(name) }));
+  if (member === node) await explained(prefix, client.call('duty-take', { name }));
   else {
     const answer = await askMember(client, member, { name: DUTY_QUERY, text: name }, context.interrupted());
     if (answer === undefined) throw failure(`${prefix}: no answer; see 'reeve why ${member}'`);

@@ -39,7 +39,7 @@ export const command = defineCommand({
     const { out, screen } = context;
     try {
       return await withAgent(context, flags, async (client) => {
-        const health = await explained('Error asking the agent', client.ask<HealthRecord>('health'));
+        const health = await explained('Error asking the agent', client.call('health'));
         const status = statusAsked(health, flags);
         if (format === 'json') out.line(goJson(health as unknown as Json));
         else out.line(healthText({ ...health, status }, palette(screen.colours)));

@@ -13,7 +13,6 @@ import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { clock } from '../../history/format.ts';
-import { wireInteger, wireText } from '../../rpc/wire/codec.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -62,7 +61,7 @@ export const command = defineCommand({
         const members = all.filter(
           (member) => outOfService(member) === 'maintenance' && (flags.node || member.name) === member.name,
         );
-        const own = await explained('Error asking the agent', client.ask<MaintRecord>('maint'));
+        const own = await explained('Error asking the agent', client.call('maint'));
         const isOwn = flags.node === '' || flags.node === own.node;
         const records = [...(isOwn ? [own] : []), ...others(members, own.node)];
         if (format === 'json') context.out.line(goJson({ maintenance: records } as unknown as Json));
@@ -130,11 +129,7 @@ async function execute(
 ): Promise<MaintRecord> {
   const prefix = request.on ? 'Error beginning the maintenance' : 'Error ending the maintenance';
   const own = node === '' ? '' : await ownName(client, node, prefix);
-  if (node === own) {
-    const { on, reason, by, forMs } = request;
-    const body = { By: wireText(by), ForMs: wireInteger(Math.ceil(forMs)), On: on, Reason: wireText(reason) };
-    return explained(prefix, client.ask<MaintRecord>('maint-set', body));
-  }
+  if (node === own) return explained(prefix, client.call('maint-set', request));
   const query = { name: MAINT_QUERY, text: JSON.stringify(request) };
   const answer = await askMember(client, node, query, context.interrupted());
   if (answer !== undefined) {
@@ -149,7 +144,7 @@ async function execute(
 /** The name of the agent's own node; fails where no member has the one that is asked for. */
 async function ownName(client: AgentClient, wanted: string, prefix: string): Promise<string> {
   refuseUnknown(wanted, await explained(prefix, client.members()));
-  return (await explained(prefix, client.ask<MaintRecord>('maint'))).node;
+  return (await explained(prefix, client.call('maint'))).node;
 }
 
 function refuseUnknown(node: string, members: readonly MemberInfo[]): void {

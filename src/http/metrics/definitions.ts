@@ -1,12 +1,16 @@
 import { readdirSync } from 'node:fs';
 import type { CheckRecord } from '../../api/checks.ts';
 import type { HealthRecord } from '../../api/health.ts';
-import type { PublicHandlerStatus, PublicRendererStatus } from '../../api/public-status.ts';
+import {
+  type PublicHandlerStatus,
+  type PublicRendererStatus,
+  redactHandlers,
+  redactRenderers,
+} from '../../api/public-status.ts';
 import { outOfService, VERDICTS } from '../../api/service.ts';
 import { VERSION } from '../../base/release.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
 import type { HttpBackend, NodeMetrics } from '../backend.ts';
-import { redactHandlers, redactRenderers } from '../redact.ts';
 
 /** What `/metrics` tells of the moment of a scrape, by Prometheus' conventions. */
 

@@ -1,6 +1,6 @@
 import type { KeyRequest, QueryParams } from '../../base/requests.ts';
-import type { WireStruct, WireValue } from '../protocol.ts';
-import { wireInteger, wireText, wireTextMap } from '../wire/codec.ts';
+import type { WireStruct } from '../protocol.ts';
+import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
 
 /** The bodies of a client's larger requests. */
 
@@ -11,7 +11,7 @@ export type ClientQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
 
 export function queryBody(query: ClientQuery): WireStruct {
   return {
-    FilterNodes: texts(query.filterNodes ?? []),
+    FilterNodes: wireTexts(query.filterNodes ?? []),
     FilterTags: wireTextMap(query.filterTags ?? new Map()),
     Name: wireText(query.name),
     // An empty payload is not nil to newer agents, which then refuse a ping.
@@ -27,9 +27,4 @@ export function queryBody(query: ClientQuery): WireStruct {
 /** `Force` travels only when it is wanted: real Serf has no such field. */
 export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
   return force ? { Force: true, Key: wireText(key) } : { Key: wireText(key) };
-}
-
-/** A list of texts; an empty one is nil, as Go's clients send it. */
-export function texts(items: readonly string[]): WireValue {
-  return items.length === 0 ? null : items.map(wireText);
 }

@@ -1,4 +1,11 @@
 import type { Socket } from 'node:net';
+import {
+  OPERATION_LIST,
+  OPERATIONS,
+  type ReplyOf,
+  type RequestOf,
+  type RpcOperationName,
+} from '../../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../api/renderers.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { KeyReport, KeyRequest } from '../../base/requests.ts';
@@ -6,6 +13,7 @@ import type { Coordinate } from '../../coordinates/coordinate.ts';
 import type { MemberInfo, WithAnyTime } from '../../events/event.ts';
 import { Subscription } from '../../events/subscription.ts';
 import {
+  COMMANDS,
   type CommandName,
   type MemberFilter,
   RPC_VERSION,
@@ -14,7 +22,7 @@ import {
   type StreamedEvent,
   type WireStruct,
 } from '../protocol.ts';
-import { wireInteger, wireText, wireTextMap } from '../wire/codec.ts';
+import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
 import { type Fields, textField } from '../wire/fields.ts';
 import {
   type ClientQueryRecord,
@@ -28,7 +36,8 @@ import {
   statGroups,
   streamedEvent,
 } from '../wire/records.ts';
-import { type ClientQuery, keyBody, queryBody, texts } from './bodies.ts';
+import { requestBody } from '../wire/requests.ts';
+import { type ClientQuery, keyBody, queryBody } from './bodies.ts';
 import { type Answer, Connection, protocolError } from './connection.ts';
 import { dial } from './dial.ts';
 
@@ -59,19 +68,16 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal;
 }
 
-const LONG_COMMANDS: ReadonlySet<CommandName> = new Set([
+const LONG_COMMANDS: ReadonlySet<string> = new Set([
   'join',
   'leave',
   'force-leave',
   'tags',
-  'maint-set',
   'install-key',
   'use-key',
   'remove-key',
   'list-keys',
-  'render',
-  'handler-rerun',
-  'handler-test',
+  ...OPERATION_LIST.flatMap(([name, { isSlow }]) => (isSlow ? [name] : [])),
 ]);
 
 /**
@@ -155,7 +161,7 @@ export class RpcClient {
     replay = false,
     onWarning?: (text: string) => void,
   ): Promise<number> {
-    const body = { Existing: texts(addresses), Replay: replay };
+    const body = { Existing: wireTexts(addresses), Replay: replay };
     const asked = onWarning === undefined ? body : { ...body, Warn: true };
     const { count, warnings } = await this.#ask('join', asked, joinReport);
     for (const text of warnings) onWarning?.(text);
@@ -191,7 +197,7 @@ export class RpcClient {
 
   /** Changes the agent's tags: minus `remove`, plus `set`. */
   async updateTags(set: ReadonlyMap<string, string>, remove: readonly string[] = []): Promise<void> {
-    await this.#call('tags', { DeleteTags: texts(remove), Tags: wireTextMap(set) });
+    await this.#call('tags', { DeleteTags: wireTexts(remove), Tags: wireTextMap(set) });
   }
 
   async stats(): Promise<StatGroups> {
@@ -200,20 +206,31 @@ export class RpcClient {
 
   /** The state of every renderer of the agent. Real Serf answers `Unsupported command`. */
   async renderers(): Promise<readonly RendererRecord[]> {
-    return this.#ask('renderers', undefined, jsonField<readonly RendererRecord[]>);
+    return this.call('renderers');
   }
 
   /** What a render would do. */
   async previewRenderer(name: string): Promise<PreviewRecord> {
-    return this.#ask('render-preview', { Name: wireText(name) }, jsonField<PreviewRecord>);
+    return this.call('render-preview', { name });
   }
 
   /** Renders now; needs the unix socket or an RPC key. */
   async runRenderer(name: string): Promise<RenderRunRecord> {
-    return this.#ask('render', { Name: wireText(name) }, jsonField<RenderRunRecord>);
+    return this.call('render', { name });
   }
 
-  /** Runs one of our own commands, which answer with JSON. Serf's agents answer `Unsupported command`. */
+  /** Calls one of reeve's own operations. Serf agents answer `Unsupported command`. */
+  async call<N extends RpcOperationName>(
+    name: N,
+    ...[request]: object extends RequestOf<N> ? [request?: RequestOf<N>] : [request: RequestOf<N>]
+  ): Promise<ReplyOf<N>> {
+    if (!Object.hasOwn(COMMANDS, name) || !Object.hasOwn(OPERATIONS, name)) {
+      throw new CodedError('ERR_ARGUMENT', `'${name}' is not one of reeve's own RPC commands`);
+    }
+    return this.ask(name, requestBody(OPERATIONS[name].request, request ?? {}));
+  }
+
+  /** Like `call`, but takes the body with its wire names, and the compiler checks neither request nor reply. */
   async ask<T>(command: CommandName, body?: WireStruct): Promise<T> {
     return this.#ask(command, body, jsonField<T>);
   }

@@ -189,6 +189,11 @@ export function wireText(text: string): WireValue {
   return new Encoded(Buffer.concat([lengthHeader(0xd9, content.length), content]));
 }
 
+/** A list of texts; an empty one is nil, as Go's clients send it. */
+export function wireTexts(items: readonly string[]): WireValue {
+  return items.length === 0 ? null : items.map(wireText);
+}
+
 /** A payload in a record: empty is nil, as agents that cannot tell them apart send it. */
 export function wirePayload(payload: Uint8Array | null): WireValue {
   return payload === null || payload.length === 0 ? null : payload;

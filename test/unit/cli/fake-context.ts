@@ -48,6 +48,7 @@ export async function run(words: readonly string[], world: FakeWorld = {}): Prom
   };
   const client: AgentClient = {
     ask: unexpected,
+    call: unexpected,
     close: async () => {
       closed += 1;
     },

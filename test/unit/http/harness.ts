@@ -3,14 +3,16 @@ import { connect, type Socket } from 'node:net';
 import type { CheckRecord } from '../../../src/api/checks.ts';
 import type { DutyList } from '../../../src/api/duties.ts';
 import type { HandlerRecord } from '../../../src/api/handlers.ts';
-import type { HealthRecord, MemberRecord, NodeMetrics } from '../../../src/api/health.ts';
+import type { HealthRecord, MemberRecord } from '../../../src/api/health.ts';
 import type { MemberDetail } from '../../../src/api/history.ts';
+import type { OperationHandlers } from '../../../src/api/operations.ts';
 import type { RendererRecord } from '../../../src/api/renderers.ts';
 import { CodedError } from '../../../src/base/errors.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
-import type { HttpBackend } from '../../../src/http/backend.ts';
+import type { HttpBackend, NodeMetrics } from '../../../src/http/backend.ts';
 import { Histograms, HttpServer, type HttpServerOptions } from '../../../src/http/server.ts';
+import { stubOperations } from '../api/stub-operations.ts';
 
 export const MEMBER: MemberRecord = {
   name: 'db1',
@@ -32,12 +34,19 @@ export class FakeBackend implements HttpBackend {
   readonly history = new Journal({ entries: 1_000, ageMs: Number.POSITIVE_INFINITY });
   record: HealthRecord = { node: 'db1', status: 'ok', live: true, ready: true, score: 0, problems: [] };
 
+  readonly operations: OperationHandlers = {
+    ...stubOperations(),
+    'member-list': () => this.members(),
+    member: ({ name }) => this.member(name),
+    health: () => this.record,
+    duties: () => this.duties(),
+    checks: () => this.checkList,
+    handlers: () => this.handlerList,
+    renderers: () => this.rendererList,
+  };
+
   members() {
     return { node: 'db1', now: '2026-12-22T20:00:00.000Z', warnings: [], members: this.memberList };
-  }
-
-  health(): HealthRecord {
-    return this.record;
   }
 
   member(name: string): MemberDetail {
@@ -51,18 +60,6 @@ export class FakeBackend implements HttpBackend {
     const here = { phase: 'owning', epoch: 7, why: 'it had no owner' } as const;
     const one = { owners: [{ node: 'db1', epoch: 7 }], offered: [{ node: 'db1', weight: 1 }] };
     return { node: 'db1', duties: [{ name: 'vip', ...one, here }] };
-  }
-
-  checks(): readonly CheckRecord[] {
-    return this.checkList;
-  }
-
-  handlers(): readonly HandlerRecord[] {
-    return this.handlerList;
-  }
-
-  renderers(): readonly RendererRecord[] {
-    return this.rendererList;
   }
 
   nodeMetrics(): NodeMetrics {

@@ -1,9 +1,10 @@
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import { describe, expect, it } from 'vitest';
-import { OPENAPI } from '../../../src/http/openapi.ts';
+import { openApiDocument } from '../../../src/http/openapi.ts';
 import { rig } from './harness.ts';
 import { CHECKS, HANDLERS, RENDERERS } from './runs.ts';
 
+const OPENAPI = openApiDocument();
 const ajv = new Ajv2020({
   strict: true,
   allowUnionTypes: true,

@@ -1,13 +1,13 @@
-import type { CheckRecord } from '../../../src/api/checks.ts';
-import type { HealthRecord } from '../../../src/api/health.ts';
 import type { Explanation } from '../../../src/api/history.ts';
-import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../src/api/renderers.ts';
+import type { OperationHandlers } from '../../../src/api/operations.ts';
 import type { KeyReport, KeyRequest, QueryParams } from '../../../src/base/requests.ts';
 import type { Coordinate } from '../../../src/coordinates/coordinate.ts';
 import type { ClusterEvent, MemberInfo } from '../../../src/events/event.ts';
 import { type BufferOptions, Subscription } from '../../../src/events/subscription.ts';
 import { Journal } from '../../../src/history/journal.ts';
-import type { HandlerOperations, QueryRun, RpcBackend } from '../../../src/rpc/backend.ts';
+import type { QueryRun, RpcBackend } from '../../../src/rpc/backend.ts';
+import { Expressions } from '../../../src/system/expressions.ts';
+import { stubOperations } from '../api/stub-operations.ts';
 
 /** A bounded feed like the agent's own: drops the newest when its reader is slow, ends with the signal. */
 class Feed<T> {
@@ -65,26 +65,22 @@ export class FakeBackend implements RpcBackend {
   problems: string[] = [];
   readonly history = new Journal({ entries: 1_000, ageMs: 1e9 });
   explanation: Explanation = { verdict: 'Nobody knows.', sentences: [], next: [] };
-  rendererList: RendererRecord[] = [];
-  onPreview: () => Promise<PreviewRecord> = () => Promise.reject(new Error('no such renderer'));
-  supervision: HandlerOperations = {
-    list: () => [],
-    runs: () => [],
-    rerun: () => Promise.reject(new Error('no such handler')),
-    test: () => Promise.reject(new Error('no such handler')),
-    approve: (name) => this.#note('approve', name),
-  };
-  checks = (): readonly CheckRecord[] => [];
-  readonly maintenance: RpcBackend['maintenance'] = {
-    record: { node: 'web1', on: false, notes: [] },
-    set: async (request) => {
-      this.#note('maintain', request);
-      return { node: 'web1', on: request.on, reason: request.reason, notes: [] };
+  readonly operations: OperationHandlers = {
+    ...stubOperations((name, request) => this.#note(name, request)),
+    history: ({ node = '', ...filter }) => {
+      const { first, last } = this.history;
+      const entries = this.history.entries({ ...filter, node: new Expressions().optional(node) });
+      return { warnings: this.problems, first, last, entries };
     },
-  };
-  readonly duties: RpcBackend['duties'] = {
-    list: () => ({ node: 'web1', duties: [] }),
-    take: (name) => this.#note('take', name),
+    why: ({ name }) => {
+      const status = this.memberList.find((one) => one.name === name)?.status ?? null;
+      return { node: name, status, ...this.explanation };
+    },
+    'render-preview': () => Promise.reject(new Error('no such renderer')),
+    render: ({ name }) => {
+      this.#note('runRenderer', name);
+      return { holds: [] };
+    },
   };
   onJoin: () => Promise<number> = () => Promise.resolve(1);
   onLeave: () => Promise<void> = () => Promise.resolve();
@@ -96,19 +92,6 @@ export class FakeBackend implements RpcBackend {
   members(): readonly MemberInfo[] {
     this.#note('members');
     return this.memberList;
-  }
-
-  explain(node: string): Explanation {
-    this.#note('explain', node);
-    return this.explanation;
-  }
-
-  async examine(node: string): Promise<Explanation> {
-    return this.explain(node);
-  }
-
-  health(): HealthRecord {
-    return { node: 'a', status: 'ok', live: true, ready: true, score: 0, problems: [] };
   }
 
   networkProblems(): readonly string[] {
@@ -154,21 +137,6 @@ export class FakeBackend implements RpcBackend {
 
   async updateTags(set: ReadonlyMap<string, string>, remove: readonly string[]): Promise<void> {
     this.#note('updateTags', Object.fromEntries(set), remove);
-  }
-
-  renderers(): readonly RendererRecord[] {
-    this.#note('renderers');
-    return this.rendererList;
-  }
-
-  async previewRenderer(name: string): Promise<PreviewRecord> {
-    this.#note('previewRenderer', name);
-    return this.onPreview();
-  }
-
-  async runRenderer(name: string): Promise<RenderRunRecord> {
-    this.#note('runRenderer', name);
-    return { holds: [] };
   }
 
   stats(): ReadonlyMap<string, ReadonlyMap<string, string>> {

@@ -1,12 +1,5 @@
 import { MEMBER_EVENT_TYPES } from '../../../events/event.ts';
 import { listed } from '../../../history/format.ts';
-import {
-  approve,
-  handlerLog,
-  listHandlers,
-  rerunHandler,
-  testHandler,
-} from '../../../rpc/client/handler-client.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
@@ -74,7 +67,7 @@ interface Work {
 
 const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
   list: async ({ client, context, format }) => {
-    const handlers = await explained('Error listing handlers', listHandlers(client));
+    const handlers = await explained('Error listing handlers', client.call('handlers'));
     const files = format === 'json' ? [] : (await knownRenderers(client)).map(({ name: file }) => file);
     const beside =
       files.length === 0 ? '' : `\n\nFiles are kept by ${listed(files)}: ${context.program} render`;
@@ -82,12 +75,18 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     return EXIT.ok;
   },
   log: async ({ client, context, format, name, flags }) => {
-    const runs = await explained('Error reading the record', handlerLog(client, name, flags.limit));
+    const runs = await explained(
+      'Error reading the record',
+      client.call('handler-log', { name, limit: flags.limit }),
+    );
     show(context, format, { runs }, (options) => runsText(runs, options));
     return EXIT.ok;
   },
   rerun: async ({ client, context, format, name, flags }) => {
-    const outcome = await explained('Error running the handler again', rerunHandler(client, name, flags.id));
+    const outcome = await explained(
+      'Error running the handler again',
+      client.call('handler-rerun', { name, run: flags.id }),
+    );
     show(context, format, outcome, ({ paint }) => {
       const head = outcome.ok ? paint.green('ok') : paint.red('failed');
       const lines = [
@@ -101,7 +100,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
   test: async ({ client, context, format, name, flags }) => {
     const written = flags.event === '' ? {} : writtenEvent(flags.event);
     const request = { name, execute: flags.run, ...written };
-    const result = await explained('Error testing the handler', testHandler(client, request));
+    const result = await explained('Error testing the handler', client.call('handler-test', request));
     show(context, format, result, ({ paint }) => testText(result, paint));
     return result.executed?.ok === false ? EXIT.error : EXIT.ok;
   },
@@ -112,7 +111,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     let settlePolls = 0;
     for (;;) {
       const stats = await explained('Error querying agent', client.stats());
-      const handlers = await explained('Error listing handlers', listHandlers(client));
+      const handlers = await explained('Error listing handlers', client.call('handlers'));
       const counts = handlers.map(({ runs, running, queued }) => [runs, running, queued]);
       const activity = JSON.stringify([stats.get('serf')?.get('event_time'), counts]);
       quietPolls = activity === lastActivity ? quietPolls + 1 : 0;
@@ -128,7 +127,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     }
   },
   approve: async ({ client, context, name }) => {
-    await explained('Error approving', approve(client, name));
+    await explained('Error approving', client.call('approve', { name }));
     context.out.line(`Approved: '${name}' goes ahead once with what was held back`);
     return EXIT.ok;
   },

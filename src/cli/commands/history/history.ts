@@ -1,6 +1,5 @@
-import { HISTORY_TYPES, type HistoryPage } from '../../../api/history.ts';
+import { HISTORY_TYPES, type HistoryPage, type HistoryRequest } from '../../../api/history.ts';
 import { nearest } from '../../../base/suggest.ts';
-import { type HistoryRequest, readHistory } from '../../../rpc/client/history-client.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
@@ -77,7 +76,7 @@ export const command = defineCommand({
     };
     if (flags.follow && flags.until !== '') throw usageError('-until does not go with -follow');
     return withAgent(context, flags, async (client) => {
-      const page = await explained('Error reading the history', readHistory(client, request));
+      const page = await explained('Error reading the history', client.call('history', request));
       const show = printer(context, format, flags.follow);
       show(page);
       if (flags.follow) await follow({ client, request, last: page.last, show }, context);
@@ -151,7 +150,7 @@ async function follow({ client, request, last, show }: Following, context: Comma
     if (over.aborted) return;
     const page = await explained(
       'Error reading the history',
-      readHistory(client, { ...request, limit: 0, after }),
+      client.call('history', { ...request, limit: 0, after }),
     );
     after = page.last;
     show(page);

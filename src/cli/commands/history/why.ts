@@ -1,5 +1,4 @@
 import type { WhyAnswer } from '../../../api/history.ts';
-import { explainMember } from '../../../rpc/client/history-client.ts';
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
@@ -32,7 +31,7 @@ export const command = defineCommand({
         const failed = members.filter(({ status }) => status === 'failed').slice(0, MAX_ANSWERS);
         const answers: WhyAnswer[] = [];
         for (const one of failed) {
-          answers.push(await explained('Error asking why', explainMember(client, one.name)));
+          answers.push(await explained('Error asking why', client.call('why', { name: one.name })));
         }
         const paint = palette(context.screen.colours);
         if (format === 'json') context.out.line(goJson(answers as unknown as Json));
@@ -40,7 +39,7 @@ export const command = defineCommand({
         else context.out.line(`No member is failed. For another one: ${context.program} why NAME`);
         return EXIT.ok;
       }
-      const answer = await explained('Error asking why', explainMember(client, name));
+      const answer = await explained('Error asking why', client.call('why', { name }));
       if (format === 'json') context.out.line(goJson(answer as unknown as Json));
       else context.out.line(whyText(answer, palette(context.screen.colours)));
       return answer.status === null ? EXIT.error : EXIT.ok;

@@ -1,3 +1,4 @@
+import { mapRpcOperations } from '../../../api/operations.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { Coordinate } from '../../../coordinates/coordinate.ts';
@@ -12,8 +13,8 @@ import {
   textsField,
   uint64Field,
 } from '../../wire/fields.ts';
+import { readRequest } from '../../wire/requests.ts';
 import { type Command, plain, refusal } from './command.ts';
-import { JSON_COMMANDS } from './json.ts';
 import { keyCommand } from './keys.ts';
 import { members, membersFiltered } from './members.ts';
 import { monitor, query, stream } from './streams.ts';
@@ -94,7 +95,7 @@ function coordinateBody(coordinate: Coordinate | undefined): WireStruct {
   };
 }
 
-/** The code of each command. A new one needs a line here and one in protocol.ts. */
+/** The code of each command. A new one of reeve's own belongs in api/operations.ts. */
 export const COMMAND_TABLE = {
   /** Agrees on the version. A bad one leaves the connection open, and is checked before a repetition (agent.md 2). */
   handshake: plain(({ handshake }, body) => {
@@ -143,5 +144,12 @@ export const COMMAND_TABLE = {
     emptyBody: coordinateBody(undefined),
     run: ({ backend }, body) => ({ body: coordinateBody(backend.coordinate(textField(body, 'Node'))) }),
   },
-  ...JSON_COMMANDS,
+  // No client of Serf reads the replies of reeve's own operations, so each is one JSON string.
+  ...mapRpcOperations<Command>(({ request }, name) => ({
+    emptyBody: { Json: '' },
+    async run({ backend }, body) {
+      const reply = await backend.operations[name](readRequest(request, body) as never);
+      return { body: { Json: JSON.stringify(reply) } };
+    },
+  })),
 } as const satisfies Record<CommandName, Command>;

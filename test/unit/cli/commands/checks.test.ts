@@ -24,7 +24,7 @@ const CHECKS: readonly CheckRecord[] = [
     last: { verdict: 'passing', text: 'exit status 0', output: 'quiet', at: AT, duration_ms: 3 },
   },
 ];
-const client = { ask: (async () => CHECKS) as unknown as AgentClient['ask'] };
+const client = { call: (async () => CHECKS) as unknown as AgentClient['call'] };
 
 describe('checks', () => {
   it('shows each, and the end of what those printed that do not pass', async () => {

@@ -18,12 +18,12 @@ function vip(owner: string | undefined, here: Partial<DutyRecord['here']> = {}):
 /** An agent on web1 that shows one list after another, the last one for ever. */
 function agent(...lists: readonly (readonly DutyRecord[])[]) {
   const asked: string[] = [];
-  const ask = async (command: string): Promise<DutyList> => {
+  const call = async (command: string): Promise<DutyList> => {
     asked.push(command);
     const shown = asked.filter((one) => one === 'duties').length - 1;
     return { node: 'web1', duties: lists[Math.min(shown, lists.length - 1)] ?? [] };
   };
-  return { asked, client: { ask: ask as unknown as AgentClient['ask'] } };
+  return { asked, client: { call: call as unknown as AgentClient['call'] } };
 }
 
 describe('duty', () => {

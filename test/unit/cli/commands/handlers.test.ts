@@ -156,7 +156,7 @@ describe('reeve handlers', () => {
       polls += 1;
       return new Map([['serf', new Map([['event_time', String(agentAt(polls).eventTime ?? 1)]])]]);
     };
-    const ask = async <T>() =>
+    const call = async <T>() =>
       [
         ...['deploy', 'hosts'].map((name) => ({
           ...hosts,
@@ -165,7 +165,7 @@ describe('reeve handlers', () => {
         })),
         { ...hosts, name: 'worker', kind: 'persistent', running: 1 },
       ] as T;
-    const { code, stdout } = await run(['handlers', 'wait'], { client: { ask, stats } });
+    const { code, stdout } = await run(['handlers', 'wait'], { client: { call, stats } });
     return { code, stdout, polls };
   }
 
@@ -189,7 +189,7 @@ describe('reeve handlers', () => {
 
   test('says that it needs one of our agents when Serf answers', async () => {
     const { code, stderr } = await run(['handlers'], {
-      client: { ask: () => Promise.reject(new Error('Unsupported command')) },
+      client: { call: () => Promise.reject(new Error('Unsupported command')) },
     });
     expect(code).toBe(1);
     expect(stderr).toContain('this needs a reeve agent');

@@ -13,8 +13,8 @@ const CUT_OFF = {
 } as const;
 
 function health(record: Partial<HealthRecord>, ...words: string[]) {
-  const ask = async <T>(): Promise<T> => ({ ...WELL, ...record }) as T;
-  return run(['health', ...words], { client: { ask } });
+  const call = async <T>(): Promise<T> => ({ ...WELL, ...record }) as T;
+  return run(['health', ...words], { client: { call } });
 }
 
 describe('reeve health', () => {

@@ -14,11 +14,11 @@ const ON: MaintRecord = {
 
 function clientOf(answer: unknown, more: Partial<AgentClient> = {}) {
   const asked: unknown[] = [];
-  const ask = async (command: string, body?: unknown): Promise<never> => {
+  const call = async (command: string, body?: unknown): Promise<never> => {
     asked.push(body === undefined ? command : [command, body]);
     return answer as never;
   };
-  return { client: { ask: ask as AgentClient['ask'], ...more }, asked };
+  return { client: { call: call as AgentClient['call'], ...more }, asked };
 }
 
 describe('maint', () => {
@@ -44,7 +44,7 @@ describe('maint', () => {
     const { client, asked } = clientOf(ON);
     const { code } = await run(['maint', 'on', 'new', 'disk', '-for=2h'], { client });
     expect(code).toBe(0);
-    expect(JSON.stringify(asked)).toContain('"ForMs":7200000');
+    expect(JSON.stringify(asked)).toContain('"forMs":7200000');
   });
 
   it('needs no permission for the own node by its name', async () => {

@@ -15,7 +15,7 @@ const PAGE: HistoryPage = { warnings: [], first: 1, last: 3, entries: ENTRIES };
 function agent(pages: readonly unknown[]) {
   const asked: unknown[] = [];
   const client = {
-    ask: async <T>(command: string, body?: unknown): Promise<T> => {
+    call: async <T>(command: string, body?: unknown): Promise<T> => {
       asked.push([command, body]);
       return pages[Math.min(asked.length, pages.length) - 1] as T;
     },
@@ -38,16 +38,16 @@ describe('history', () => {
         '',
       ].join('\n'),
     );
-    expect(asked).toMatchObject([['history', { Limit: 100, Since: '' }]]);
+    expect(asked).toMatchObject([['history', { limit: 100 }]]);
   });
 
   it('asks for what is wanted', async () => {
     const { client, asked } = agent([PAGE]);
     const before = Date.now();
     await run(['history', '-since=2h', '-node=db.*', '-type=failed,join'], { client });
-    const [[, body] = []] = asked as [string, { Since: string }][];
-    expect(body).toMatchObject({ Limit: 0, Types: ['failed', 'join'] });
-    expect(Math.abs(Date.parse(body?.Since ?? '') + 7_200_000 - before)).toBeLessThan(60_000);
+    const [[, body] = []] = asked as [string, { since: string }][];
+    expect(body).toMatchObject({ limit: 0, types: ['failed', 'join'] });
+    expect(Math.abs(Date.parse(body?.since ?? '') + 7_200_000 - before)).toBeLessThan(60_000);
   });
 
   it.each([
@@ -65,10 +65,10 @@ describe('history', () => {
     const over = new AbortController();
     const more = { ...PAGE, last: 4, entries: [{ id: 4, at: at(15), type: 'join', node: 'db2' }] };
     const { client, asked } = agent([{ ...PAGE, warnings: ['this node hears nobody'] }, more]);
-    const ask = client.ask;
-    client.ask = async (...words) => {
+    const call = client.call;
+    client.call = async (...words) => {
       if (asked.length === 2) over.abort();
-      return ask(...(words as Parameters<typeof ask>)) as never;
+      return call(...(words as Parameters<typeof call>)) as never;
     };
     const { stdout, stderr } = await run(['history', '-follow', '--json'], {
       client,
@@ -80,7 +80,7 @@ describe('history', () => {
       .split('\n')
       .map((line) => JSON.parse(line).id);
     expect(ids.slice(0, 4)).toEqual([1, 2, 3, 4]);
-    expect(asked[1]).toMatchObject(['history', { After: 3, Limit: 0 }]);
+    expect(asked[1]).toMatchObject(['history', { after: 3, limit: 0 }]);
   });
 });
 

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { MAINT_REQUEST } from '../../../src/api/maintenance.ts';
+import { OPERATION_LIST } from '../../../src/api/operations.ts';
+import { parse } from '../../../src/api/schema.ts';
+
+it('redacts every HTTP reply that RPC does not give to readers', () => {
+  const restricted = OPERATION_LIST.filter(([, { http, access = 'read' }]) => http && access !== 'read');
+  expect(restricted.map(([name, { http }]) => [name, http?.redaction !== undefined])).toEqual([
+    ['checks', true],
+    ['renderers', true],
+    ['handlers', true],
+  ]);
+});
+
+it('takes the whole request of an HTTP endpoint from its path', () => {
+  for (const [, { http, request }] of OPERATION_LIST) {
+    if (http === undefined) continue;
+    expect(http.path.match(/(?<=\{)\w+/g) ?? []).toEqual(Object.keys(request.entries));
+  }
+});
+
+const REQUEST = { on: true, reason: 'disk', by: 'anna', forMs: 1.5 };
+
+it('ignores the fields that a newer member adds to a maintenance query', () => {
+  expect(parse(MAINT_REQUEST, { ...REQUEST, ticket: 7 })).toEqual(REQUEST);
+});
+
+it.each(
+  [undefined, null, 'on', [], {}, { ...REQUEST, on: 1 }, { ...REQUEST, forMs: -1 }].map((value) => [value]),
+)('rejects %j as a maintenance query', (value) => {
+  expect(parse(MAINT_REQUEST, value)).toBeUndefined();
+});
