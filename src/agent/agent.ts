@@ -8,7 +8,7 @@ import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/ou
 import { Syslog } from '../log/syslog.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
 import { startMetrics } from '../statsd/start.ts';
-import { type ProcessHost, processHost } from './process-host.ts';
+import { currentProcess, type ProcessHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
 import { type SignalSource, supervise } from './signals.ts';
@@ -17,7 +17,7 @@ import { type SignalSource, supervise } from './signals.ts';
 interface Run {
   /** As typed, so that a reload can read them again. */
   readonly flags: readonly GivenFlag[];
-  readonly world: ProcessHost;
+  readonly processHost: ProcessHost;
   readonly ui: Announcer;
   readonly log: AgentLog;
   readonly metrics: MetricsHub | undefined;
@@ -32,31 +32,45 @@ interface Run {
  */
 export async function runAgent(
   flags: readonly GivenFlag[],
-  world: ProcessHost = processHost(),
+  processHost: ProcessHost = currentProcess(),
 ): Promise<number> {
-  let ui = announcer(world.out, world.err);
+  let ui = announcer(processHost.out, processHost.err);
   const controller = new AbortController();
   /** What sends its last lines at the end. */
   const closing: (() => Promise<void> | undefined)[] = [];
   try {
-    const checked = await loadConfig(flags, world.env, world.host);
+    const checked = await loadConfig(flags, processHost.env, processHost.host);
     const { logLevel: level, logFormat: format } = checked.settings;
-    const json = format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(world.now) : undefined;
-    if (json !== undefined) ui = jsonAnnouncer(world.out, world.err, json);
+    const json =
+      format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(processHost.now) : undefined;
+    if (json !== undefined) ui = jsonAnnouncer(processHost.out, processHost.err, json);
     for (const note of checked.notes) ui.heading(note);
-    const log = new AgentLog({ level, json, out: world.out, journal: world.journal, now: world.now });
+    const log = new AgentLog({
+      level,
+      json,
+      out: processHost.out,
+      journal: processHost.journal,
+      now: processHost.now,
+    });
     const syslog = startSyslog(checked.settings, log);
     closing.push(() => syslog?.close());
     const warn = (text: string): void => log.write('WARN', 'agent', text);
-    const metrics = startMetrics(checked.settings, world.host, warn, controller.signal);
+    const metrics = startMetrics(checked.settings, processHost.host, warn, controller.signal);
     closing.push(() => metrics?.close());
-    return await runWith(checked.settings, { flags, world, ui, log, metrics, until: controller.signal });
+    return await runWith(checked.settings, {
+      flags,
+      processHost,
+      ui,
+      log,
+      metrics,
+      until: controller.signal,
+    });
   } catch (error) {
-    reportError(error, world, ui);
+    reportError(error, processHost, ui);
     return 1;
   } finally {
     controller.abort();
-    await Promise.all([world.out.flush(), world.err.flush(), ...closing.map((close) => close())]);
+    await Promise.all([processHost.out.flush(), processHost.err.flush(), ...closing.map((close) => close())]);
   }
 }
 
@@ -69,9 +83,9 @@ function startSyslog({ syslogFacility: facility }: AgentSettings, log: AgentLog)
 }
 
 async function runWith(settings: AgentSettings, run: Run): Promise<number> {
-  const { world, log, ui, metrics, until } = run;
-  const signals = world.signals(until);
-  const agent = await RunningAgent.start(settings, { world, log, ui, metrics });
+  const { processHost, log, ui, metrics, until } = run;
+  const signals = processHost.signals(until);
+  const agent = await RunningAgent.start(settings, { processHost, log, ui, metrics });
   const background = new AbortController();
   let code = 1;
   try {
@@ -101,8 +115,8 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
   ui.heading('Log data will now stream in as it occurs:');
   ui.detail('');
   log.open();
-  void run.world.manager?.ready((text) => log.write('WARN', 'agent', text), run.until);
-  run.world.tidy?.(() => agent.cluster.peerHealth().live, run.until);
+  void run.processHost.manager?.ready((text) => log.write('WARN', 'agent', text), run.until);
+  run.processHost.tidy?.(() => agent.cluster.peerHealth().live, run.until);
   startDiscovery(agent, run);
   return await superviseAgent(agent, signals, run);
 }
@@ -124,8 +138,8 @@ async function interrupted(signals: SignalSource): Promise<number> {
 }
 
 function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): Promise<number> {
-  const { world, ui, log, flags, metrics, until } = run;
-  const load = (): Promise<CheckedConfig> => loadConfig(flags, world.env, world.host);
+  const { processHost, ui, log, flags, metrics, until } = run;
+  const load = (): Promise<CheckedConfig> => loadConfig(flags, processHost.env, processHost.host);
   const started = agent.settings;
   return supervise({
     signals,
@@ -136,16 +150,16 @@ function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): P
     leave: () => agent.leave(),
     reload: () => reload({ agent, started, log, ui, load }),
     dumpMetrics: () => {
-      for (const [name, value] of agent.metrics()) world.err.line(`${name}: ${value}`);
-      if (metrics !== undefined) world.err.line(`metrics-dropped: ${metrics.dropped}`);
+      for (const [name, value] of agent.metrics()) processHost.err.line(`${name}: ${value}`);
+      if (metrics !== undefined) processHost.err.line(`metrics-dropped: ${metrics.dropped}`);
     },
-    sleep: (ms) => world.sleep(ms, until),
+    sleep: (ms) => processHost.sleep(ms, until),
   });
 }
 
 /** A bad flag is reported in Go's words, everything else as an announcement. */
-function reportError(error: unknown, world: ProcessHost, ui: Announcer): void {
-  if (error instanceof CodedError && error.code === 'ERR_FLAG') world.err.line(error.message);
+function reportError(error: unknown, processHost: ProcessHost, ui: Announcer): void {
+  if (error instanceof CodedError && error.code === 'ERR_FLAG') processHost.err.line(error.message);
   else if (error instanceof CodedError) ui.error(error.message.replace(/\n+$/, '\n'));
   else ui.error(`internal error: ${error instanceof Error ? error.stack : messageOf(error)}`);
 }

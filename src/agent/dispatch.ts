@@ -1,30 +1,19 @@
-import { DUTY_QUERY } from '../api/duties.ts';
+import { bytesOfText } from '../base/bytes.ts';
+import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import type { DutyManager } from '../duties/feature.ts';
-import { type ClusterEvent, describeEvent } from '../events/event.ts';
-import type { AgentContext } from '../feature/host.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
-import { answerMaint, maintQuery } from '../maintenance/feature.ts';
-import type { Maintenance } from '../maintenance/maintenance.ts';
-import type { Renderers } from '../render/feature.ts';
+import { type ClusterEvent, describeEvent, type QueryEvent } from '../events/event.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost } from '../feature/host.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 
 /** Events between the node and the handlers' own queues; handing over never waits, so few are ever held. */
 const EVENT_CAPACITY = 4_096;
 
-/** Who hears of events, or is woken by them. */
-interface EventConsumers {
-  readonly handlers: HandlerRunner;
-  readonly renderers: Renderers;
-  readonly maintenance: Maintenance;
-  readonly duties: DutyManager;
-}
-
-/** Hands every event of the cluster to the handlers, and wakes the renderers, until the cluster ends. */
-export async function dispatchEvents(
-  context: AgentContext,
-  { handlers, renderers, maintenance, duties }: EventConsumers,
-): Promise<void> {
-  const { cluster, log, history } = context;
+/** Passes every event of the cluster to the features, until the cluster shuts down. */
+export async function dispatchEvents(host: FeatureHost, features: readonly Feature[]): Promise<void> {
+  const { cluster, log, history } = host;
+  const queries = new Map(features.flatMap((feature) => Object.entries(feature.queries ?? {})));
   const logEvent = (level: TraceLevel, what: string, event: ClusterEvent): void =>
     log.note({ level, source: 'agent', message: `${what}: ${describeEvent(event)}` });
   const events = cluster.subscribe({
@@ -35,12 +24,19 @@ export async function dispatchEvents(
   for await (const event of events) {
     logEvent('INFO', 'Received event', event);
     history.event(event);
-    const asked = maintQuery(event);
-    if (asked !== undefined) void answerMaint(context, maintenance, asked);
-    else if (event.type === 'query' && event.name === DUTY_QUERY) duties.answer(event);
-    else handlers.dispatch(event);
+    const answer = event.type === 'query' && queries.get(event.name);
+    if (answer) void respond(host, event, answer(event));
+    else for (const feature of features) feature.onEvent?.(event);
     if (event.type === 'user' || event.type === 'query') continue;
-    renderers.wake();
-    duties.evaluate();
+    for (const feature of features) feature.onMembersChanged?.();
+  }
+}
+
+async function respond({ cluster, log }: FeatureHost, query: QueryEvent, answer: object): Promise<void> {
+  try {
+    cluster.respond(query.id, bytesOfText(JSON.stringify(await answer)));
+  } catch (error) {
+    const reason = messageOf(withoutRefusalPrefix(error));
+    log.write('WARN', 'agent', oneLine(`No answer to ${query.sourceNode}: ${reason}`));
   }
 }

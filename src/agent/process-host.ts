@@ -1,4 +1,5 @@
 import { type ConfigHost, systemHost } from '../config/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { isJournal } from '../log/journal.ts';
 import { type LineWriter, processWriter, writerAfter } from '../log/output.ts';
 import { collectWhenQuiet } from '../system/idle-gc.ts';
@@ -30,8 +31,11 @@ export interface ProcessHost {
   readonly manager?: ServiceManager | undefined;
 }
 
+/** What the agent's servers work with. */
+export type AgentContext = FeatureHost & { readonly processHost: ProcessHost };
+
 /** The process itself. */
-export function processHost(page?: ProcessHost['page']): ProcessHost {
+export function currentProcess(page?: ProcessHost['page']): ProcessHost {
   const out = processWriter(process.stdout);
   const err = writerAfter(out, processWriter(process.stderr));
   // Also the last words of an agent that breaks.

@@ -1,33 +1,23 @@
 import { messageOf } from '../base/errors.ts';
-import { AgentChecks } from '../checks/feature.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import { type Mdns, startMdns } from '../discovery/mdns/mdns.ts';
-import { DutyManager } from '../duties/feature.ts';
 import { AgentTags } from '../feature/agent-tags.ts';
-import type { AgentContext } from '../feature/host.ts';
-import { startHandlers } from '../handlers/feature.ts';
-import { AgentHandlerOperations } from '../handlers/operations.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
-import { NetworkMonitor } from '../health/network-monitor.ts';
+import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import type { Announcer } from '../log/output.ts';
-import { maintenanceOf } from '../maintenance/feature.ts';
-import type { Maintenance } from '../maintenance/maintenance.ts';
 import { ReachabilitySweep } from '../policy/reachability.ts';
-import { Renderers } from '../render/feature.ts';
-import { type PreparedRenderer, prepareRenderer } from '../render/runner.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { Cluster } from '../runtime/cluster.ts';
-import { dispatchEvents } from './dispatch.ts';
-import { agentBackend } from './parts/backend.ts';
-import { agentOperations } from './parts/operations.ts';
+import { type Features, startFeatures } from './features.ts';
+import type { AgentContext } from './process-host.ts';
+import { agentBackend } from './rpc-backend.ts';
 import { startHttp } from './start-http.ts';
 import { readStartState, refuseConflicts, startCluster } from './start-node.ts';
 import { startRpc } from './start-rpc.ts';
 import { lockStateDirectory } from './state-dir.ts';
 
 /** What there is before the node starts. */
-type StartContext = Pick<AgentContext, 'world' | 'log' | 'metrics'> & { readonly ui: Announcer };
+type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & { readonly ui: Announcer };
 
 /** What an agent has from the beginning of its start to its end. */
 interface Lifecycle {
@@ -42,17 +32,7 @@ interface Lifecycle {
   readonly cleanups: (() => Promise<void> | void)[];
 }
 
-interface Served {
-  readonly duties: DutyManager;
-  readonly maintenance: Maintenance;
-}
-
-interface Parts extends Pick<Served, 'duties'> {
-  readonly checks: AgentChecks;
-  readonly context: AgentContext;
-  readonly tags: AgentTags;
-  readonly handlers: HandlerRunner;
-  readonly renderers: Renderers;
+interface Parts extends Features {
   readonly backend: RpcBackend;
   readonly mdns: Mdns | undefined;
 }
@@ -61,8 +41,6 @@ interface Parts extends Pick<Served, 'duties'> {
 export class RunningAgent {
   readonly #lifecycle: Lifecycle;
   readonly #parts: Parts;
-  /** Templates read by the last `check`, for the `apply` that follows it. */
-  #prepared: readonly PreparedRenderer[] = [];
 
   /**
    * Starts node, handlers and RPC, in Serf's order and with its announcements (agent.md 10.1).
@@ -98,7 +76,7 @@ export class RunningAgent {
   }
 
   get cluster(): Cluster {
-    return this.#parts.context.cluster;
+    return this.#parts.host.cluster;
   }
 
   /** Joins with Serf's log lines; rejects when no member answered. */
@@ -126,15 +104,15 @@ export class RunningAgent {
     return new Map<string, string | number>([
       ...this.cluster.stats(),
       ...this.cluster.counters(),
-      ...this.#parts.renderers.counters(),
+      ...this.#parts.all.flatMap((feature) => [...(feature.counters?.() ?? [])]),
     ]);
   }
 
   /** Rejects with a CodedError when `apply` would be refused, before anything has been changed. */
   async check(settings: AgentSettings): Promise<void> {
     refuseConflicts(settings);
-    this.#parts.tags.reconfigured(this.settings.tags, settings.tags);
-    this.#prepared = await Promise.all(settings.renderers.map(prepareRenderer));
+    this.#parts.host.tags.reconfigured(this.settings.tags, settings.tags);
+    for (const feature of this.#parts.all) await feature.prepareReload?.(settings);
   }
 
   /**
@@ -142,73 +120,70 @@ export class RunningAgent {
    * tags could not be gossiped; everything else has been applied then.
    */
   async apply(settings: AgentSettings, needsRestart: readonly string[]): Promise<void> {
-    const { context, tags, duties, checks, handlers, renderers } = this.#parts;
+    const { log, tags } = this.#parts.host;
     const changed = tags.reconfigured(this.settings.tags, settings.tags);
     this.#lifecycle.settings = settings;
     this.#lifecycle.needsRestart = needsRestart;
-    context.log.setLevel(settings.logLevel);
-    handlers.replace(settings.handlers, settings.supervised);
-    duties.configure(settings);
-    checks.replace(settings);
-    await renderers.replace(this.#prepared);
+    log.setLevel(settings.logLevel);
+    // All begin in the same tick, so that no event meets a mix of old and new settings.
+    await Promise.all(this.#parts.all.map((feature) => feature.reload?.(settings)));
     if (changed !== undefined) await tags.replace(changed);
   }
 
   /** Stops everything. Gracefully, handlers may finish first; otherwise they are ended at once. */
   async stop(graceful: boolean): Promise<void> {
-    const { context, duties, checks, handlers, renderers, mdns } = this.#parts;
+    const { host, all, checks, runner, renderers, mdns } = this.#parts;
     // While the others can still hear who owns what.
-    await duties.release();
+    for (const feature of all) await feature.release?.();
     const ended = graceful ? undefined : this.stopHandlers();
-    context.log.write('INFO', 'agent', 'requesting serf shutdown');
+    host.log.write('INFO', 'agent', 'requesting serf shutdown');
     await mdns?.close();
     await checks.stop();
     // First, so that a cluster that goes away is not mistaken for one that shrinks.
     await renderers.stop(graceful);
-    await context.cluster.shutdown();
-    context.log.write('INFO', 'agent', 'shutdown complete');
-    await (ended ?? handlers.stop());
+    await host.cluster.shutdown();
+    host.log.write('INFO', 'agent', 'shutdown complete');
+    await (ended ?? runner.stop());
     await cleanUp(this.#lifecycle);
   }
 
   /** Ends the handlers that run, also while a graceful stop waits for them. */
   async stopHandlers(): Promise<void> {
-    this.#parts.duties.abandon();
-    await this.#parts.handlers.abort();
+    this.#parts.duties.stop();
+    await this.#parts.runner.abort();
   }
 }
 
-/** The node, and what it says of itself. */
-async function startNode(
-  lifecycle: Lifecycle,
-  { world, log, metrics, ui }: StartContext,
-): Promise<Pick<Parts, 'context' | 'tags' | 'checks'> & Served> {
-  const { settings, end, cleanups } = lifecycle;
+/** Locks the state directory, and prepares what features need before the node starts. */
+async function prepareHost(lifecycle: Lifecycle, { processHost: { env, now }, log, metrics }: StartContext) {
+  const { settings, cleanups } = lifecycle;
   const { values } = settings.config;
-  ui.heading('Starting Serf agent...');
+  const warn = (text: string): void => log.write('WARN', 'agent', text);
   if (values.state_dir !== '') {
-    const lock = await lockStateDirectory(values.state_dir, (text) => log.write('WARN', 'agent', text));
+    const lock = await lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
   const state = readStartState(settings, (text) => log.write('INFO', 'agent', text));
   log.write('INFO', 'agent', 'Serf agent starting');
-  const warn = (text: string): void => log.write('WARN', 'agent', text);
-  const history = new HistoryRecorder({ settings, now: world.now, warn });
+  const history = new HistoryRecorder({ nodeName: settings.nodeName, values, now, warn });
   cleanups.push(() => history.stop());
   const { protocol: protocolVersion, tags_file: file } = values;
   const tags = new AgentTags({ tags: state.tags, protocolVersion, file, warn });
   cleanups.push(() => tags.close());
-  const maintenance = maintenanceOf(settings, { world, log, history }, tags);
-  const duties = new DutyManager(settings, { world, log, history }, tags);
-  const checks = new AgentChecks(settings, { world, log, history }, tags);
-  cleanups.push(
-    () => maintenance.close(),
-    () => duties.abandon(),
-    () => checks.stop(),
-  );
+  const current = { settings: () => lifecycle.settings, needsRestart: () => lifecycle.needsRestart };
+  const startup: StartupHost = { env, now, log, metrics, history, tags, ...current };
+  return { startup, keys: state.keys };
+}
+
+async function startNode(
+  { settings, end, cleanups }: Lifecycle,
+  startup: StartupHost,
+  keys: readonly Uint8Array[],
+): Promise<FeatureHost> {
+  const { log, metrics, history, tags } = startup;
   const cluster = await startCluster(
     settings,
-    { ...state, tags: tags.current },
+    { keys, tags: tags.current },
     {
       trace: log,
       metrics,
@@ -227,50 +202,27 @@ async function startNode(
     (name, answered) => cluster.ping(name, answered),
     () => cluster.peerHealth().detours,
   );
-  const inForce = (): AgentSettings => lifecycle.settings;
-  const context: AgentContext = { world, log, metrics, cluster, reachability, history, settings: inForce };
   tags.publishTo((changed) => cluster.setTags(changed));
-  return { context, tags, maintenance, duties, checks };
+  return { ...startup, cluster, reachability };
 }
 
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
   const { settings, end, cleanups } = lifecycle;
-  const { context, tags, maintenance, duties, checks } = await startNode(lifecycle, start);
-  const handlers = startHandlers(context);
-  cleanups.push(() => handlers.abort());
-  const renderers = new Renderers(context, handlers.history);
-  cleanups.push(() => renderers.stop(false));
-  void dispatchEvents(context, { handlers, renderers, maintenance, duties });
-  duties.begin({ context, handlers });
-  checks.start(handlers);
-  const network = new NetworkMonitor(context);
-  network.start();
+  start.ui.heading('Starting Serf agent...');
+  const { startup, keys } = await prepareHost(lifecycle, start);
+  const features = await startFeatures(
+    startup,
+    () => startNode(lifecycle, startup, keys),
+    (cleanup) => cleanups.push(cleanup),
+  );
+  const { host, operations } = features;
+  const { cluster } = host;
+  const context: AgentContext = { ...host, processHost: start.processHost };
   /** Servers that count what they drop, once they run. */
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
-  const serverCounters = () => new Map(servers.flatMap(({ counters }) => [...counters]));
-  const supervision = new AgentHandlerOperations({ ...context, runner: handlers, renderers });
-  const operations = agentOperations({
-    ...context,
-    network,
-    tags,
-    maintenance,
-    duties,
-    checks: () => checks.list(),
-    needsRestart: () => lifecycle.needsRestart,
-    renderers,
-    supervision,
-  });
-  const backend = agentBackend({
-    ...context,
-    network,
-    tags,
-    duties,
-    renderers,
-    operations,
-    rpcCounters: serverCounters,
-    onLeft: () => end(0),
-  });
-  const mdns = await startMdns(context, (found, replay) => backend.join(found, replay, false));
+  const counters = () => new Map([...cluster.counters(), ...servers.flatMap((one) => [...one.counters])]);
+  const backend = agentBackend({ ...host, features, counters, onLeft: () => end(0) });
+  const mdns = await startMdns(host, (found, replay) => backend.join(found, replay, false));
   if (mdns !== undefined) servers.push(mdns);
   cleanups.push(() => mdns?.close());
   const server = await startRpc(context, backend);
@@ -279,18 +231,18 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   start.ui.heading('Starting Serf agent RPC...');
   const http = startHttp(context, {
     operations,
-    history: context.history.journal,
+    history: host.history.journal,
     nodeMetrics: () => ({
-      members: context.cluster.members(),
-      counters: new Map([...context.cluster.counters(), ...serverCounters()]),
-      stats: context.cluster.stats(),
-      loads: context.cluster.loads(),
+      members: cluster.members(),
+      counters: counters(),
+      stats: cluster.stats(),
+      loads: cluster.loads(),
     }),
   });
   servers.push(http);
   cleanups.push(() => http.close());
-  await renderers.start(settings.renderers);
-  return { context, tags, duties, checks, handlers, renderers, backend, mdns };
+  await features.renderers.start(settings.renderers);
+  return { ...features, backend, mdns };
 }
 
 async function cleanUp({ cleanups }: Lifecycle): Promise<void> {

@@ -1,6 +1,5 @@
 import { hostPort } from '../base/address.ts';
 import type { HttpSettings } from '../config/settings.ts';
-import type { AgentContext } from '../feature/host.ts';
 import type { HttpBackend } from '../http/backend.ts';
 import type { HttpServer } from '../http/server.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
@@ -9,6 +8,7 @@ import { peerUser } from '../system/clients/socket-owner.ts';
 import { codeOf, systemText } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
+import type { AgentContext } from './process-host.ts';
 
 /** Between tries to have the port. */
 const RETRY_MS = 10_000;
@@ -49,7 +49,7 @@ async function run(
   onListening: (server: HttpServer) => void,
   until: AbortSignal,
 ): Promise<void> {
-  const { log, settings, metrics, world } = context;
+  const { log, settings, metrics, processHost } = context;
   const { HttpServer: Server, Histograms } = await import('../http/server.ts');
   const measured = new Histograms();
   if (metrics !== undefined) metrics.listener = measured;
@@ -62,7 +62,7 @@ async function run(
     host,
     port,
     measured,
-    page: world.page ?? (() => new Map()),
+    page: processHost.page ?? (() => new Map()),
     access: { hosts, token, mayRead: async (socket) => isOpen || isOurs(await peerUser(socket)) },
     onError: (text) => log.write('WARN', 'agent', `HTTP: ${oneLine(text)}`),
   } satisfies Parameters<typeof Server.listen>[0];

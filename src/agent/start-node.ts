@@ -2,17 +2,11 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import { readTagsFile } from '../config/tags-file.ts';
-import type { MemberInfo } from '../events/event.ts';
-import type { AgentContext } from '../feature/host.ts';
-import type { ClusterFacts } from '../policy/governor-types.ts';
 import { Cluster } from '../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
 import type { SnapshotOptions } from '../runtime/snapshot/file.ts';
-import { systemClock } from '../runtime/system.ts';
 import { serfConfigErrors } from '../serf/config.ts';
 import { encodeTags } from '../serf/members/tags.ts';
-import { PROFILES } from '../swim/config.ts';
-import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
 
@@ -196,54 +190,4 @@ function bindHint({ bind }: AgentSettings, code: string): string {
   }
   const owner = code === 'EADDRINUSE' ? ownerOfPort(bind, ['tcp', 'udp']) : undefined;
   return owner === undefined ? '' : ` (by ${owner})`;
-}
-
-/**
- * Probe intervals without a message from any member after which a node is cut off. In each one it asks a member and is asked by
- * about one; the first member is called failed later than this at the soonest, for a suspicion lasts longer.
- */
-const SILENT_INTERVALS = 3;
-
-/** How long a node may hear no member before it counts as cut off. */
-export function maxSilenceMs({ profile }: AgentSettings): number {
-  return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
-}
-
-/** What handlers and renderers of the whole view go by: a member that comes and goes has failed, as its events say. */
-export function steadyFacts(context: Parameters<typeof clusterFacts>[0]): ClusterFacts {
-  const facts = clusterFacts(context);
-  const { flapping } = context.cluster.peerHealth();
-  const steady = (member: MemberInfo): MemberInfo =>
-    flapping.has(member.name) ? { ...member, status: 'failed' } : member;
-  return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
-}
-
-/** The cluster as it is at this moment. */
-export function clusterFacts({
-  cluster,
-  settings,
-  reachability,
-}: Pick<AgentContext, 'cluster' | 'settings' | 'reachability'>): ClusterFacts {
-  const members = cluster.members();
-  const { heardAt, suspects } = cluster.peerHealth();
-  return {
-    members,
-    suspects,
-    silent:
-      hasOthers(members) && systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(settings()),
-    exchanges: cluster.counters().get(EXCHANGES) ?? 0,
-    nobodyToJoin: hasNoJoinTargets(cluster, settings()),
-    reachability,
-  };
-}
-
-/** True when this node knows no address to join: then it is the cluster, and need not wait for one. */
-export function hasNoJoinTargets(cluster: Cluster, settings: AgentSettings): boolean {
-  const { start_join, retry_join, anchors, discover } = settings.config.values;
-  const configured = start_join.length + retry_join.length + anchors.length;
-  return configured === 0 && discover === '' && cluster.remembered().length === 0;
-}
-
-function hasOthers(members: readonly MemberInfo[]): boolean {
-  return members.filter(({ status }) => status === 'alive').length > 1;
 }

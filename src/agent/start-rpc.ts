@@ -3,7 +3,6 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import { NO_PORT } from '../config/address.ts';
-import type { AgentContext } from '../feature/host.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { RpcAddress } from '../rpc/protocol.ts';
 import { RpcServer } from '../rpc/server/server.ts';
@@ -16,6 +15,7 @@ import {
 import { makePrivateDirectory } from '../system/files.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
+import type { AgentContext } from './process-host.ts';
 
 /** Between tries to open the unix socket. */
 const RETRY_MS = 60_000;
@@ -61,7 +61,7 @@ async function listenAt(
   backend: RpcBackend,
   tcp: TcpAddress | undefined,
 ): Promise<RpcServer> {
-  const { env, uid } = context.world;
+  const { env, uid } = context.processHost;
   const settings = context.settings();
   const { values } = settings.config;
   const ports = tcp === undefined ? [] : [tcp];
@@ -113,7 +113,7 @@ async function openLater(context: AgentContext, openSocket: () => Promise<void>)
 
 /** Any user can take a free port. That must not keep an agent of root from starting, which has its socket. */
 function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean {
-  const { uid } = context.world;
+  const { uid } = context.processHost;
   const user = uid === 0 ? userOfPort({ ip: tcp.host, port: tcp.port }) : 0;
   if (user === undefined || user === 0) return false;
   const where = hostPort({ ip: tcp.host, port: tcp.port });

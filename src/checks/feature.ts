@@ -1,14 +1,16 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import type { CheckRecord } from '../api/checks.ts';
+import type { HealthProblem } from '../api/health.ts';
+import type { OperationHandlers } from '../api/operations.ts';
 import { VERDICTS, type Verdict } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
 import type { AgentSettings } from '../config/settings.ts';
-import type { AgentTags } from '../feature/agent-tags.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { StartupHost } from '../feature/host.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { commandEnvironment } from '../render/feature.ts';
+import { commandEnvironment } from '../system/command-environment.ts';
 import { exitText } from '../system/programs.ts';
 import { StateFile } from '../system/state-file.ts';
 import { SYSTEM_CLOCK, startTimer, type Timer } from '../system/timers.ts';
@@ -17,6 +19,7 @@ import { httpProbe } from './probes/http.ts';
 import { OUTPUT_BYTES, tcpProbe } from './probes/network.ts';
 import { TrustStore } from './probes/trust-store.ts';
 import { unitProbe } from './probes/unit.ts';
+import { checkProblems } from './problems.ts';
 import type { CheckSpec } from './spec.ts';
 
 /** In the state directory: what each check said last, for the first word of the next agent. */
@@ -24,39 +27,41 @@ const FILE = 'checks.json';
 /** Each save syncs the disk and blocks gossip, so a burst of changes is saved at most this often. */
 const SAVE_INTERVAL_MS = 250;
 
-type Context = Pick<AgentContext, 'world' | 'log' | 'history'>;
+const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
 
 /** The checks of an agent. They are there before the node, so that its first word says how it is, and look once it runs. */
-export class AgentChecks {
+export class AgentChecks implements Feature {
+  readonly operations = {
+    checks: (): readonly CheckRecord[] => this.#checks.list(),
+  } satisfies Partial<OperationHandlers>;
   readonly #checks: Checks;
-  readonly #context: Context;
+  readonly #host: StartupHost;
   readonly #file: StateFile | undefined;
   readonly #verdicts = new Map<string, Verdict>();
   readonly #trust: TrustStore;
   #saveTimer: Timer | undefined;
   #isUnsaved = false;
-  #settings: AgentSettings;
   #handlers: HandlerRunner | undefined;
 
-  constructor(settings: AgentSettings, context: Context, tags: AgentTags) {
+  constructor(host: StartupHost) {
+    const settings = host.settings();
     const { state_dir: directory } = settings.config.values;
-    this.#settings = settings;
-    this.#context = context;
-    const warn = (text: string): void => context.log.write('WARN', 'agent', oneLine(text));
+    this.#host = host;
+    const warn = (text: string): void => host.log.write('WARN', 'agent', oneLine(text));
     this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
-    this.#trust = new TrustStore(context.world.env);
+    this.#trust = new TrustStore(host.env);
     const before = this.#read();
     this.#checks = new Checks(
       {
         clock: SYSTEM_CLOCK,
-        date: context.world.now,
+        date: host.now,
         random: Math.random,
         probe: (spec, until) => this.#probe(spec, until),
         onTags: (kept) => {
           try {
-            tags.keep('checks', kept);
+            host.tags.keep(TAG_OWNER, kept);
           } catch (error) {
-            context.log.write('ERR', 'agent', oneLine(messageOf(error)));
+            host.log.write('ERR', 'agent', oneLine(messageOf(error)));
           }
         },
         onVerdict: (name, verdict, text) => this.#changed(name, verdict, text),
@@ -84,13 +89,12 @@ export class AgentChecks {
     this.#checks.start();
   }
 
-  replace(settings: AgentSettings): void {
-    this.#settings = settings;
+  reload(settings: AgentSettings): void {
     this.#checks.replace(settings.checks.map(({ spec }) => spec));
   }
 
-  list(): readonly CheckRecord[] {
-    return this.#checks.list();
+  problems(): readonly HealthProblem[] {
+    return checkProblems(this.#checks.list());
   }
 
   /** Ends what runs; the tags stay as they are, for the node may come back. */
@@ -107,7 +111,7 @@ export class AgentChecks {
         case 'tcp':
           return await tcpProbe(spec, until);
         case 'unit':
-          return await unitProbe(spec, commandEnvironment(this.#context.world.env), until);
+          return await unitProbe(spec, commandEnvironment(this.#host.env), until);
         default:
           return await this.#run(spec, until);
       }
@@ -118,7 +122,7 @@ export class AgentChecks {
 
   /** Runs a program as a handler's: its user, environment, limits, and nothing left of it after its timeout. */
   async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
-    const program = this.#settings.checks.find((check) => check.spec.name === spec.name)?.program;
+    const program = this.#host.settings().checks.find((check) => check.spec.name === spec.name)?.program;
     if (program === undefined || this.#handlers === undefined) throw new Error('it is configured no more');
     const about = new Map([['REEVE_CHECK', spec.name]]);
     const { exit, why, output, errors } = await this.#handlers.runQuietly(program, about, until);
@@ -134,7 +138,7 @@ export class AgentChecks {
   }
 
   #changed(name: string, verdict: Verdict, text: string): void {
-    const { log, history } = this.#context;
+    const { log, history } = this.#host;
     const former = this.#verdicts.get(name);
     this.#verdicts.set(name, verdict);
     if (verdict === former) return;
@@ -155,12 +159,12 @@ export class AgentChecks {
   #save(): void {
     this.#isUnsaved = false;
     try {
-      const at = this.#context.world.now().getTime();
-      const names = this.#settings.checks.map(({ spec }) => spec.name);
+      const at = this.#host.now().getTime();
+      const names = this.#host.settings().checks.map(({ spec }) => spec.name);
       const verdicts = Object.fromEntries([...this.#verdicts].filter(([name]) => names.includes(name)));
       this.#file?.write(() => [{ at, verdicts }]);
     } catch (error) {
-      this.#context.log.write('WARN', 'agent', oneLine(`What checks say is not kept: ${messageOf(error)}`));
+      this.#host.log.write('WARN', 'agent', oneLine(`What checks say is not kept: ${messageOf(error)}`));
     }
   }
 
@@ -170,7 +174,7 @@ export class AgentChecks {
     try {
       const found = this.#file?.read()?.values[0];
       const { at, verdicts } = (found ?? {}) as Readonly<Record<string, unknown>>;
-      const bootedAt = this.#context.world.now().getTime() - uptime() * 1_000;
+      const bootedAt = this.#host.now().getTime() - uptime() * 1_000;
       if (typeof at !== 'number' || at < bootedAt) return none;
       const known = Object.entries((verdicts ?? {}) as Readonly<Record<string, unknown>>).flatMap(
         ([name, text]): [string, Verdict][] => {

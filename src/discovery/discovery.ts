@@ -1,8 +1,9 @@
-import type { ProcessHost } from '../agent/process-host.ts';
-import type { RunningAgent } from '../agent/running.ts';
+import type { AgentSettings } from '../config/settings.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentLog } from '../log/logging.ts';
+import type { Cluster } from '../runtime/cluster.ts';
 import { systemRandom } from '../runtime/system.ts';
+import type { Environment } from '../system/programs.ts';
 import {
   ABSENT_INTERVAL_MS,
   ABSENT_RETRIERS,
@@ -21,8 +22,20 @@ import { expandSources, isSource } from './sources.ts';
 
 const chance = systemRandom();
 
+/** The agent that discovery joins to a cluster. */
+interface JoiningAgent {
+  readonly cluster: Cluster;
+  readonly settings: AgentSettings;
+  join(addresses: readonly string[], replay: boolean): Promise<number>;
+  mdnsPeers(): readonly string[];
+  finish(code: number): void;
+}
+
 export interface DiscoveryContext {
-  readonly world: ProcessHost;
+  readonly processHost: {
+    readonly env: Environment;
+    readonly sleep: (ms: number, until: AbortSignal) => Promise<void>;
+  };
   readonly log: AgentLog;
   /** Ends the search with the run. */
   readonly until: AbortSignal;
@@ -35,12 +48,12 @@ export interface DiscoveryContext {
  */
 export async function joinAddresses(
   entries: readonly string[],
-  { world, log, until }: DiscoveryContext,
+  { processHost, log, until }: DiscoveryContext,
   discovered: readonly string[] = [],
 ): Promise<readonly string[]> {
   const { addresses, problems } = await expandSources(entries, {
     discovered,
-    env: withoutSecrets(world.env),
+    env: withoutSecrets(processHost.env),
     signal: until,
   });
   for (const problem of problems) log.write('WARN', 'agent', problem);
@@ -48,7 +61,7 @@ export async function joinAddresses(
 }
 
 /** Starts every search the configuration asks for; none of them ends before the run does. */
-export function startDiscovery(agent: RunningAgent, context: DiscoveryContext): void {
+export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): void {
   void joinAndStayJoined(agent, context);
   const { cluster, settings } = agent;
   const { anchors } = settings.config.values;
@@ -66,7 +79,7 @@ export function startDiscovery(agent: RunningAgent, context: DiscoveryContext): 
  * `retry_join` until a member answers; from then on every known place is tried whenever the agent is alone. Some members
  * of a cluster also look for configured addresses where no member is: one that was restarted there may know only itself.
  */
-async function joinAndStayJoined(agent: RunningAgent, context: DiscoveryContext): Promise<void> {
+async function joinAndStayJoined(agent: JoiningAgent, context: DiscoveryContext): Promise<void> {
   const { cluster, settings } = agent;
   const { values } = settings.config;
   const live = (): number => cluster.peerHealth().live;
@@ -110,18 +123,18 @@ async function joinAndStayJoined(agent: RunningAgent, context: DiscoveryContext)
   });
 }
 
-function schedule({ world, log, until }: DiscoveryContext, firstMs: number, capMs: number): Schedule {
+function schedule({ processHost, log, until }: DiscoveryContext, firstMs: number, capMs: number): Schedule {
   return {
     firstMs,
     capMs,
     random: () => chance.float(),
-    sleep: (ms) => world.sleep(ms, until),
+    sleep: (ms) => processHost.sleep(ms, until),
     log: (level, text) => log.write(level, 'agent', text),
     signal: until,
   };
 }
 
 /** The agent's environment as commands may see it. */
-function withoutSecrets(env: ProcessHost['env']): ProcessHost['env'] {
+function withoutSecrets(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_NAMES.includes(name)));
 }

@@ -1,15 +1,15 @@
-import { clusterFacts } from '../agent/start-node.ts';
-import { type DutyList, type DutyPhase, dutiesOf } from '../api/duties.ts';
-import { bytesOfText, textOfBytes } from '../base/bytes.ts';
+import { DUTY_QUERY, type DutyList, type DutyPhase, dutiesOf } from '../api/duties.ts';
+import type { OperationHandlers } from '../api/operations.ts';
+import { textOfBytes } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { QueryEvent } from '../events/event.ts';
-import type { AgentTags } from '../feature/agent-tags.ts';
-import type { AgentContext } from '../feature/host.ts';
+import { clusterFacts } from '../feature/cluster-facts.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { repeat, sleep, within } from '../system/timers.ts';
 import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
@@ -21,10 +21,11 @@ const SAVE_INTERVAL_MS = 60_000;
 /** How long an agent that ends waits for its programs, and for others to hear that the duties are free. */
 const RELEASE_MS = 10_000;
 const RELEASE_POLL_MS = 50;
+const TAG_OWNER = "by the duties of this agent: see 'reeve duty list'";
 
 /** What there is once the node runs. */
 interface Running {
-  readonly context: AgentContext;
+  readonly host: FeatureHost;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
 }
 
@@ -36,10 +37,17 @@ interface DutyEntry {
 }
 
 /** The duties of this agent: looks at the cluster, tells the programs, announces the tags, and remembers over a restart. */
-export class DutyManager {
+export class DutyManager implements Feature {
+  readonly operations = {
+    duties: () => this.list(),
+    'duty-take': ({ name }) => {
+      this.take(name);
+      return {};
+    },
+  } satisfies Partial<OperationHandlers>;
+  readonly queries = { [DUTY_QUERY]: (query: QueryEvent) => this.#answer(query) };
   readonly #duties: Duties;
-  readonly #parts: Pick<AgentContext, 'world' | 'log' | 'history'>;
-  readonly #tags: Pick<AgentTags, 'keep' | 'flush'>;
+  readonly #host: StartupHost;
   readonly #file: DutyStateFile;
   /** By name; that of a duty no longer configured still hears of its loss. */
   readonly #programs = new Map<string, SupervisedSpec | undefined>();
@@ -54,23 +62,19 @@ export class DutyManager {
   #released: Promise<void> | undefined;
 
   /** Made before the node runs, so that its first word says what it goes on with. */
-  constructor(
-    settings: AgentSettings,
-    parts: Pick<AgentContext, 'world' | 'log' | 'history'>,
-    tags: Pick<AgentTags, 'keep' | 'flush'>,
-  ) {
+  constructor(host: StartupHost) {
+    const { now, log } = host;
+    const settings = host.settings();
     const { state_dir: directory } = settings.config.values;
-    const { world, log } = parts;
-    this.#parts = parts;
-    this.#tags = tags;
-    this.#file = new DutyStateFile(directory, world.now, (text) => log.write('WARN', 'agent', oneLine(text)));
+    this.#host = host;
+    this.#file = new DutyStateFile(directory, now, (text) => log.write('WARN', 'agent', oneLine(text)));
     const rules = this.#read(settings);
     this.#duties = new Duties(performance.now(), rules, rules.length === 0 ? undefined : this.#file.read());
     this.#announce();
   }
 
   /** The node runs. */
-  begin(running: Running): void {
+  start(running: Running): void {
     this.#running = running;
     this.#startPolling();
   }
@@ -79,26 +83,29 @@ export class DutyManager {
   #startPolling(): void {
     if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
     this.#isPolling = true;
-    repeat(() => this.evaluate(), POLL_INTERVAL_MS, this.#abortController.signal);
+    repeat(() => this.#evaluate(), POLL_INTERVAL_MS, this.#abortController.signal);
   }
 
-  /** Something may have changed. Costs nothing without duties. */
-  evaluate(): void {
+  onMembersChanged(): void {
+    this.#evaluate();
+  }
+
+  /** Costs nothing without duties. */
+  #evaluate(): void {
     if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
       return;
-    const { context } = this.#running;
-    const { cluster, world } = context;
+    const { host } = this.#running;
+    const { cluster, now } = host;
     const { name: self } = cluster.localMember();
     this.#duties.evaluate(performance.now(), {
-      ...clusterFacts(context),
+      ...clusterFacts(host),
       self,
-      wall: world.now().getTime(),
+      wall: now().getTime(),
     });
     this.#follow();
   }
 
-  /** A reload has changed the configuration. */
-  configure(settings: AgentSettings): void {
+  reload(settings: AgentSettings): void {
     if (this.#released !== undefined) return;
     this.#duties.configure(performance.now(), this.#read(settings));
     this.#startPolling();
@@ -107,8 +114,8 @@ export class DutyManager {
 
   /** Every duty of the cluster, and how this agent stands to those that it offers. It looks before it answers. */
   list(): DutyList {
-    this.evaluate();
-    const { cluster } = this.#running?.context ?? {};
+    this.#evaluate();
+    const { cluster } = this.#running?.host ?? {};
     const duties = dutiesOf(cluster?.members() ?? []).map((record) => {
       const duty = this.#duties.get(record.name);
       if (duty === undefined) return record;
@@ -124,7 +131,7 @@ export class DutyManager {
    * @throws CodedError `ERR_DUTY` when that cannot be
    */
   take(name: string): void {
-    this.evaluate();
+    this.#evaluate();
     const why = this.#duties.take(name);
     if (why !== undefined) throw new CodedError('ERR_DUTY', why);
     this.#follow();
@@ -137,9 +144,9 @@ export class DutyManager {
   }
 
   /** Another member asks this one to take a duty over. */
-  answer({ id, payload, sourceNode }: QueryEvent): void {
+  #answer({ payload, sourceNode }: QueryEvent): { readonly error: string } {
     const name = textOfBytes(payload ?? new Uint8Array());
-    const { log } = this.#parts;
+    const { log } = this.#host;
     let error = '';
     try {
       this.take(name);
@@ -148,15 +155,7 @@ export class DutyManager {
     }
     const outcome = error === '' ? 'it is claimed' : `refused, ${error}`;
     log.write('INFO', 'agent', oneLine(`${sourceNode} wants duty '${name}' to move here: ${outcome}`));
-    try {
-      this.#running?.context.cluster.respond(id, bytesOfText(JSON.stringify({ error })));
-    } catch (thrown) {
-      log.write(
-        'WARN',
-        'agent',
-        oneLine(`No answer to ${sourceNode}: ${messageOf(withoutRefusalPrefix(thrown))}`),
-      );
-    }
+    return { error };
   }
 
   /** Gives every duty up, because the agent leaves or ends; resolves when others know, or time is up. */
@@ -166,7 +165,7 @@ export class DutyManager {
   }
 
   /** Waits for no program any more. */
-  abandon(): void {
+  stop(): void {
     this.#abortController.abort();
     for (const { notifier } of this.#entries.values()) notifier.abandon();
   }
@@ -175,7 +174,7 @@ export class DutyManager {
     const { all } = this.#duties;
     const hadAny = all.some(({ phase }) => phase !== 'free');
     if (this.#running === undefined || !hadAny) {
-      this.abandon();
+      this.stop();
       return;
     }
     this.#duties.retire('the agent ends');
@@ -184,10 +183,10 @@ export class DutyManager {
     const given = async (): Promise<void> => {
       while (!signal.aborted && all.some(({ phase }) => phase !== 'free'))
         await sleep(RELEASE_POLL_MS, { signal });
-      await this.#tags.flush().catch(() => undefined);
+      await this.#host.tags.flush().catch(() => undefined);
     };
     await within(RELEASE_MS, given());
-    this.abandon();
+    this.stop();
   }
 
   #read({ duties }: AgentSettings) {
@@ -210,9 +209,16 @@ export class DutyManager {
     this.#announce();
   }
 
-  #newEntry(duty: Duty, { context, handlers }: Running): DutyEntry {
+  #newEntry(duty: Duty, { host, handlers }: Running): DutyEntry {
     const program = (): SupervisedSpec | undefined => this.#programs.get(duty.rule.name);
-    const notifier = new DutyNotifier({ duty, context, handlers, program, onNotified: () => this.#follow() });
+    const notifier = new DutyNotifier({
+      duty,
+      handlers,
+      program,
+      self: () => host.cluster.localMember(),
+      logError: (text) => host.log.write('ERR', 'agent', oneLine(text)),
+      onNotified: () => this.#follow(),
+    });
     const entry: DutyEntry = { notifier, phase: 'free' };
     this.#entries.set(duty, entry);
     return entry;
@@ -223,7 +229,7 @@ export class DutyManager {
     const before = entry.phase;
     if (before === phase) return;
     entry.phase = phase;
-    const { log, history } = this.#parts;
+    const { log, history } = this.#host;
     if (phase === 'owning') {
       log.write('INFO', 'agent', oneLine(`Duty '${name}' is ours with epoch ${epoch}: ${why}`));
       history.duty(name, `acquired: ${why}`);
@@ -245,14 +251,14 @@ export class DutyManager {
 
   #announce(): void {
     try {
-      this.#tags.keep('duties', this.#duties.tags);
+      this.#host.tags.keep(TAG_OWNER, this.#duties.tags);
       this.#unseen = '';
     } catch (error) {
       const isKnown = this.#unseen !== '';
       this.#unseen = messageOf(error);
       if (isKnown) return;
       const text = `Others cannot see the duties of this node: ${this.#unseen}`;
-      this.#parts.log.write('ERR', 'agent', oneLine(text));
+      this.#host.log.write('ERR', 'agent', oneLine(text));
     }
   }
 }

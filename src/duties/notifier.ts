@@ -1,10 +1,9 @@
-import type { AgentContext } from '../feature/host.ts';
+import type { MemberInfo } from '../events/event.ts';
 import type { HandlerRun } from '../handlers/context.ts';
 import { dutyWork } from '../handlers/input/duty.ts';
 import { backoffAfter } from '../handlers/kinds/retry.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
 import { sleep } from '../system/timers.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
 
@@ -16,7 +15,8 @@ const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 }
 
 export interface NotifierParts {
   readonly duty: Duty;
-  readonly context: AgentContext;
+  readonly self: () => MemberInfo;
+  readonly logError: (text: string) => void;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
   /** The program as it is configured now. */
   readonly program: () => SupervisedSpec | undefined;
@@ -61,7 +61,7 @@ export class DutyNotifier {
   }
 
   async #notify(): Promise<void> {
-    const { duty, onNotified } = this.#parts;
+    const { duty, onNotified, logError } = this.#parts;
     this.#isNotifying = true;
     let failures = 0;
     for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned; ) {
@@ -70,7 +70,9 @@ export class DutyNotifier {
       failures = isDelivered ? 0 : failures + 1;
       const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS;
       if (isGivenUp)
-        this.#log('ERR', `'lost' was not heard ${failures} times; what was begun for it may go on here`);
+        logError(
+          `Duty '${duty.rule.name}': 'lost' was not heard ${failures} times; what was begun for it may go on here`,
+        );
       if ((isDelivered || isGivenUp) && duty.pendingTransition === transition) {
         duty.endNotify(transition);
         failures = 0;
@@ -85,11 +87,10 @@ export class DutyNotifier {
   }
 
   async #runProgram(transition: DutyTransition, attempt: number): Promise<boolean> {
-    const { duty, context, handlers, program } = this.#parts;
+    const { duty, self, handlers, program } = this.#parts;
     const spec = program();
     if (spec === undefined) return true;
-    const self = context.cluster.localMember();
-    const work = dutyWork({ name: duty.rule.name, transition, epoch: duty.epoch, self });
+    const work = dutyWork({ name: duty.rule.name, transition, epoch: duty.epoch, self: self() });
     const run = handlers.begin(spec, work, attempt === 1 ? 'event' : 'retry', attempt);
     this.#run = { transition, run, graceMs: spec.stopGraceMs };
     const { ok } = await run.done;
@@ -102,10 +103,5 @@ export class DutyNotifier {
     this.#backoffFor = transition;
     await sleep(backoffAfter(failures, RETRY, 0.5), { signal: this.#wake.signal, ref: false });
     this.#backoffFor = undefined;
-  }
-
-  #log(level: 'ERR', text: string): void {
-    const { name } = this.#parts.duty.rule;
-    this.#parts.context.log.write(level, 'agent', oneLine(`Duty '${name}': ${text}`));
   }
 }

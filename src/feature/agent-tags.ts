@@ -6,13 +6,8 @@ import { startTimer, type Timer } from '../system/timers.ts';
 
 type Tags = ReadonlyMap<string, string>;
 
-/** Parts of the agent that say something about this node by tags of their own, and where people look for more. */
-const TAG_OWNERS = {
-  checks: "by the checks of this agent: see 'reeve checks'",
-  maint: "by the maintenance of this node: see 'reeve maint'",
-  duties: "by the duties of this agent: see 'reeve duty list'",
-} as const;
-export type TagOwner = keyof typeof TAG_OWNERS;
+/** The feature that keeps a tag, as it ends the sentence "Tag 'x' is kept …". */
+type TagOwner = `by ${string}`;
 
 /** What changes within this time is gossiped together. */
 const BATCH_MS = 200;
@@ -53,8 +48,7 @@ export class AgentTags {
   async update(set: Tags, remove: readonly string[]): Promise<void> {
     for (const name of [...set.keys(), ...remove]) {
       const owner = this.#ownerOf(name);
-      if (owner !== undefined)
-        throw new CodedError('ERR_TAG_KEPT', `Tag '${name}' is kept ${TAG_OWNERS[owner]}`);
+      if (owner !== undefined) throw new CodedError('ERR_TAG_KEPT', `Tag '${name}' is kept ${owner}`);
     }
     await this.replace(new Map([...this.#without(remove), ...set]));
   }
@@ -101,7 +95,7 @@ export class AgentTags {
     }
     for (const name of tags.keys()) {
       if (!this.#given.has(name) || before.has(name)) continue;
-      this.#options.warn(`Tag '${name}' is also set by hand; what counts is kept ${TAG_OWNERS[owner]}`);
+      this.#options.warn(`Tag '${name}' is also set by hand; what counts is kept ${owner}`);
     }
     this.#kept.set(owner, tags);
     if (this.#publish !== undefined)

@@ -5,16 +5,16 @@ import type { GuardStateStore, SavedGuardState } from '../policy/governor-types.
 import { parseRecentlySeen } from '../policy/recent-members.ts';
 import { makePrivateDirectory } from '../system/files.ts';
 import { StateFile } from '../system/state-file.ts';
-import type { AgentContext } from './host.ts';
+import type { FeatureHost } from './host.ts';
 
 /** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
 export class GuardStateFile implements GuardStateStore {
-  readonly #context: Pick<AgentContext, 'world' | 'log' | 'settings'>;
+  readonly #host: Pick<FeatureHost, 'now' | 'log' | 'settings'>;
   readonly #kind: 'renderer' | 'handler';
   #warned = false;
 
-  constructor(context: Pick<AgentContext, 'world' | 'log' | 'settings'>, kind: 'renderer' | 'handler') {
-    this.#context = context;
+  constructor(host: Pick<FeatureHost, 'now' | 'log' | 'settings'>, kind: 'renderer' | 'handler') {
+    this.#host = host;
     this.#kind = kind;
   }
 
@@ -45,25 +45,25 @@ export class GuardStateFile implements GuardStateStore {
   }
 
   #file(path: string): StateFile {
-    return new StateFile(path, (text) => this.#context.log.write('WARN', 'agent', oneLine(text)));
+    return new StateFile(path, (text) => this.#host.log.write('WARN', 'agent', oneLine(text)));
   }
 
   #path(name: string): string | undefined {
-    const { state_dir: directory } = this.#context.settings().config.values;
+    const { state_dir: directory } = this.#host.settings().config.values;
     if (directory === '') return undefined;
     return join(directory, 'guards', `${this.#kind}-${encodeURIComponent(name)}.json`);
   }
 
   /** The wall clock: every other clock begins anew at a restart. */
   #now(): number {
-    return this.#context.world.now().getTime();
+    return this.#host.now().getTime();
   }
 
   #warn(path: string, error: unknown): void {
     if (this.#warned) return;
     this.#warned = true;
     const next = 'guards begin without what the run before saw';
-    this.#context.log.write('WARN', 'agent', oneLine(`${path}: ${messageOf(error)}; ${next}`));
+    this.#host.log.write('WARN', 'agent', oneLine(`${path}: ${messageOf(error)}; ${next}`));
   }
 }
 

@@ -1,22 +1,30 @@
-import type { ProcessHost } from '../agent/process-host.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { ReachabilitySweep } from '../policy/reachability.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
+import type { Environment } from '../system/programs.ts';
+import type { AgentTags } from './agent-tags.ts';
 
-/** What every part of a running agent works with. */
-export interface AgentContext {
-  readonly world: ProcessHost;
+/** What the agent offers before its node starts. Tags that a feature keeps now are part of the node's first announcement. */
+export interface StartupHost {
+  readonly env: Environment;
+  readonly now: () => Date;
   readonly log: AgentLog;
-  /** Takes measurements; undefined where none are configured. */
+  /** Undefined if no metrics are configured. */
   readonly metrics: MetricsHub | undefined;
-  readonly cluster: Cluster;
-  /** Finds out who does not answer this node. */
-  readonly reachability: ReachabilitySweep;
-  /** Takes what is worth remembering. */
   readonly history: HistoryRecorder;
-  /** As they are in force: a reload changes them. */
+  readonly tags: AgentTags;
+  /** The current settings; a reload changes them. */
   readonly settings: () => AgentSettings;
+  /** Configuration keys that a reload changed and that only a restart applies. */
+  readonly needsRestart: () => readonly string[];
+}
+
+/** What the agent offers to features while its node runs. */
+export interface FeatureHost extends StartupHost {
+  readonly cluster: Cluster;
+  /** Finds the members that do not answer this node. */
+  readonly reachability: ReachabilitySweep;
 }

@@ -2,7 +2,6 @@ import { bytesOfText } from '../base/bytes.ts';
 import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { shellWord } from '../base/text.ts';
-import type { ConfigHost } from '../config/host.ts';
 import { type EventFilter, parseEventFilter } from '../events/filter.ts';
 import { policyOf } from '../policy/config-keys.ts';
 import { viewFilter } from '../policy/view.ts';
@@ -12,7 +11,7 @@ import type { HandlerUser, SupervisedSpec } from './supervised.ts';
 /** From the blocks of `handlers` to what runs them: texts compiled, defaults filled in, users looked up. */
 
 export interface SpecSources {
-  readonly host: Pick<ConfigHost, 'user'>;
+  readonly host: { user(name: string): HandlerUser | undefined };
   /** `handler_timeout`. */
   readonly timeoutMs: number;
   /** Variables with keys of the agent, which nobody may ask for. */
@@ -79,7 +78,7 @@ function filtersOf({ events }: Handler): readonly EventFilter[] {
   });
 }
 
-function userOf({ user: name }: Handler, host: Pick<ConfigHost, 'user'>): HandlerUser | undefined {
+function userOf({ user: name }: Handler, host: SpecSources['host']): HandlerUser | undefined {
   if (name === undefined) return undefined;
   const user = host.user(name);
   if (user !== undefined) return user;

@@ -1,10 +1,14 @@
 import { join } from 'node:path';
-import { steadyFacts } from '../agent/start-node.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
+import { steadyFacts } from '../feature/cluster-facts.ts';
+import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
+import type { Renderers } from '../render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
+import { HandlerOperations } from './operations.ts';
+import { handlerProblems } from './problems.ts';
 import { RunHistory } from './record/history.ts';
 import { runFile } from './record/history-file.ts';
 import { HandlerRunner } from './runner.ts';
@@ -13,9 +17,29 @@ import { sandboxHints } from './sandbox.ts';
 /** The record of runs in a state directory. */
 const HISTORY_NAME = 'handler-runs.jsonl';
 
+export function handlersFeature(host: FeatureHost, runner: HandlerRunner, renderers: Renderers) {
+  const operations = new HandlerOperations({ ...host, runner, renderers });
+  return {
+    operations: {
+      handlers: () => operations.list(),
+      'handler-log': ({ name, limit }) => operations.runs(name, limit),
+      'handler-rerun': ({ name, run }) => operations.rerun(name, run),
+      'handler-test': (request) => operations.test(request),
+      approve({ name }) {
+        operations.approve(name);
+        return {};
+      },
+    },
+    onEvent: (event) => runner.dispatch(event),
+    reload: (settings) => runner.replace(settings.handlers, settings.supervised),
+    problems: () => handlerProblems(operations.list()),
+    stop: () => runner.abort(),
+  } satisfies Feature;
+}
+
 /** Starts the handlers, with the record of their earlier runs where there is a state directory. */
-export function startHandlers(context: AgentContext): HandlerRunner {
-  const { world, cluster, log, metrics, settings, history } = context;
+export function startHandlers(host: FeatureHost): HandlerRunner {
+  const { env, cluster, log, metrics, settings, history } = host;
   const { handlers, supervised, config } = settings();
   const { state_dir: stateDir, handler_timeout: timeoutMs } = config.values;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
@@ -26,11 +50,11 @@ export function startHandlers(context: AgentContext): HandlerRunner {
     history: new RunHistory({
       ...(stateDir !== '' && { store: runFile(join(stateDir, HISTORY_NAME), warn) }),
       onOver: (run) => history.run(run),
-      explain: sandboxHints(world.env, warn),
+      explain: sandboxHints(env, warn),
     }),
     context: {
       self: () => cluster.localMember(),
-      facts: () => steadyFacts(context),
+      facts: () => steadyFacts(host),
       respond: (queryId, payload) => {
         try {
           cluster.respond(queryId, payload);
@@ -43,7 +67,7 @@ export function startHandlers(context: AgentContext): HandlerRunner {
       metrics,
       onHold: (kind, name, text) => history.held(kind, name, text),
       secretNames: SECRET_NAMES,
-      memory: new GuardStateFile(context, 'handler'),
+      memory: new GuardStateFile(host, 'handler'),
     },
   });
 }

@@ -9,7 +9,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { Renderers } from '../render/feature.ts';
 import type { RunOutcome } from './context.ts';
@@ -17,14 +17,14 @@ import { eventOfJson } from './record/event-json.ts';
 import { eventOfRecord, type HandlerRunner } from './runner.ts';
 import type { HandlerUnit } from './unit.ts';
 
-interface Parts extends AgentContext {
+interface Parts extends FeatureHost {
   readonly runner: HandlerRunner;
   /** Their attempts are on record too, and guards hold them alike. */
   readonly renderers: Pick<Renderers, 'approve' | 'has'>;
 }
 
 /** What operators ask of handlers, for the RPC server. */
-export class AgentHandlerOperations {
+export class HandlerOperations {
   readonly #parts: Parts;
 
   constructor(parts: Parts) {

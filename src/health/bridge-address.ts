@@ -1,11 +1,11 @@
 import type { HealthProblem } from '../api/health.ts';
 import { ipText } from '../base/address.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.ts';
 
 /** Reports an automatically chosen address that belongs to a container bridge. An address that the operator set is accepted. */
 export function bridgeProblems(
-  { cluster, settings }: Pick<AgentContext, 'cluster' | 'settings'>,
+  { cluster, settings }: Pick<FeatureHost, 'cluster' | 'settings'>,
   addresses = hostAddresses,
 ): readonly HealthProblem[] {
   const { advertise, bind } = settings();

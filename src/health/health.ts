@@ -1,25 +1,17 @@
-import { hasNoJoinTargets } from '../agent/start-node.ts';
-import type { CheckRecord } from '../api/checks.ts';
-import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
 import type { HealthProblem, HealthRecord } from '../api/health.ts';
-import type { MaintRecord } from '../api/maintenance.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
-import type { AgentContext } from '../feature/host.ts';
+import { hasNoJoinTargets } from '../feature/cluster-facts.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { listed } from '../history/format.ts';
-import type { Renderers } from '../render/feature.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
 /** What is looked at to say how the agent is. */
-export interface HealthSources extends Pick<AgentContext, 'cluster' | 'settings'> {
+export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'settings' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
-  readonly renderers: Pick<Renderers, 'reports'>;
-  readonly handlers: () => readonly HandlerRecord[];
-  readonly checks: () => readonly CheckRecord[];
-  readonly maintenance: { readonly record: MaintRecord };
-  /** Changed keys that wait for a restart. */
-  readonly needsRestart: () => readonly string[];
+  /** The problems that the other features report. */
+  readonly featureProblems: () => readonly HealthProblem[];
 }
 
 const NETWORK_STEPS = {
@@ -27,9 +19,8 @@ const NETWORK_STEPS = {
   peers: "look at the path to the others: 'ip route', the firewall, UDP and TCP on the port of gossip",
 } as const;
 
-/** For what waits for the first word of the cluster. */
-const SETTLING_STEP =
-  'nothing to do, unless it lasts: then see whether this node reaches the others over TCP';
+/** The order in which these kinds of problem are shown. Other kinds that features report come before them. */
+const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handler'];
 
 /** How the agent is at this moment. Texts name no command and show no output: people may read them who may see neither. */
 export function healthOf(sources: HealthSources): HealthRecord {
@@ -41,10 +32,9 @@ export function healthOf(sources: HealthSources): HealthRecord {
     ...bridgeProblems(sources),
     ...blockedDatagrams(sources),
     ...flappingLinks(sources),
-    ...serviceProblems(sources),
-    ...slowness(score, sources),
-    ...fileProblems(sources),
-    ...handlerProblems(sources),
+    ...[...sources.featureProblems(), ...slowness(score, sources)].sort(
+      (a, b) => ORDER.indexOf(a.what) - ORDER.indexOf(b.what),
+    ),
     ...snapshotProblems(sources),
     ...stateProblems(),
     ...settingProblems(sources),
@@ -82,26 +72,6 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   const next =
     'see whether the addresses it is to join are right, and whether firewalls let the gossip port through, UDP and TCP';
   return [{ what: 'alone', severity: 'warning', text, next }];
-}
-
-/** What keeps this node out of service: others send it nothing while it lasts. */
-function serviceProblems({ checks, maintenance }: HealthSources): readonly HealthProblem[] {
-  const { on, by, reason } = maintenance.record;
-  const why = reason ? `: ${reason}` : '';
-  const next = "'reeve maint off' ends it";
-  const text = `this node is in maintenance, by ${by}${why}`;
-  const failing = checks().filter(({ verdict }) => verdict === 'failing');
-  return [
-    ...(on ? [{ what: 'maint', severity: 'warning', text, next } as const] : []),
-    ...failing.map(
-      ({ name, last }): HealthProblem => ({
-        what: 'check',
-        severity: 'warning',
-        text: `check '${name}' fails: ${last?.text}`,
-        next: `'reeve checks ${name}' shows what it printed`,
-      }),
-    ),
-  ];
 }
 
 /** Such members seem well, and are called failed as soon as TCP does not reach them for a moment. */
@@ -151,40 +121,6 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
       next,
     },
   ];
-}
-
-function fileProblems({ renderers }: HealthSources): readonly HealthProblem[] {
-  return renderers.reports().flatMap(({ name, holds, attempts }): HealthProblem[] => {
-    const [hold] = holds;
-    const common = { what: 'renderer', severity: 'warning' } as const;
-    if (hold !== undefined) {
-      const next =
-        hold.guard === 'settle'
-          ? SETTLING_STEP
-          : `'reeve render ${name} -dry-run -diff' shows what waits, 'reeve handlers approve ${name}' lets it go ahead`;
-      return [{ ...common, text: `the file of renderer '${name}' is held: ${hold.text}`, next }];
-    }
-    if (attempts.at(-1)?.outcome !== 'failed') return [];
-    const next = `see 'reeve handlers log ${name}'`;
-    return [{ ...common, text: `renderer '${name}' could not bring its file up to date`, next }];
-  });
-}
-
-function handlerProblems({ handlers }: HealthSources): readonly HealthProblem[] {
-  return handlers().flatMap(({ name, kind, holds, last }): HealthProblem[] => {
-    const common = { what: 'handler', severity: 'warning' } as const;
-    // The name of such a handler is its command.
-    const isNamed = kind !== 'script' && kind !== 'module';
-    const who = `handler '${isNamed ? name : shownHandler(name)}'`;
-    const [hold] = holds;
-    if (hold !== undefined) {
-      const next = hold.startsWith('settle:') ? SETTLING_STEP : "see 'reeve handlers', then approve it";
-      return [{ ...common, text: `${who} is held: ${hold}`, next }];
-    }
-    if (last?.state !== 'failed') return [];
-    const next = isNamed ? `see 'reeve handlers log ${name}'` : "see 'reeve handlers'";
-    return [{ ...common, text: `the last run of ${who} failed`, next }];
-  });
 }
 
 /** `systemctl reload` cannot say what it left for later. */

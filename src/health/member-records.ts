@@ -3,13 +3,13 @@ import { ipText } from '../base/address.ts';
 import { type Coordinate, distance, isCompatible } from '../coordinates/coordinate.ts';
 import { Plane } from '../coordinates/plane.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { statusOriginOf } from '../history/reader.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
 const MS_PER_SECOND = 1_000;
 
-interface Parts extends Pick<AgentContext, 'cluster' | 'settings' | 'world' | 'history'> {
+interface Parts extends Pick<FeatureHost, 'cluster' | 'settings' | 'now' | 'history'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
 }
 
@@ -24,7 +24,7 @@ export class MemberRecords {
 
   /** Every member at this moment. */
   list(): MemberListRecord {
-    const { cluster, world, network } = this.#parts;
+    const { cluster, now, network } = this.#parts;
     const { name: self } = cluster.localMember();
     const members = cluster.members();
     const own = this.#coordinateOf(self);
@@ -37,7 +37,7 @@ export class MemberRecords {
     const positions = new Map([...places.keys()].map((name, i) => [name, drawn[i]]));
     return {
       node: self,
-      now: world.now().toISOString(),
+      now: now().toISOString(),
       warnings: [...network.problems().values()],
       members: members.map((member) => {
         const { name } = member;

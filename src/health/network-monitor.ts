@@ -1,8 +1,9 @@
-import { maxSilenceMs } from '../agent/start-node.ts';
 import { ipBytes, ipText, sameIp } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import type { Millis } from '../base/machine.ts';
-import type { AgentContext } from '../feature/host.ts';
+import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { maxSilenceMs } from '../feature/cluster-facts.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import { logTime } from '../log/log-rate-limit.ts';
 import { hostAddresses, type InterfaceAddress } from '../runtime/network/interfaces.ts';
 import { systemClock } from '../runtime/system.ts';
@@ -34,11 +35,11 @@ const OVER = {
   peers: 'this node hears others again',
 } as const satisfies Record<'address' | 'peers', string>;
 
-type NetworkMonitorContext = Pick<AgentContext, 'cluster' | 'log' | 'settings' | 'world' | 'history'>;
+type Host = Pick<FeatureHost, 'cluster' | 'log' | 'settings' | 'now' | 'history'>;
 
 /** Looks after the network of this node, and tells the log what begins and what is over. */
 export class NetworkMonitor {
-  readonly #context: NetworkMonitorContext;
+  readonly #host: Host;
   readonly #addresses: () => readonly InterfaceAddress[];
   readonly #clock: () => Millis;
   /** What the host had when it last told. */
@@ -50,31 +51,37 @@ export class NetworkMonitor {
   #reported: NetworkProblems = new Map();
   #skipped = 0;
 
-  constructor(context: NetworkMonitorContext, addresses = hostAddresses, clock = systemClock) {
-    this.#context = context;
+  constructor(host: Host, addresses = hostAddresses, clock = systemClock) {
+    this.#host = host;
     this.#addresses = addresses;
     this.#clock = clock;
   }
 
   /** Looks now, and again and again until the cluster ends. */
   start(): void {
-    for (const { text, next } of bridgeProblems(this.#context, this.#addresses))
-      this.#context.log.write('WARN', 'agent', `${text}; ${next}`);
+    for (const { text, next } of bridgeProblems(this.#host, this.#addresses))
+      this.#host.log.write('WARN', 'agent', `${text}; ${next}`);
     this.check();
-    repeat(() => this.poll(), POLL_INTERVAL_MS, this.#context.cluster.signal);
+    repeat(() => this.poll(), POLL_INTERVAL_MS, this.#host.cluster.signal);
   }
 
   /** Looks, or mostly not while all seems well: to ask the system would be a twentieth of all that a quiet agent does. */
   poll(): void {
-    const { heardAt = Number.NEGATIVE_INFINITY } = this.#context.cluster.peerHealth();
+    const { heardAt = Number.NEGATIVE_INFINITY } = this.#host.cluster.peerHealth();
     const seemsWell = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
     this.#skipped = seemsWell && this.#skipped < SKIPPED_POLLS ? this.#skipped + 1 : 0;
     if (this.#skipped === 0) this.check();
   }
 
+  /** The problems and the incompatible peers, as sentences. While there are any, the member list may be out of date. */
+  warnings(): readonly string[] {
+    const peers = incompatiblePeers(this.#host.cluster).map(({ text, next }) => `${text}; ${next}`);
+    return [...this.problems().values(), ...peers];
+  }
+
   /** Tells the log what has begun since the last look, and what is over. */
   check(): void {
-    const { cluster, log, history } = this.#context;
+    const { cluster, log, history } = this.#host;
     if (cluster.state !== 'alive') return;
     const found = this.problems();
     for (const [what, text] of found) {
@@ -127,20 +134,20 @@ export class NetworkMonitor {
 
   /** Where this node listens, or what it announces when it listens everywhere. */
   #ownAddress(): Uint8Array {
-    const { cluster } = this.#context;
+    const { cluster } = this.#host;
     const { ip } = cluster.bindAddress;
     const bound = WILDCARDS.includes(ip) ? undefined : ipBytes(ip);
     return bound ?? cluster.localMember().addr;
   }
 
   #hasPeers(): boolean {
-    const { cluster } = this.#context;
+    const { cluster } = this.#host;
     const self = cluster.localMember().name;
     return cluster.members().some(({ name, status }) => name !== self && status !== 'left');
   }
 
   #silence(): string | undefined {
-    const { cluster, settings, world } = this.#context;
+    const { cluster, settings } = this.#host;
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
     const silentMs = this.#clock() - (heardAt ?? Number.POSITIVE_INFINITY);
@@ -148,7 +155,7 @@ export class NetworkMonitor {
       this.#lostBefore = lost;
       return undefined;
     }
-    const now = world.now();
+    const now = this.#host.now();
     const since = clockTime(new Date(now.getTime() - silentMs), now);
     const why = lost > this.#lostBefore ? '; this host has no route to some or all of them' : '';
     return `this node hears nobody since ${since}, and what it knows of others is of that time${why}`;

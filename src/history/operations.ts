@@ -4,7 +4,7 @@ import { splitHostPort } from '../base/host-port.ts';
 import { distance } from '../coordinates/coordinate.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { Renderers } from '../render/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';
@@ -19,7 +19,7 @@ type Parts = {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly renderers: Pick<Renderers, 'reports'>;
 };
-type Context = Pick<AgentContext, 'cluster' | 'history' | 'settings' | 'world'>;
+type Host = Pick<FeatureHost, 'cluster' | 'history' | 'settings' | 'now'>;
 
 /** What ports answer just now. */
 type Answers = Pick<WhyFacts, 'port' | 'rivalPort'>;
@@ -28,8 +28,8 @@ type Answers = Pick<WhyFacts, 'port' | 'rivalPort'>;
  * As `explainMember`, once a member that is gone and a second node of its name have been looked at: what was seen at the time may
  * not say whether they are there.
  */
-export async function examineMember(context: Context, parts: Parts, node: string): Promise<Explanation> {
-  const member = context.cluster.members().find(({ name }) => name === node);
+export async function examineMember(host: Host, parts: Parts, node: string): Promise<Explanation> {
+  const member = host.cluster.members().find(({ name }) => name === node);
   const isGone = member?.status === 'failed' || member?.status === 'left';
   const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
     if (address === undefined) return undefined;
@@ -38,9 +38,9 @@ export async function examineMember(context: Context, parts: Parts, node: string
   };
   const [port, rivalPort] = await Promise.all([
     ask(isGone ? addressOf(member) : undefined),
-    ask(lastConflictOf(node, context.history.journal, context.world.now())?.address),
+    ask(lastConflictOf(node, host.history.journal, host.now())?.address),
   ]);
-  return explainMember(context, parts, node, { port, rivalPort });
+  return explainMember(host, parts, node, { port, rivalPort });
 }
 
 function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
@@ -51,14 +51,9 @@ function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
  * Explains the status of a member, or of a name that is none; what keeps this node alone, and which files still have a member that
  * is gone.
  */
-export function explainMember(
-  context: Context,
-  parts: Parts,
-  node: string,
-  answers: Answers = {},
-): Explanation {
-  const found = explainStatus(context, parts.network, node, answers);
-  const incompatible = incompatiblePeers(context.cluster);
+export function explainMember(host: Host, parts: Parts, node: string, answers: Answers = {}): Explanation {
+  const found = explainStatus(host, parts.network, node, answers);
+  const incompatible = incompatiblePeers(host.cluster);
   const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
   return {
     ...found,
@@ -81,7 +76,7 @@ export function explainMember(
 }
 
 function explainStatus(
-  { cluster, history, settings, world }: Context,
+  { cluster, history, settings, now }: Host,
   network: Parts['network'],
   node: string,
   answers: Answers,
@@ -95,7 +90,7 @@ function explainStatus(
   return explain({
     node,
     self: cluster.localMember().name,
-    now: world.now(),
+    now: now(),
     members: cluster.members().map((member) => ({
       name: member.name,
       status: member.status,

@@ -4,7 +4,6 @@ import { type RunRecord, shownHandler } from '../api/handlers.ts';
 import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
 import type { Verdict } from '../api/service.ts';
 import { hostPort, ipText } from '../base/address.ts';
-import type { AgentSettings } from '../config/settings.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { Finding } from '../serf/findings.ts';
 import type { Unanswered } from '../swim/findings.ts';
@@ -24,7 +23,12 @@ const RETURN_MS = 60_000;
 const CONFLICT_REPEAT_MS = 5 * 60_000;
 
 export interface HistoryParts {
-  readonly settings: AgentSettings;
+  readonly nodeName: string;
+  readonly values: {
+    readonly state_dir: string;
+    readonly history_size: number;
+    readonly history_age: number;
+  };
   readonly now: () => Date;
   readonly warn: (text: string) => void;
 }
@@ -41,12 +45,12 @@ export class HistoryRecorder {
   #hasLeft = false;
   readonly #conflicts = new Map<string, number>();
 
-  constructor({ settings, now, warn }: HistoryParts) {
-    const { state_dir: directory, history_size: entries, history_age: ageMs } = settings.config.values;
+  constructor({ nodeName, values, now, warn }: HistoryParts) {
+    const { state_dir: directory, history_size: entries, history_age: ageMs } = values;
     const path = join(directory, FILE);
     const file = new RecordFile({ path, what: 'history', isRecord: isEntry, warn });
     this.journal = new Journal({ entries, ageMs }, directory === '' ? undefined : file, now);
-    this.#self = settings.nodeName;
+    this.#self = nodeName;
     this.#now = now;
     this.#startedAt = now().getTime();
     const text = lastEnd(this.journal.entries(), now());

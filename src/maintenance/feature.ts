@@ -1,35 +1,34 @@
 import { join } from 'node:path';
-import { MAINT_QUERY, type MaintAnswer, type MaintRequest } from '../api/maintenance.ts';
-import { bytesOfText, textOfBytes } from '../base/bytes.ts';
+import type { HealthProblem } from '../api/health.ts';
+import { MAINT_QUERY, type MaintAnswer, type MaintRecord, type MaintRequest } from '../api/maintenance.ts';
+import { textOfBytes } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
-import type { AgentSettings } from '../config/settings.ts';
-import type { ClusterEvent, QueryEvent } from '../events/event.ts';
-import type { AgentTags } from '../feature/agent-tags.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { QueryEvent } from '../events/event.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { Maintenance } from './maintenance.ts';
 
 /** In the state directory. */
 const FILE = 'maintenance.json';
 
-/** The maintenance of this node, made before the node so that its first word says it. */
-export function maintenanceOf(
-  settings: AgentSettings,
-  { world, log, history }: Pick<AgentContext, 'world' | 'log' | 'history'>,
-  tags: AgentTags,
-): Maintenance {
-  const { state_dir: directory } = settings.config.values;
-  return new Maintenance({
-    node: settings.nodeName,
+const TAG_OWNER = "by the maintenance of this node: see 'reeve maint'";
+
+/** Created before the node starts, so that the node's first announcement includes a maintenance in progress. */
+export function maintenanceFeature(host: StartupHost) {
+  const { now, log, history, tags } = host;
+  const { nodeName, config } = host.settings();
+  const { state_dir: directory } = config.values;
+  const maintenance = new Maintenance({
+    node: nodeName,
     path: directory === '' ? '' : join(directory, FILE),
-    now: world.now,
+    now,
     tags: {
       get current() {
         return tags.current;
       },
-      keep: (kept) => tags.keep('maint', kept),
+      keep: (kept) => tags.keep(TAG_OWNER, kept),
       flush: () => tags.flush(),
     },
     notify(text, by) {
@@ -38,19 +37,25 @@ export function maintenanceOf(
     },
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),
   });
+  return {
+    operations: { maint: () => maintenance.record, 'maint-set': (request) => maintenance.set(request) },
+    queries: { [MAINT_QUERY]: (query) => answerQuery(host, maintenance, query) },
+    problems: () => maintenanceProblems(maintenance.record),
+    stop: () => maintenance.close(),
+  } satisfies Feature;
 }
 
-/** The query by which another member asks for maintenance. It is answered here, and is no business of handlers. */
-export function maintQuery(event: ClusterEvent): QueryEvent | undefined {
-  return event.type === 'query' && event.name === MAINT_QUERY ? event : undefined;
+export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly HealthProblem[] {
+  const text = `this node is in maintenance, by ${by}${reason ? `: ${reason}` : ''}`;
+  return on ? [{ what: 'maint', severity: 'warning', text, next: "'reeve maint off' ends it" }] : [];
 }
 
-/** Does what another member asks, where `remote_maint` allows it, and answers. Never rejects. */
-export async function answerMaint(
-  { cluster, settings, log }: Pick<AgentContext, 'cluster' | 'settings' | 'log'>,
+/** Carries out another member's request if `remote_maint` allows it. Never rejects. */
+async function answerQuery(
+  { settings, log }: StartupHost,
   maintenance: Maintenance,
-  { id, payload, sourceNode }: QueryEvent,
-): Promise<void> {
+  { payload, sourceNode }: QueryEvent,
+): Promise<MaintAnswer> {
   const execute = async (): Promise<MaintAnswer> => {
     if (!settings().config.values.remote_maint) {
       return {
@@ -65,15 +70,7 @@ export async function answerMaint(
   const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
   const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';
   log.write('INFO', 'agent', oneLine(`Maintenance asked for by ${sourceNode}: ${outcome}`));
-  try {
-    cluster.respond(id, bytesOfText(JSON.stringify(answer)));
-  } catch (error) {
-    log.write(
-      'WARN',
-      'agent',
-      oneLine(`No answer to ${sourceNode}: ${messageOf(withoutRefusalPrefix(error))}`),
-    );
-  }
+  return answer;
 }
 
 function requestIn(payload: Uint8Array | null): MaintRequest | undefined {

@@ -1,40 +1,25 @@
 import { join } from 'node:path';
-import { steadyFacts } from '../agent/start-node.ts';
+import type { HealthProblem } from '../api/health.ts';
+import type { OperationHandlers } from '../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
+import type { AgentSettings } from '../config/settings.ts';
+import { steadyFacts } from '../feature/cluster-facts.ts';
+import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
-import type { AgentContext } from '../feature/host.ts';
+import type { FeatureHost } from '../feature/host.ts';
 import type { RunHistory } from '../handlers/record/history.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import type { Environment } from '../system/programs.ts';
+import { commandEnvironment } from '../system/command-environment.ts';
 import { repeat } from '../system/timers.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { OwnWrites } from './file/siblings.ts';
+import { rendererProblems } from './problems.ts';
 import { summaryOf } from './report.ts';
 import { type PreparedRenderer, prepareRenderer, RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
-
-/**
- * Variables of the agent that a renderer's commands see: what programs need to run at all. Nothing else is handed down,
- * so that no secret can be.
- */
-const INHERITED_VARIABLES = [
-  'PATH',
-  'HOME',
-  'USER',
-  'LOGNAME',
-  'LANG',
-  'LC_ALL',
-  'TZ',
-  'TMPDIR',
-  'XDG_RUNTIME_DIR',
-  'DBUS_SESSION_BUS_ADDRESS',
-];
-
-/** Where programs are when the agent has no PATH of its own. */
-const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** How long a check, reload or verify may go on when the agent stops gracefully, and when it stops at once. */
 const STOP_WAIT_MS = 5_000;
@@ -44,16 +29,23 @@ const ABORT_WAIT_MS = 500;
 const TEMPLATE_RETRY_MS = 15_000;
 
 /** The agent's renderers, in the order of the configuration. */
-export class Renderers {
+export class Renderers implements Feature {
+  readonly operations = {
+    renderers: () => this.reports(),
+    'render-preview': ({ name }) => this.#preview(name),
+    render: ({ name }) => this.#run(name),
+  } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
   #runners: readonly RendererRunner[] = [];
   /** Renderers without a good template, and what is wrong. */
   readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
   readonly #ended = new AbortController();
+  /** Templates that `prepareReload` has read, for the `reload` that follows. */
+  #prepared: readonly PreparedRenderer[] = [];
 
   /** @param history where attempts are kept */
-  constructor(context: AgentContext, history: RunHistory) {
-    this.#context = renderContext(context, history);
+  constructor(host: FeatureHost, history: RunHistory) {
+    this.#context = renderContext(host, history);
   }
 
   /** Begins to keep the files. One whose template is missing or has a mistake waits for it, and holds up no other. */
@@ -83,17 +75,20 @@ export class Renderers {
     }
   }
 
-  /** The members may have changed. */
-  wake(): void {
+  onMembersChanged(): void {
     for (const runner of this.#runners) runner.wake();
   }
 
+  async prepareReload(settings: AgentSettings): Promise<void> {
+    this.#prepared = await Promise.all(settings.renderers.map(prepareRenderer));
+  }
+
   /** Swaps the set: those that stay render anew, removed ones end and leave their files as they are. */
-  async replace(prepared: readonly PreparedRenderer[]): Promise<void> {
+  async reload(): Promise<void> {
     this.#waiting.clear();
     const known = new Map(this.#runners.map((runner) => [runner.spec.name, runner]));
     const fresh: RendererRunner[] = [];
-    this.#runners = prepared.map((one) => {
+    this.#runners = this.#prepared.map((one) => {
       const runner = known.get(one.spec.name);
       // Another target is another file: nothing that was learnt about the old one is true of it.
       if (runner !== undefined && runner.spec.target === one.spec.target) {
@@ -138,14 +133,15 @@ export class Renderers {
   }
 
   /** What a render would do. */
-  async preview(name: string): Promise<PreviewRecord> {
+  async #preview(name: string): Promise<PreviewRecord> {
     const runner = this.find(name);
     const found = await runner.preview();
     return { ...found, holds: runner.report().holds };
   }
 
   /** Renders now, unless a guard holds it. */
-  async run(name: string): Promise<RenderRunRecord> {
+  async #run(name: string): Promise<RenderRunRecord> {
+    this.#context.log('INFO', `Rendering by request: ${name}`);
     const runner = this.find(name);
     const attempt = await runner.renderNow();
     const { holds } = runner.report();
@@ -155,6 +151,10 @@ export class Renderers {
   /** Lets a held renderer go ahead once: false when nothing holds it, undefined when there is none of this name. */
   approve(name: string): boolean | undefined {
     return this.#runners.find((runner) => runner.spec.name === name)?.approve();
+  }
+
+  problems(): readonly HealthProblem[] {
+    return rendererProblems(this.reports());
   }
 
   /** What each of them counted, summed. */
@@ -169,42 +169,32 @@ export class Renderers {
   }
 
   /** Ends them all; a command that runs may finish first, for a moment only unless the end is graceful. */
-  async stop(graceful: boolean): Promise<void> {
+  async stop(graceful = false): Promise<void> {
     this.#ended.abort();
     const graceMs = graceful ? STOP_WAIT_MS : ABORT_WAIT_MS;
     await Promise.all(this.#runners.map((runner) => runner.stop(graceMs)));
   }
 }
 
-/** The environment of commands. */
-export function commandEnvironment(env: Environment): Readonly<Record<string, string>> {
-  const out: Record<string, string> = { PATH: DEFAULT_PATH };
-  for (const name of INHERITED_VARIABLES) {
-    const value = env[name];
-    if (value !== undefined) out[name] = value;
-  }
-  return out;
-}
-
-function renderContext(context: AgentContext, history: RunHistory): RenderContext {
-  const { world, log, metrics, cluster, settings, history: recorder } = context;
+function renderContext(host: FeatureHost, history: RunHistory): RenderContext {
+  const { env, now, log, metrics, cluster, settings, history: recorder } = host;
   return {
     self: () => cluster.localMember(),
-    facts: () => steadyFacts(context),
+    facts: () => steadyFacts(host),
     isStaying: () => cluster.state === 'alive',
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
-    date: world.now,
+    date: now,
     spare: (name) => {
       const directory = settings().config.values.state_dir;
       return directory === '' ? undefined : join(directory, 'render', name);
     },
     specs: () => settings().renderers,
     ownWrites: new OwnWrites(),
-    env: commandEnvironment(world.env),
+    env: commandEnvironment(env),
     recorder: attemptRecorder(history),
     metrics,
     onHold: (kind, name, text) => recorder.held(kind, name, text),
-    memory: new GuardStateFile(context, 'renderer'),
+    memory: new GuardStateFile(host, 'renderer'),
   };
 }
 

@@ -72,13 +72,11 @@ export class Swim implements Machine {
     const repeater = new SuspicionRepeater(context, suspectPings, sender);
     const membership = new Membership(context, tombstones, suspectPings, repeater);
     const exchange = new StateExchange(context, membership);
-    const streams: Streams = new Streams(
-      context,
-      inboundRole(context, exchange, {
-        joined: (now) => this.#antiEntropy.joined(now),
-        pinged: (now, stream, member) => livenessConnections.pinged(now, stream, member),
-      }),
-    );
+    const inbound = inboundRole(context, exchange, {
+      joined: (now) => this.#antiEntropy.joined(now),
+      pinged: (now, stream, member) => livenessConnections.pinged(now, stream, member),
+    });
+    const streams: Streams = new Streams(context, inbound);
     const contacts: Contacts = new Contacts(context, acks, sender);
     const pings = new PingResponder(context, acks, sender);
     const fastFailure = new FastFailureDetector(context, { membership, acks, sender, streams });
@@ -122,10 +120,7 @@ export class Swim implements Machine {
     this.loads = () => [
       { what: 'broadcasts', size: queue.size, limit: MAX_BROADCASTS },
       members.tombstoneUsage,
-      acks.load,
-      contacts.load,
-      suspectPings.load,
-      streams.load,
+      ...[acks, contacts, suspectPings, streams].map(({ load }) => load),
     ];
   }
 

@@ -54,6 +54,30 @@ describe('the rule of the import graph', () => {
       "import '../runtime/x.ts';",
       'handlers may not import runtime',
     ],
+    [
+      'a feature that imports the agent',
+      'src/checks/feature.ts',
+      "import '../agent/a.ts';",
+      'wiring may not import agent',
+    ],
+    [
+      'rules that import the host',
+      'src/checks/a.ts',
+      "import '../feature/host.ts';",
+      'checks may not import feature',
+    ],
+    [
+      'a host that imports wiring',
+      'src/feature/a.ts',
+      "import '../checks/feature.ts';",
+      'feature may not import wiring',
+    ],
+    [
+      'pure rules that import their feature',
+      'src/duties/core/a.ts',
+      "import '../notifier.ts';",
+      'may not import duties',
+    ],
     ['a simulator that is impure', 'src/sim/a.ts', "import '../runtime/x.ts';", 'sim may not import runtime'],
     [
       'a command that meets the agent',

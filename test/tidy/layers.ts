@@ -1,96 +1,81 @@
 import { posix } from 'node:path';
 import { modulesOf, placeOf, type Source } from './source.ts';
 
-/**
- * Who may import whom. Imports point downward only, and the impure layers beside each other (`handlers`, `rpc`, `runtime`,
- * `render`, `http`, `history`, `checks`) do not know each other: what one needs of another it states as an interface, and
- * `agent` supplies it. Imports of types count like any other: a type ties two layers together just as well.
- */
+const COMMON = ['base', 'system', 'events', 'api'] as const;
+const PROTOCOL = ['wire', 'coordinates', 'swim', 'serf'] as const;
+
+/** Each feature's rules and configuration keys: all of its folder except the files that `WIRING` matches. */
+const FEATURES = {
+  handlers: [...COMMON, 'policy'],
+  render: [...COMMON, 'policy', 'handlers'],
+  checks: [...COMMON, 'policy', 'handlers', 'serf'],
+  duties: [...COMMON, 'policy', 'handlers', 'serf', 'duties/core'],
+  maintenance: COMMON,
+  history: [...COMMON, 'swim', 'serf'],
+} as const;
+const RULES = Object.keys(FEATURES);
+
+/** The files that connect a feature to the agent. They may use each other. `health` has no rules that stand alone. */
+const WIRING = new RegExp(`^src/(?:health/|(?:${RULES.join('|')})/(?:feature|operations)\\.ts$)`);
+const BELOW_FEATURE = [...COMMON, ...PROTOCOL, ...RULES, 'policy', 'runtime', 'config', 'log', 'statsd'];
+
+/** The layers that each layer may import, from the bottom up. Imports of types count like any other. */
 export const ALLOWED = {
   base: [],
-  /** Files, locks, child processes and timers: what every impure layer needs and none should build again. */
-  system: ['base'],
   wire: ['base'],
   events: ['base'],
   coordinates: ['base'],
+  api: ['base', 'events'],
   swim: ['base', 'wire'],
   serf: ['base', 'wire', 'events', 'coordinates', 'swim'],
-  policy: ['base', 'events'],
-  duties: ['base', 'events', 'policy'],
-  sim: ['base', 'wire', 'events', 'coordinates', 'swim', 'serf'],
-  runtime: ['base', 'system', 'wire', 'events', 'coordinates', 'swim', 'serf'],
-  handlers: ['base', 'system', 'events', 'policy'],
-  render: ['base', 'system', 'events', 'policy'],
-  recipes: ['base', 'system', 'events', 'policy', 'handlers', 'render'],
-  http: ['base', 'system', 'events'],
-  history: ['base', 'system', 'events'],
-  checks: ['base', 'system', 'events', 'policy'],
-  /** Runs in a browser: of the agent it knows the shape of records, and what is pure. */
-  page: ['base', 'events'],
-  rpc: ['base', 'system', 'wire', 'events', 'coordinates'],
-  agent: [
-    'base',
-    'system',
-    'wire',
-    'events',
-    'coordinates',
-    'swim',
-    'serf',
-    'policy',
-    'duties',
-    'runtime',
-    'handlers',
-    'render',
-    'http',
-    'history',
-    'checks',
-    'rpc',
-  ],
-  cli: ['base', 'system', 'events', 'history', 'coordinates', 'rpc'],
-  /** `src/index.ts`, the library's entry: the promise API and the RPC client, and the types they speak of. */
-  index: ['base', 'events', 'coordinates', 'swim', 'serf', 'runtime', 'rpc', 'agent'],
+  sim: ['base', 'events', ...PROTOCOL],
+  policy: ['base', 'events', 'api'],
+  'duties/core': ['base', 'events', 'api', 'policy'],
+  system: ['base'],
+  runtime: ['base', 'system', 'events', ...PROTOCOL],
+  ...FEATURES,
+  recipes: [...COMMON, 'policy', 'handlers', 'render'],
+  http: [...COMMON, 'history'],
+  rpc: [...COMMON, 'history', 'wire', 'coordinates'],
+  config: [...COMMON, ...RULES, 'wire', 'swim', 'runtime', 'rpc'],
+  log: [...COMMON, 'config'],
+  statsd: [...COMMON, 'config'],
+  feature: BELOW_FEATURE,
+  discovery: [...COMMON, 'runtime', 'config', 'log', 'feature'],
+  wiring: [...BELOW_FEATURE, 'duties/core', 'feature', 'discovery'],
+  agent: [...BELOW_FEATURE, 'feature', 'discovery', 'wiring', 'http', 'rpc'],
+  /** Runs in a browser. */
+  ui: ['base', 'events', 'api'],
+  cli: [...COMMON, 'history', 'coordinates', 'rpc'],
+  /** `src/index.ts`, the library's entry point. */
+  index: ['base', 'events', 'api', 'coordinates', 'swim', 'serf', 'runtime', 'rpc'],
   bin: ['base', 'cli'],
 } as const satisfies Record<string, readonly string[]>;
 
 export type Layer = keyof typeof ALLOWED;
 
-/** Layers that commands of `cli` load lazily when they need no agent, besides what every command may import. */
-const LAZY_FOR_CLI: readonly string[] = ['sim', 'render', 'policy', 'recipes'];
+/** Commands that run an agent or read its configuration may import any layer. The others are clients and must start fast. */
+const LOCAL_COMMAND =
+  /^src\/cli\/commands\/(?:run\.ts|config\/|recipe\/|render\/offline\.ts|sim\/settings\.ts)/;
 
-/** The commands that run an agent or read its configuration: only there does `cli` meet `agent`. */
-const AGENT_COMMAND =
-  /^src\/cli\/commands\/(?:run[./-]|config\/|recipe\/loader\.ts|render\/offline\.ts|sim\/settings\.ts)/;
+/** Layers that any command may load lazily. */
+const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes'];
 
-/** The recipe commands need no agent and are themselves loaded lazily, so that they may name what they load. */
-const RECIPE_COMMAND = /^src\/cli\/commands\/recipe\//;
-
-/** The server's side of `rpc`, which `cli` may not use; `backend.ts` is the contract that both sides share. */
+/** The server's side of `rpc`, which `cli` may not use. */
 const RPC_SERVER_SIDE = /^src\/rpc\/server\//;
 
-/** The async exceptions of `events`; nothing pure may import them. */
-const ASYNC_EVENTS: readonly string[] = [
-  'src/events/bus.ts',
-  'src/events/subscription.ts',
-  'src/api/history.ts',
-];
+/** The files of `events` that return async iterators; nothing pure may import them. */
+export const ASYNC_EVENTS: readonly string[] = ['src/events/bus.ts', 'src/events/subscription.ts'];
 
 /** Layers that are synchronous functions of their arguments. */
-export const PURE: readonly string[] = [
-  'base',
-  'wire',
-  'swim',
-  'events',
-  'serf',
-  'coordinates',
-  'policy',
-  'duties',
-];
+export const PURE: readonly string[] = ['base', 'events', 'api', ...PROTOCOL, 'policy', 'duties/core'];
 
 /** The layer of a path, or undefined when it lies in none that the table knows. */
 export function layerOf(path: string): Layer | undefined {
-  const [top, second] = path.split('/');
-  const name = top === 'bin' ? 'bin' : second === 'index.ts' ? 'index' : second;
-  return name !== undefined && Object.hasOwn(ALLOWED, name) ? (name as Layer) : undefined;
+  if (WIRING.test(path)) return 'wiring';
+  const [top, second, third] = path.split('/');
+  const names = top === 'bin' ? [top] : [`${second}/${third}`, second === 'index.ts' ? 'index' : second];
+  return names.find((name): name is Layer => name !== undefined && Object.hasOwn(ALLOWED, name));
 }
 
 /** Every import that points where it must not, one line each. */
@@ -121,8 +106,7 @@ function complaintAbout(path: string, from: Layer, target: string, lazy: boolean
   const allowed: readonly string[] = ALLOWED[from];
   if (to === from || allowed.includes(to)) return undefined;
   if (from === 'cli' && lazy && LAZY_FOR_CLI.includes(to)) return undefined;
-  if (RECIPE_COMMAND.test(path) && (to === 'recipes' || to === 'render')) return undefined;
-  if (to === 'agent' && AGENT_COMMAND.test(path)) return undefined;
+  if (LOCAL_COMMAND.test(path)) return undefined;
   return `${from} may not import ${to}`;
 }
 

@@ -1,5 +1,5 @@
 import ts from 'typescript';
-import { layerOf, PURE } from './layers.ts';
+import { ASYNC_EVENTS, layerOf, PURE } from './layers.ts';
 import { modulesOf, placeOf, type Source, walk } from './source.ts';
 
 /**
@@ -12,6 +12,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
   // Peers send regular expressions; this engine matches in linear time and touches nothing.
   serf: ['re2js'],
   policy: ['re2js'],
+  api: ['valibot'],
 };
 
 /** Of the modules allowed above, the parts that make chance. */
@@ -35,8 +36,8 @@ const AMBIENT = [
   ...CHANCE,
 ];
 
-/** These two hand out async iterators; they are still without timers, clocks and sockets. */
-const MAY_WAIT: readonly string[] = ['src/events/bus.ts', 'src/events/subscription.ts'];
+/** Its types name the promises that the agent returns. */
+const OPERATIONS = 'src/api/operations.ts';
 
 /** Every impurity of the pure layers, and every impure module that the simulated host imports, one line each. */
 export function purityViolations(sources: readonly Source[]): string[] {
@@ -48,7 +49,7 @@ export function purityViolations(sources: readonly Source[]): string[] {
       .map(({ specifier, node }) => `${placeOf(source, node)}: ${layer} may not import ${specifier}`);
     return [
       ...modules,
-      ...impureNames(source, !MAY_WAIT.includes(source.path)),
+      ...impureNames(source, ![...ASYNC_EVENTS, OPERATIONS].includes(source.path)),
       ...(layer === 'policy' ? [] : inexactMath(source)),
     ];
   });

@@ -1,4 +1,4 @@
-import { processHost } from '../../agent/process-host.ts';
+import { currentProcess } from '../../agent/process-host.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { FILE_FLAGS } from '../../config/read/flags.ts';
@@ -29,7 +29,7 @@ export const command = defineCommand({
   handler: async ({ _: args }, { out }, given) => {
     if (args.length > 0) out.error(`==> Warning: ignored, as they follow an argument: ${args.join(' ')}`);
     const { runAgent } = await import('../../agent/agent.ts');
-    return runAgent(given, processHost(pageFiles));
+    return runAgent(given, currentProcess(pageFiles));
   },
 });
 

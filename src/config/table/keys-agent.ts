@@ -1,4 +1,4 @@
-import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, TEXT } from '../../base/config-spec.ts';
+import { type KeySpec, LIST, SWITCH, TEXT } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { OTHERS_MAY } from '../../rpc/protocol.ts';
 
@@ -130,18 +130,9 @@ export const LOG_KEYS = {
     hint: 'name',
     doc: "Syslog facility; without effect unless 'enable_syslog' is on.",
   },
-  history_size: {
-    ...NUMBER,
-    default: 20_000,
-    own: true,
-    doc: 'Entries kept of what this node saw (`reeve history`), 100000 at most; the oldest of each kind go first.',
-  },
-  history_age: {
-    ...PERIOD,
-    default: 30 * 24 * 60 * MINUTE,
-    own: true,
-    doc: 'Older entries of the history are forgotten.',
-  },
+} as const satisfies Readonly<Record<string, KeySpec>>;
+
+export const METRICS_KEYS = {
   statsite_addr: {
     ...TEXT,
     hint: 'host:port',

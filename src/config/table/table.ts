@@ -1,11 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import type { ConfigTypes, KeySpec, ValueType } from '../../base/config-spec.ts';
-import { SERVICE_KEYS } from '../../checks/config-keys.ts';
+import { CHECK_KEYS } from '../../checks/config.ts';
 import { DUTY_KEYS } from '../../duties/config.ts';
 import { HANDLER_KEYS } from '../../handlers/config.ts';
 import { SECRET_VARIABLES } from '../../handlers/input/environment.ts';
+import { HISTORY_KEYS } from '../../history/config.ts';
+import { MAINTENANCE_KEYS } from '../../maintenance/config.ts';
 import { RENDERER_KEYS } from '../../render/config.ts';
-import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, RPC_KEYS } from './keys-agent.ts';
+import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, METRICS_KEYS, RPC_KEYS } from './keys-agent.ts';
 import { JOIN_KEYS, MEMBER_KEYS } from './keys-members.ts';
 import { ENCRYPTION_KEYS, NETWORK_KEYS, NODE_KEYS } from './keys-node.ts';
 
@@ -16,10 +18,10 @@ const GROUPS = {
   Encryption: ENCRYPTION_KEYS,
   Cluster: { ...JOIN_KEYS, ...MEMBER_KEYS },
   Events: { ...EVENT_KEYS, ...HANDLER_KEYS, ...RENDERER_KEYS },
-  Service: { ...SERVICE_KEYS, ...DUTY_KEYS },
+  Service: { ...CHECK_KEYS, ...MAINTENANCE_KEYS, ...DUTY_KEYS },
   RPC: RPC_KEYS,
   HTTP: HTTP_KEYS,
-  'Log and metrics': LOG_KEYS,
+  'Log and metrics': { ...LOG_KEYS, ...HISTORY_KEYS, ...METRICS_KEYS },
   'Restart and exit': LIFE_KEYS,
 } as const;
 

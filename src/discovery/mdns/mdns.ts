@@ -4,7 +4,7 @@ import { Counters } from '../../base/counters.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import type { AgentContext } from '../../feature/host.ts';
+import type { FeatureHost } from '../../feature/host.ts';
 import { systemText } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import { type DnsMessage, decodeDns, encodeDns } from './dns.ts';
@@ -187,7 +187,7 @@ export class Mdns {
  * @throws CodedError `ERR_START_MDNS` with Serf's text
  */
 export async function startMdns(
-  { cluster, log, settings: inForce }: AgentContext,
+  { cluster, log, settings: inForce }: FeatureHost,
   join: (addresses: readonly string[], replay: boolean) => Promise<number>,
 ): Promise<Mdns | undefined> {
   const settings = inForce();

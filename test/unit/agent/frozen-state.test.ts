@@ -22,9 +22,9 @@ function rig(release: string) {
     const { at, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
     const now = (): Date => new Date(at);
     const log = { write: (_level: string, _source: string, text: string) => warn(text) };
-    return { content, now, context: { world: { now }, log, settings: () => settings } as never };
+    return { content, now, context: { now, log, settings: () => settings } as never };
   };
-  return { directory, warnings, warn, settings: settings as never, open };
+  return { directory, warnings, warn, values, open };
 }
 
 describe.each(RELEASES)('the state directory of release %s', (release) => {
@@ -49,9 +49,14 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
 
 describe('the files that release 316f3049 added', () => {
   it('yield the whole history', async () => {
-    const { directory, warnings, warn, settings, open } = rig('316f3049');
+    const { directory, warnings, warn, values, open } = rig('316f3049');
     const stored = recordsIn(join(directory, 'history.jsonl'));
-    const recorder = new HistoryRecorder({ settings, now: open('guards/handler-view.json').now, warn });
+    const recorder = new HistoryRecorder({
+      nodeName: 'web1',
+      values,
+      now: open('guards/handler-view.json').now,
+      warn,
+    });
     await recorder.stop();
     expect([recorder.journal.entries().slice(0, stored.length), warnings]).toEqual([stored, []]);
   });
@@ -64,10 +69,10 @@ describe('the files that release 316f3049 added', () => {
   });
 
   it('yield the last result of the check', () => {
-    const { settings, open } = rig('316f3049');
+    const { open } = rig('316f3049');
     const announced: ReadonlyMap<string, string>[] = [];
     const tags = { keep: (_part: string, kept: ReadonlyMap<string, string>) => announced.push(kept) };
-    new AgentChecks(settings, open('checks.json').context, tags as never);
+    new AgentChecks({ ...(open('checks.json').context as object), tags } as never);
     // Without a stored result, a check is announced as failing until it has run.
     expect(announced).toEqual([new Map([['health', 'passing']])]);
   });

@@ -15,7 +15,7 @@ function context(port: number, listener: { listener?: unknown } = {}) {
     log: { write: (level: string, _source: string, text: string) => logged.push(`${level} ${text}`) },
     settings: () => settings,
     metrics: listener,
-    world: {},
+    processHost: {},
   };
   return { logged, parts: parts as unknown as Parameters<typeof startHttp>[0] };
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { AgentSettings } from '../../../src/config/settings.ts';
 import { DutyManager } from '../../../src/duties/feature.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
-import type { AgentContext } from '../../../src/feature/host.ts';
+import type { FeatureHost } from '../../../src/feature/host.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { host, rule } from './samples.ts';
 
@@ -26,7 +26,8 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
   });
   const self = () => host('me', Object.fromEntries(tags.current));
   const context = {
-    world: { now: () => new Date() },
+    now: () => new Date(),
+    tags,
     log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
     history: { duty: () => undefined },
     settings: () => settings,
@@ -38,9 +39,9 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
       remembered: () => [],
     },
     reachability: reachabilitySweep(),
-  } as unknown as AgentContext;
-  const keeper = new DutyManager(settings, context, tags);
-  keeper.begin({ context, handlers: { begin: () => expect.unreachable('there is no program') } });
+  } as unknown as FeatureHost;
+  const keeper = new DutyManager(context);
+  keeper.start({ host: context, handlers: { begin: () => expect.unreachable('there is no program') } });
   return { keeper, tags, log, settings };
 }
 
@@ -51,7 +52,7 @@ describe('a duty that is taken by hand', () => {
     keeper.take('vip');
     expect(keeper.list().duties[0]?.here?.phase).toBe('claiming');
     expect(tags.current.get('duty.vip')).toMatch(/^\d{13}$/);
-    keeper.abandon();
+    keeper.stop();
   });
 
   it('is refused, and not claimed, where others could not see that: the tags have no room', async () => {
@@ -64,15 +65,15 @@ describe('a duty that is taken by hand', () => {
     await vi.advanceTimersByTimeAsync(10_000);
     expect(keeper.list().duties[0]?.here?.phase).toBe('free');
     expect(log).toEqual([expect.stringMatching('^ERR Others cannot see the duties')]);
-    keeper.abandon();
+    keeper.stop();
   });
 });
 
 it('an agent wakes for duties only while it has some', async () => {
   const { keeper, settings } = rig({}, []);
   expect(vi.getTimerCount()).toBe(0);
-  keeper.configure({ ...settings, duties: rig({}).settings.duties });
+  keeper.reload({ ...settings, duties: rig({}).settings.duties });
   await vi.advanceTimersByTimeAsync(40_000);
   expect(keeper.list().duties[0]?.here?.phase).toBe('free');
-  keeper.abandon();
+  keeper.stop();
 });

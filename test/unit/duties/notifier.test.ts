@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Duty } from '../../../src/duties/core/duty.ts';
 import { DutyNotifier } from '../../../src/duties/notifier.ts';
-import type { AgentContext } from '../../../src/feature/host.ts';
 import { plainOutcome, type RunOutcome } from '../../../src/handlers/context.ts';
 import type { SupervisedWork } from '../../../src/handlers/process/program.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
@@ -17,10 +16,8 @@ function rig(duty = new Duty(rule(), 0)) {
   const log: string[] = [];
   const teller = new DutyNotifier({
     duty,
-    context: {
-      cluster: { localMember: () => host('me', {}, { addr: Uint8Array.of(127, 0, 0, 1) }) },
-      log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
-    } as unknown as AgentContext,
+    self: () => host('me', {}, { addr: Uint8Array.of(127, 0, 0, 1) }),
+    logError: (text) => log.push(`ERR ${text}`),
     handlers: {
       begin(_spec, work) {
         const { promise, resolve } = deferred<RunOutcome>();

@@ -4,6 +4,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
+const MAINT = "by the maintenance of this node: see 'reeve maint'";
+const CHECKS = "by the checks of this agent: see 'reeve checks'";
+
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
@@ -24,7 +27,7 @@ function tagsOf(given: Record<string, string>, file = '') {
 describe('tags that parts of the agent keep', () => {
   it('are announced with the first word of the node when they are known by then', () => {
     const { tags, published, start } = tagsOf({ role: 'web' });
-    tags.keep('maint', map({ maint: 'new disk' }));
+    tags.keep(MAINT, map({ maint: 'new disk' }));
     expect(Object.fromEntries(tags.current)).toEqual({ role: 'web', maint: 'new disk' });
     start();
     vi.runAllTimers();
@@ -34,13 +37,13 @@ describe('tags that parts of the agent keep', () => {
   it('are gossiped once for all that change together', () => {
     const { tags, published, start } = tagsOf({ role: 'web' });
     start();
-    tags.keep('checks', map({ health: 'failing' }));
-    tags.keep('duties', map({ duties: 'nightly' }));
-    tags.keep('checks', map({ health: 'failing', s3: 'ready' }));
+    tags.keep(CHECKS, map({ health: 'failing' }));
+    tags.keep('by the duties', map({ duties: 'nightly' }));
+    tags.keep(CHECKS, map({ health: 'failing', s3: 'ready' }));
     expect(published).toEqual([]);
     vi.runAllTimers();
     expect(published).toEqual([{ role: 'web', health: 'failing', s3: 'ready', duties: 'nightly' }]);
-    tags.keep('checks', map({ health: 'failing', s3: 'ready' }));
+    tags.keep(CHECKS, map({ health: 'failing', s3: 'ready' }));
     vi.runAllTimers();
     expect(published).toHaveLength(1);
   });
@@ -48,7 +51,7 @@ describe('tags that parts of the agent keep', () => {
   it('go at once where somebody waits for it, and not a second time', async () => {
     const { tags, published, start } = tagsOf({});
     start();
-    tags.keep('maint', map({ maint: 'on' }));
+    tags.keep(MAINT, map({ maint: 'on' }));
     await tags.flush();
     vi.runAllTimers();
     expect(published).toEqual([{ maint: 'on' }]);
@@ -58,7 +61,7 @@ describe('tags that parts of the agent keep', () => {
     const file = join(folderOfTest(), 'tags.json');
     const { tags, start } = tagsOf({}, file);
     start();
-    tags.keep('checks', map({ health: 'passing' }));
+    tags.keep(CHECKS, map({ health: 'passing' }));
     await expect(tags.update(map({ health: 'failing' }), [])).rejects.toThrow(
       "Tag 'health' is kept by the checks of this agent: see 'reeve checks'",
     );
@@ -70,20 +73,20 @@ describe('tags that parts of the agent keep', () => {
 
   it('win over a tag that was set by hand, which comes back after them', () => {
     const { tags, warnings } = tagsOf({ maint: 'mine' });
-    tags.keep('maint', map({ maint: 'theirs' }));
-    tags.keep('maint', map({ maint: 'longer' }));
+    tags.keep(MAINT, map({ maint: 'theirs' }));
+    tags.keep(MAINT, map({ maint: 'longer' }));
     expect(warnings).toEqual([
       "Tag 'maint' is also set by hand; what counts is kept by the maintenance of this node: see 'reeve maint'",
     ]);
     expect(tags.current.get('maint')).toBe('longer');
-    tags.keep('maint', new Map());
+    tags.keep(MAINT, new Map());
     expect(tags.current.get('maint')).toBe('mine');
   });
 
   it('that do not fit are refused with words, and change nothing', () => {
     const { tags } = tagsOf({ big: 'x'.repeat(490) });
-    tags.keep('maint', map({ maint: 'on' }));
-    expect(() => tags.keep('maint', map({ maint: 'a reason too long' }))).toThrow(
+    tags.keep(MAINT, map({ maint: 'on' }));
+    expect(() => tags.keep(MAINT, map({ maint: 'a reason too long' }))).toThrow(
       /^No room for maint=a reason too long: .*512 bytes; shorten other tags/,
     );
     expect(tags.current.get('maint')).toBe('on');
@@ -93,7 +96,7 @@ describe('tags that parts of the agent keep', () => {
   it('that others were not told of in time are a warning', async () => {
     const { tags, warnings } = tagsOf({});
     tags.publishTo(() => Promise.reject(new Error('timeout waiting for update broadcast')));
-    tags.keep('checks', map({ health: 'failing' }));
+    tags.keep(CHECKS, map({ health: 'failing' }));
     await vi.runAllTimersAsync();
     expect(warnings).toEqual(['Others may hear late of changed tags: timeout waiting for update broadcast']);
   });

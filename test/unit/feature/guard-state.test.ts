@@ -16,7 +16,7 @@ beforeEach(() => {
 const store = (stateDir = folder): GuardStateFile =>
   new GuardStateFile(
     {
-      world: { now: () => new Date(now) },
+      now: () => new Date(now),
       log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
       settings: () => ({ config: { values: { state_dir: stateDir } } }),
     } as unknown as ConstructorParameters<typeof GuardStateFile>[0],

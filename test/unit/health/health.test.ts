@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { CheckRecord } from '../../../src/api/checks.ts';
 import type { MaintRecord } from '../../../src/api/maintenance.ts';
+import { checkProblems } from '../../../src/checks/problems.ts';
+import { handlerProblems } from '../../../src/handlers/problems.ts';
 import { type HealthSources, healthOf } from '../../../src/health/health.ts';
+import { maintenanceProblems } from '../../../src/maintenance/feature.ts';
+import { rendererProblems } from '../../../src/render/problems.ts';
 import { member } from '../../support/member.ts';
 import { HANDLERS, RENDERERS } from '../http/runs.ts';
 
@@ -9,7 +13,7 @@ const IN_SERVICE: MaintRecord = { node: 'self', on: false, notes: [] };
 
 /** A node in a cluster of two, all of it well; a test changes what is looked at. */
 function node() {
-  const world = {
+  const given = {
     state: 'alive',
     score: '0',
     members: [member('self'), member('other')],
@@ -30,21 +34,21 @@ function node() {
   const sources = {
     cluster: {
       get state() {
-        return world.state;
+        return given.state;
       },
       localMember: () => member('self'),
-      members: () => world.members,
-      stats: () => new Map([['health_score', world.score]]),
-      counters: () => new Map([['snapshot-behind', world.behind]]),
+      members: () => given.members,
+      stats: () => new Map([['health_score', given.score]]),
+      counters: () => new Map([['snapshot-behind', given.behind]]),
       peerHealth: () => ({
-        heardAt: world.heardAt,
-        suspects: world.suspects,
-        detours: world.detours,
-        flapping: world.flapping,
+        heardAt: given.heardAt,
+        suspects: given.suspects,
+        detours: given.detours,
+        flapping: given.flapping,
       }),
       remembered: () => [],
       joinFailures: () =>
-        world.unjoined.map((text, i) => ({
+        given.unjoined.map((text, i) => ({
           text,
           target: { address: { ip: `10.0.0.${i + 1}`, port: 7946 } },
         })),
@@ -52,20 +56,18 @@ function node() {
     settings: () => ({
       profile: 'lan',
       bind: { ip: '10.0.0.9', port: 7946 },
-      config: { values: { start_join: [], retry_join: world.addresses, anchors: [], discover: '' } },
+      config: { values: { start_join: [], retry_join: given.addresses, anchors: [], discover: '' } },
     }),
-    network: { problems: () => world.network },
-    renderers: { reports: () => world.renderers },
-    handlers: () => world.handlers,
-    needsRestart: () => world.needsRestart,
-    checks: () => world.checks,
-    maintenance: {
-      get record() {
-        return world.maintenance;
-      },
-    },
+    network: { problems: () => given.network },
+    needsRestart: () => given.needsRestart,
+    featureProblems: () => [
+      ...maintenanceProblems(given.maintenance),
+      ...handlerProblems(given.handlers),
+      ...checkProblems(given.checks),
+      ...rendererProblems(given.renderers),
+    ],
   } as unknown as HealthSources;
-  return { world, health: () => healthOf(sources) };
+  return { given, health: () => healthOf(sources) };
 }
 
 const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
@@ -73,17 +75,17 @@ const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
 
 describe('a restarted node that lists only a remembered failure', () => {
   it('is reported as alone until a peer answers', () => {
-    const { world, health } = node();
-    world.members = [member('self'), member('other', { status: 'failed' })];
-    world.heardAt = undefined;
+    const { given, health } = node();
+    given.members = [member('self'), member('other', { status: 'failed' })];
+    given.heardAt = undefined;
     expect(whats(health())).toEqual(['warning alone']);
   });
 });
 
 describe('a member that comes and goes', () => {
   it('is named, since it is listed as alive and missing in files', () => {
-    const { world, health } = node();
-    world.flapping.add('other');
+    const { given, health } = node();
+    given.flapping.add('other');
     expect(whats(health())).toEqual(['warning flapping']);
     expect(health().problems[0]?.text).toContain('the link to other comes and goes');
   });
@@ -92,9 +94,9 @@ describe('a member that comes and goes', () => {
 describe('a node out of service', () => {
   it('says who took it out, and which checks fail, without a word that they printed', () => {
     const last = { verdict: 'failing', text: 'HTTP 503', output: 'secret', at: '', duration_ms: 1 };
-    const { world, health } = node();
-    world.maintenance = { ...IN_SERVICE, on: true, by: 'anna', reason: 'new disk' };
-    world.checks = [{ name: 'web', verdict: 'failing', last } as CheckRecord];
+    const { given, health } = node();
+    given.maintenance = { ...IN_SERVICE, on: true, by: 'anna', reason: 'new disk' };
+    given.checks = [{ name: 'web', verdict: 'failing', last } as CheckRecord];
     const { problems } = health();
     expect(problems.map(({ text }) => text)).toEqual([
       'this node is in maintenance, by anna: new disk',
@@ -127,27 +129,27 @@ describe('the health of an agent', () => {
     ['a reload left something', { needsRestart: ['keyring_file'] }, 'warning settings', true],
     ['a guard holds a file', { renderers: [...RENDERERS] }, 'warning renderer', true],
   ])('says that %s', (_what, change, problem, ready) => {
-    const { world, health } = node();
-    Object.assign(world, change);
+    const { given, health } = node();
+    Object.assign(given, change);
     expect([whats(health()), health().ready]).toEqual([[problem], ready]);
     expect(health().status).toBe(problem.split(' ')[0]);
     for (const { text, next } of health().problems) expect([text, next]).not.toContain('');
   });
 
   it('names who gives no answer before it blames this host, and minds nobody whom others reach', () => {
-    const { world, health } = node();
-    Object.assign(world, { score: '2', suspects: new Set(['other']) });
+    const { given, health } = node();
+    Object.assign(given, { score: '2', suspects: new Set(['other']) });
     expect(health().problems[0]).toMatchObject({
       text: expect.stringMatching(/^other gave no answer, or this node is too slow/),
       next: expect.stringContaining('reeve why'),
     });
-    Object.assign(world, { score: '0', detours: new Map([['other', 'others']]) });
+    Object.assign(given, { score: '0', detours: new Map([['other', 'others']]) });
     expect(health().status).toBe('ok');
   });
 
   it('does not mind being alone where there is nobody to join', () => {
-    const { world, health } = node();
-    Object.assign(world, { members: [member('self')], addresses: [] });
+    const { given, health } = node();
+    Object.assign(given, { members: [member('self')], addresses: [] });
     expect(health().status).toBe('ok');
   });
 
@@ -157,30 +159,30 @@ describe('the health of an agent', () => {
     ['(this node has an encrypt key and the peer has none)', 'does not encrypt, and this node does'],
     ['EOF: its cluster label may differ from ours', 'not as a member of this cluster'],
   ])('says of a stranger what parts it from this node: %s', (failure, difference) => {
-    const { world, health } = node();
-    Object.assign(world, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
+    const { given, health } = node();
+    Object.assign(given, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
     const [problem, ...more] = health().problems;
     expect(more).toEqual([]);
     expect(problem?.text).toBe(
       `this node is alone: 10.0.0.1 answers, but ${difference} (and 1 more like it)`,
     );
-    world.members = [member('self'), member('other')];
+    given.members = [member('self'), member('other')];
     expect(health().status).toBe('ok');
   });
 
   it('asks nobody to approve what only waits for the cluster', () => {
-    const { world, health } = node();
+    const { given, health } = node();
     const holds = [{ guard: 'settle', text: 'waiting for the cluster' }];
-    world.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
-    world.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
+    given.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
+    given.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
     expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
     for (const { next } of health().problems) expect(next).toMatch(/^nothing to do/);
   });
 
   it('names handlers that fail or are held, and none of their words', () => {
-    const { world, health } = node();
-    world.handlers = [...HANDLERS];
-    world.renderers = RENDERERS.map((renderer) => ({ ...renderer, holds: [] }));
+    const { given, health } = node();
+    given.handlers = [...HANDLERS];
+    given.renderers = RENDERERS.map((renderer) => ({ ...renderer, holds: [] }));
     expect(whats(health())).toEqual([
       'warning renderer',
       'warning handler',

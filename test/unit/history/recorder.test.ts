@@ -17,9 +17,9 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function recorder(directory = folder): HistoryRecorder {
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
-  const settings = { nodeName: 'me', config: { values } };
   return new HistoryRecorder({
-    settings: settings as unknown as ConstructorParameters<typeof HistoryRecorder>[0]['settings'],
+    nodeName: 'me',
+    values,
     now: () => new Date(now),
     warn: (text) => warnings.push(text),
   });

@@ -1,9 +1,6 @@
 import { type KeySpec, SWITCH } from '../base/config-spec.ts';
-import { CHECK_KEYS } from './config.ts';
 
-/** Keys about whether this node is in service. */
-export const SERVICE_KEYS = {
-  ...CHECK_KEYS,
+export const MAINTENANCE_KEYS = {
   remote_maint: {
     ...SWITCH,
     own: true,

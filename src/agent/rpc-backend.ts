@@ -1,28 +1,21 @@
 import { availableParallelism, cpus } from 'node:os';
-import { messageOf } from '../../base/errors.ts';
-import { PROGRAM, VERSION } from '../../base/release.ts';
-import type { KeyRequest } from '../../base/requests.ts';
-import type { TraceLevel } from '../../base/trace.ts';
-import { incompatiblePeers } from '../../discovery/incompatible-peers.ts';
-import type { MemberInfo } from '../../events/event.ts';
-import type { AgentTags } from '../../feature/agent-tags.ts';
-import type { AgentContext } from '../../feature/host.ts';
-import type { HandlerSpec } from '../../handlers/spec.ts';
-import type { NetworkMonitor } from '../../health/network-monitor.ts';
-import { oneLine } from '../../log/log-rate-limit.ts';
-import type { Renderers } from '../../render/feature.ts';
-import type { RpcBackend } from '../../rpc/backend.ts';
-import { joinAdvice } from '../../rpc/client/join-advice.ts';
+import { messageOf } from '../base/errors.ts';
+import { PROGRAM, VERSION } from '../base/release.ts';
+import type { KeyRequest } from '../base/requests.ts';
+import type { TraceLevel } from '../base/trace.ts';
+import type { MemberInfo } from '../events/event.ts';
+import type { FeatureHost } from '../feature/host.ts';
+import type { HandlerSpec } from '../handlers/spec.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import type { RpcBackend } from '../rpc/backend.ts';
+import { joinAdvice } from '../rpc/client/join-advice.ts';
+import type { Features } from './features.ts';
 
 /** What the commands of the RPC port act on. */
-interface Parts extends AgentContext {
-  readonly tags: AgentTags;
-  readonly network: Pick<NetworkMonitor, 'problems'>;
-  readonly duties: { release(): Promise<void> };
-  readonly renderers: Pick<Renderers, 'summaries'>;
-  readonly operations: RpcBackend['operations'];
-  /** Counts of the RPC server, once it runs. */
-  readonly rpcCounters: () => ReadonlyMap<string, number>;
+interface Parts extends FeatureHost {
+  readonly features: Features;
+  /** Counters of the node, and of the servers that run. */
+  readonly counters: () => ReadonlyMap<string, number>;
   /** A leave by RPC is over and answered: the agent ends. */
   readonly onLeft: () => void;
 }
@@ -40,13 +33,13 @@ const GO_NAMES: Readonly<Record<string, string>> = { win32: 'windows', x64: 'amd
 
 /** The agent as the RPC server and the start sequence see it. */
 export function agentBackend(parts: Parts): RpcBackend {
-  const { cluster, log, tags, operations, history } = parts;
+  const { cluster, log, tags, features, history } = parts;
   return {
     ...clusterRequests(parts),
-    operations,
+    operations: features.operations,
     history: history.journal,
     members: () => cluster.members(),
-    networkProblems: () => networkProblems(parts),
+    networkProblems: () => features.network.warnings(),
     afterLeave: parts.onLeft,
     respond: (queryId, payload) => cluster.respond(queryId, payload),
     updateTags: (set, remove) => tags.update(set, remove),
@@ -57,18 +50,10 @@ export function agentBackend(parts: Parts): RpcBackend {
   };
 }
 
-/** Problems of this node's own network, in sentences. */
-export function networkProblems({ network, cluster }: Pick<Parts, 'network' | 'cluster'>): readonly string[] {
-  return [
-    ...network.problems().values(),
-    ...incompatiblePeers(cluster).map(({ text, next }) => `${text}; ${next}`),
-  ];
-}
-
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;
 
 /** What is asked of the cluster, with Serf's log lines (agent.md 11). */
-function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
+function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
   const writeLog = (level: TraceLevel, text: string): void => log.write(level, 'agent', text);
   const failed = (what: string, error: unknown): never => {
     writeLog('WARN', `${what}: ${messageOf(error)}`);
@@ -95,8 +80,8 @@ function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
       }
     },
     async leave() {
-      // While this node is a member, whoever owns them next can see that they are free.
-      await duties.release();
+      // First, because the next owner can see the handover only while this node is a member.
+      for (const feature of features.all) await feature.release?.();
       writeLog('INFO', 'requesting graceful leave from Serf');
       await cluster.leave();
     },
@@ -132,12 +117,12 @@ function clusterRequests({ cluster, log, duties }: Parts): ClusterRequests {
 
 /** Serf's groups of statistics (agent.md 3.5), and ours where they have something to say: a healthy node's are Serf's. */
 function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, string>> {
-  const { cluster, settings, tags, network, renderers, rpcCounters } = parts;
-  const counters = new Map([...cluster.counters(), ...rpcCounters()]);
+  const { cluster, settings, tags, features } = parts;
+  const counters = parts.counters();
   const agent = { name: cluster.localMember().name, version: `${PROGRAM} ${VERSION}` };
   const own: readonly (readonly [string, ReadonlyMap<string, string>])[] = [
-    ['renderers', renderers.summaries()],
-    ['network', network.problems()],
+    ['renderers', features.renderers.summaries()],
+    ['network', features.network.problems()],
     ['drops', dropStats(counters)],
     ['snapshot', snapshotStats(counters)],
   ];

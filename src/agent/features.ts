@@ -1,0 +1,58 @@
+import type { OperationHandlers } from '../api/operations.ts';
+import { AgentChecks } from '../checks/feature.ts';
+import { DutyManager } from '../duties/feature.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost, StartupHost } from '../feature/host.ts';
+import { handlersFeature, startHandlers } from '../handlers/feature.ts';
+import { healthFeature } from '../health/feature.ts';
+import { historyFeature } from '../history/feature.ts';
+import { maintenanceFeature } from '../maintenance/feature.ts';
+import { Renderers } from '../render/feature.ts';
+import { dispatchEvents } from './dispatch.ts';
+
+export type Features = Awaited<ReturnType<typeof startFeatures>>;
+
+/**
+ * Starts the features, and the node between them. The order matters: `onStop` receives the cleanups, which run in reverse.
+ * `RunningAgent.stop` has the steps that come before the cleanups.
+ */
+export async function startFeatures(
+  startup: StartupHost,
+  startNode: () => Promise<FeatureHost>,
+  onStop: (cleanup: () => Promise<void> | void) => void,
+) {
+  const add = <F extends Feature>(feature: F): F => {
+    onStop(() => feature.stop?.());
+    return feature;
+  };
+  // These keep tags, which must be in the node's first announcement.
+  const maintenance = add(maintenanceFeature(startup));
+  const duties = add(new DutyManager(startup));
+  const checks = add(new AgentChecks(startup));
+
+  const host = await startNode();
+  const runner = startHandlers(host);
+  const renderers = new Renderers(host, runner.history);
+  const handlers = add(handlersFeature(host, runner, renderers));
+  add(renderers);
+  const health = add(healthFeature(host, () => all.flatMap((feature) => feature.problems?.() ?? [])));
+  const history = add(historyFeature(host, { ...health, renderers }));
+
+  // Hooks are called in this order. A feature that is missing here leaves its operations out, which does not compile.
+  const list = [maintenance, handlers, duties, checks, renderers, health, history] as const;
+  const all: readonly Feature[] = list;
+  const operations: OperationHandlers = mergeOperations(list);
+
+  void dispatchEvents(host, all);
+  duties.start({ host, handlers: runner });
+  checks.start(runner);
+  health.network.start();
+  return { host, all, operations, duties, checks, runner, renderers, network: health.network };
+}
+
+/** The intersection of the types in a union. */
+type AllOf<U> = (U extends unknown ? (value: U) => void : never) extends (value: infer I) => void ? I : never;
+
+function mergeOperations<F extends Feature>(features: readonly F[]): AllOf<F['operations']> {
+  return Object.assign({}, ...features.map(({ operations }) => operations));
+}

@@ -1,0 +1,24 @@
+import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
+import type { HealthProblem } from '../api/health.ts';
+
+/** The next step for a handler or renderer that waits for its first state exchange with the cluster. */
+export const SETTLING_STEP =
+  'nothing to do, unless it lasts: then see whether this node reaches the others over TCP';
+
+/** Reports handlers that are held or whose last run failed. */
+export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {
+  return handlers.flatMap(({ name, kind, holds, last }): HealthProblem[] => {
+    const common = { what: 'handler', severity: 'warning' } as const;
+    // The name of such a handler is its command.
+    const isNamed = kind !== 'script' && kind !== 'module';
+    const who = `handler '${isNamed ? name : shownHandler(name)}'`;
+    const [hold] = holds;
+    if (hold !== undefined) {
+      const next = hold.startsWith('settle:') ? SETTLING_STEP : "see 'reeve handlers', then approve it";
+      return [{ ...common, text: `${who} is held: ${hold}`, next }];
+    }
+    if (last?.state !== 'failed') return [];
+    const next = isNamed ? `see 'reeve handlers log ${name}'` : "see 'reeve handlers'";
+    return [{ ...common, text: `the last run of ${who} failed`, next }];
+  });
+}

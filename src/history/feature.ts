@@ -1,0 +1,44 @@
+import { CodedError } from '../base/errors.ts';
+import { soundText } from '../base/text.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost } from '../feature/host.ts';
+import type { MemberRecords } from '../health/member-records.ts';
+import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { Renderers } from '../render/feature.ts';
+import { Expressions } from '../system/expressions.ts';
+import { examineMember, explainMember } from './operations.ts';
+
+/** History entries that are shown with a member. */
+const MAX_MEMBER_HISTORY = 200;
+
+interface Sources {
+  readonly network: NetworkMonitor;
+  readonly members: MemberRecords;
+  readonly renderers: Renderers;
+}
+
+/** Reads the history. The recorder belongs to the host, because every feature writes to it. */
+export function historyFeature(host: FeatureHost, sources: Sources) {
+  const { journal } = host.history;
+  return {
+    operations: {
+      history({ node = '', ...filter }) {
+        const entries = journal.entries({ ...filter, node: new Expressions().optional(node) });
+        return { warnings: sources.network.warnings(), first: journal.first, last: journal.last, entries };
+      },
+      async why({ name }) {
+        const status = host.cluster.members().find((one) => one.name === name)?.status ?? null;
+        return { node: name, status, ...(await examineMember(host, sources, name)) };
+      },
+      member({ name }) {
+        const { members } = sources.members.list();
+        // A name that is not valid UTF-8 is requested in the form in which it was listed.
+        const member =
+          members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
+        if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);
+        const history = journal.entries({ node: (one) => one === member.name, limit: MAX_MEMBER_HISTORY });
+        return { member, why: explainMember(host, sources, member.name), history };
+      },
+    },
+  } satisfies Feature;
+}

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { MemberRecords } from '../../../src/health/member-records.ts';
+import { historyFeature } from '../../../src/history/feature.ts';
+import { Journal } from '../../../src/history/journal.ts';
+
+it('a member whose name is no UTF-8 is found by the name that JSON tells', () => {
+  const journal = new Journal({ entries: 10, ageMs: Number.POSITIVE_INFINITY });
+  journal.add({ type: 'join', node: 'caf\udce9' });
+  const addr = Uint8Array.of(10, 0, 0, 1);
+  const members = [{ name: 'caf\udce9', addr, port: 7946, status: 'alive', tags: new Map() }];
+  const network = { problems: () => new Map() };
+  const host = {
+    cluster: {
+      localMember: () => members[0],
+      members: () => members,
+      coordinate: () => undefined,
+      joinFailures: () => [],
+    },
+    settings: () => ({ config: { values: { disable_coordinates: false } } }),
+    now: () => new Date(),
+    history: { journal },
+  };
+  const records = new MemberRecords({ ...host, network } as never);
+  const sources = { network, members: records, renderers: { reports: () => [] } };
+  const { operations } = historyFeature(host as never, sources as never);
+  for (const name of ['caf\udce9', 'caf\ufffd']) {
+    const { member, why, history } = operations.member({ name });
+    expect([member.name, history.length]).toEqual(['caf\udce9', 1]);
+    expect(why.verdict).toContain('caf\udce9');
+  }
+  expect(() => operations.member({ name: 'caf' })).toThrow("no member is called 'caf'");
+});
