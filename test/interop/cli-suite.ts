@@ -116,6 +116,10 @@ export function describeCommandLines(seat: Seat): void {
     );
 
     it('info prints the same groups and keys', async () => {
+      // The two commands run one after the other at the agent, so its counters must have stopped changing.
+      await waitFor('the join intent to be sent', async () =>
+        (await a.cli(['info'], { via: 'serf' })).stdout.includes('intent_queue = 0\n'),
+      );
       const [text, json] = [await both(a, ['info']), await both(a, ['info', '-format', 'json'])];
       const keys = (value: string): string[] => value.split('\n').map((line) => line.replace(/ = .*/, ''));
       expect(keys(text.ours.stdout)).toEqual(keys(text.theirs.stdout));
@@ -140,7 +144,7 @@ export function describeCommandLines(seat: Seat): void {
       [['load']],
       [['-node=a', 'load', 'payload']],
       [['-tag', 'role=web', '-no-ack', 'load']],
-      [['-relay-factor=1', '-timeout=1s', 'load']],
+      [['-relay-factor=1', '-timeout=2s', 'load']],
       [['-timeout', '500ms', 'nothing']],
     ])('query %j prints the same lines', async (args) => {
       const { theirs, ours } = await both(a, ['query', ...args]);
@@ -148,7 +152,7 @@ export function describeCommandLines(seat: Seat): void {
       expect(ours.code).toBe(0);
     });
 
-    it.each([[['-timeout=1s', 'load']], [['-timeout=500ms', '-no-ack', 'nothing']]])(
+    it.each([[['-timeout=2s', 'load']], [['-timeout=500ms', '-no-ack', 'nothing']]])(
       'query -format=json %j prints the same object',
       async (args) => {
         const { theirs, ours } = await both(a, ['query', '-format=json', ...args]);
@@ -184,7 +188,7 @@ export function describeCommandLines(seat: Seat): void {
       expect(ours.stdout).toContain('Successfully contacted all live nodes');
       const verbose = await a.cli(['reachability', '-verbose'], { via: 'reeve' });
       expect(verbose.stdout).toMatch(
-        /\n\tAck from 'a'\n[\s\S]*\nQuery time: \d+\.\d\d sec, time to last response: /,
+        /\n\tAck from 'a'(\n.*)*\nQuery time: \d+\.\d\d sec, time to last response: /,
       );
     });
 
@@ -261,13 +265,13 @@ export function describeCommandLines(seat: Seat): void {
     it('force-leave, -prune, and leave', async () => {
       const seed = await start({ name: 'seed', ip: `${net}.2.1` });
       // The witness confirms what the seed suspects; alone it would wait six times as long.
-      const others = [
-        { name: 'lost', ip: `${net}.2.2` },
-        { name: 'gone', ip: `${net}.2.3` },
-        { name: 'witness', ip: `${net}.2.4` },
-      ].map((other) => start({ ...other, args: [`-join=${seed.ip}`] }));
-      const [lost, gone, witness] = (await Promise.all(others)) as [Daemon, Daemon, Daemon];
-      for (const { name } of [lost, gone, witness]) await waitForMember(seed, name, 'alive');
+      const joiner = (name: string, host: number): Promise<Daemon> =>
+        start({ name, ip: `${net}.2.${host}`, args: [`-join=${seed.ip}`] });
+      const [lost, gone] = await Promise.all([joiner('lost', 2), joiner('gone', 3)]);
+      for (const { name } of [lost, gone]) await waitForMember(seed, name, 'alive');
+      // It joins last, so that it learns of the others from the join and not from gossip, which may miss it.
+      const witness = await joiner('witness', 4);
+      await waitForMember(seed, witness.name, 'alive');
       await waitFor('the witness to know everyone', async () => (await witness.members()).size === 4);
       lost.kill('SIGKILL');
       gone.kill('SIGKILL');

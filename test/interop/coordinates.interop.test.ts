@@ -30,7 +30,7 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
   beforeAll(async () => {
     const config = join(folder, 'without.json');
     writeFileSync(config, JSON.stringify({ disable_coordinates: true }));
-    const args = ['-log-level=trace'];
+    const args = ['-log-level=trace', '-profile=lan'];
     real = await startSerf({ name: 'real', ip: '127.99.1.1', args });
     [first, second, without] = await Promise.all([
       startReeve({ name: 'first', ip: '127.99.1.2', args: [...args, '-join=127.99.1.1'] }),
@@ -89,10 +89,18 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
       [real, 'first'],
     ] as const) {
       for (const via of ['serf', 'reeve'] as const) {
-        const { stdout, code } = await agent.cli(['rtt', node], { via });
-        const estimate = /^Estimated (\S+) <-> (\S+) rtt: (\d+\.\d{3}) ms\n$/.exec(stdout);
-        expect([code, estimate?.slice(1, 3)]).toEqual([0, [node, agent.name]]);
-        expect(Number(estimate?.[3])).toBeLessThan(LOOPBACK_SECONDS * 1e3);
+        // Coordinates move with every probe, so the estimate is compared until none falls between the two reads.
+        await waitFor(`the estimate of ${via} to match the coordinates`, async () => {
+          const { stdout, code } = await agent.cli(['rtt', node], { via });
+          const [own, other] = await Promise.all([coordinate(agent, agent.name), coordinate(agent, node)]);
+          const estimate = /^Estimated (\S+) <-> (\S+) rtt: (\d+\.\d{3}) ms\n$/.exec(stdout);
+          expect([code, estimate?.slice(1, 3)]).toEqual([0, [node, agent.name]]);
+          expect(Number(estimate?.[3])).toBeCloseTo(
+            distance(own as Coordinate, other as Coordinate) * 1e3,
+            2,
+          );
+          return true;
+        });
       }
     }
   });

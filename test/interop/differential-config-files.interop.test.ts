@@ -9,6 +9,7 @@ import { systemHost } from '../../src/config/host.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 
 /** The same configuration to a real agent and to ours: accepted or refused alike, with the same words and effect. */
 
@@ -78,16 +79,16 @@ async function ours(words: readonly string[], folder: string): Promise<Start> {
     host: systemHost,
     now: () => new Date(),
     signals: () => signals,
-    sleep: (ms, until) => sleep(ms, undefined, { ref: false, signal: until }).catch(() => undefined),
+    sleep: (ms, signal) => sleep(ms, undefined, { ref: false, signal }).catch(() => undefined),
   });
-  const until = performance.now() + START_MS;
-  const ended = code.then(() => true);
-  while (!lines.includes(READY) && performance.now() < until) {
-    if (await Promise.race([ended, sleep(10, false)])) break;
-  }
+  let hasEnded = false;
+  const ended = code.finally(() => {
+    hasEnded = true;
+  });
+  await until(() => hasEnded || lines.includes(READY), 'the agent to start or exit', START_MS);
   const accepted = lines.includes(READY);
   signals.push('SIGTERM');
-  await code;
+  await ended;
   return start(accepted, lines.join('\n'), OURS);
 }
 

@@ -8,7 +8,7 @@ import { describeWithSerf } from '../support/interop.ts';
 import { connected, expectSame, killTwins, startTwins, stranger, type Twins } from './differential.ts';
 import { stopAll, waitFor } from './helpers.ts';
 import { EMPTY_STATE, RawPeer } from './raw-peer.ts';
-import { HANDSHAKE, RawRpc, request } from './raw-rpc.ts';
+import { field, HANDSHAKE, RawRpc, request } from './raw-rpc.ts';
 
 /** Both agents under settings only a configuration file has. */
 
@@ -72,7 +72,7 @@ describeWithSerf('configuration, a real agent and ours', () => {
       const stream = await RawRpc.open(ip);
       stream.send(HANDSHAKE);
       stream.send(request('stream', 1, { Type: 'member-reap' }));
-      await stream.listen();
+      await stream.fenced();
       const statuses = async (): Promise<Record<string, string>> => {
         const [, listed] = (await rpc.ask('members')) as [
           unknown,
@@ -81,7 +81,7 @@ describeWithSerf('configuration, a real agent and ours', () => {
         const entries = listed.Members.map((member) => [member.Name, member.Status] as const);
         return Object.fromEntries(entries.sort());
       };
-      const settled = async (name: string, status: string | undefined, within = 10_000): Promise<void> => {
+      const settled = async (name: string, status: string | undefined, within?: number): Promise<void> => {
         await waitFor(`${name} to be ${status}`, async () => (await statuses())[name] === status, within);
       };
       await peer.exchange(ip, EMPTY_STATE);
@@ -97,7 +97,8 @@ describeWithSerf('configuration, a real agent and ours', () => {
       await settled('failing', 'failed');
       await settled('failing', undefined, REAPED_WITHIN_MS);
       const after = await statuses();
-      const records = (await stream.listen(4_000)).filter((item) => item !== 'closed');
+      await stream.received((heard) => heard.some((item) => field(item, 'Event') === 'member-reap'));
+      const records = await stream.fenced();
       for (const open of [peer, failing, rpc, stream]) open.close();
       return { after, records };
     });

@@ -16,8 +16,9 @@ import {
 import { encodeFilters } from '../../src/serf/queries/filter.ts';
 import { encodeDead } from '../../src/swim/messages/messages.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { connected, expectSame, killTwins, startTwins, type Twins } from './differential.ts';
-import { stopAll } from './helpers.ts';
+import { until } from '../support/until.ts';
+import { connected, expectSame, killTwins, startTwins, type Twins, withoutNetwork } from './differential.ts';
+import { stopAll, waitFor } from './helpers.ts';
 import { EMPTY_STATE, RawPeer } from './raw-peer.ts';
 import { type RawRpc, request } from './raw-rpc.ts';
 
@@ -26,8 +27,13 @@ import { type RawRpc, request } from './raw-rpc.ts';
  * list, their clocks and everything they said must agree. An empty filter is left out: it ends real agents.
  */
 
-/** Several gossip rounds of the local profile. */
-const SETTLE_MS = 500;
+/** How long a step waits for both agents to reach the same state before it records a difference. */
+const AGREEMENT_TIMEOUT_MS = 10_000;
+
+interface Listed {
+  readonly Name: string;
+  readonly Status: string;
+}
 
 type Step = readonly [label: string, message: Uint8Array];
 
@@ -69,6 +75,9 @@ function plain(of: unknown): unknown {
   return Object.fromEntries(Object.entries(of).map(([key, item]) => [key, plain(item)]));
 }
 
+/** For each step, the latest observation of each agent as JSON, by IP address. */
+type Observations = Map<string, string>[];
+
 /** One agent with the peer beside it. */
 class Bench {
   readonly peer: RawPeer;
@@ -76,14 +85,16 @@ class Bench {
   readonly ip: string;
   readonly #rpc: RawRpc;
   readonly #seen: unknown[] = [];
+  readonly #observations: Observations;
 
-  static async open(ip: string): Promise<Bench> {
+  static async open(ip: string, observations: Observations): Promise<Bench> {
     const network = ip.slice(0, -1);
     const peer = await RawPeer.open({ name: 'p', ip: `${network}2`, tags: { role: 'peer' } });
-    return new Bench(ip, network, peer, await connected(ip));
+    return new Bench(ip, network, peer, await connected(ip), observations);
   }
 
-  private constructor(ip: string, network: string, peer: RawPeer, rpc: RawRpc) {
+  private constructor(ip: string, network: string, peer: RawPeer, rpc: RawRpc, observations: Observations) {
+    this.#observations = observations;
     this.ip = ip;
     this.network = network;
     this.peer = peer;
@@ -92,34 +103,54 @@ class Bench {
 
   async joined(): Promise<void> {
     await this.peer.exchange(this.ip, EMPTY_STATE);
-    await settle();
+    await waitFor('the peer to be listed', async () => (await this.#members()).length === 2);
+    await this.#observe();
     this.peer.heard.length = 0;
   }
 
-  /** Tells one thing and looks at what it did. */
+  /** Applies one input and records its effects, once the other agent shows the same ones. */
   async step(label: string, act: () => unknown): Promise<void> {
+    const latest = this.#observations[this.#seen.length] ?? new Map<string, string>();
+    this.#observations[this.#seen.length] = latest;
+    const agree = (): boolean => latest.size === 2 && new Set(latest.values()).size === 1;
     await act();
-    await settle();
-    const [, listed] = (await this.#rpc.ask('members')) as [unknown, { Members: { Name: string }[] }];
-    const { members, failed, left, member_time, event_time, query_time } = await this.#drained();
-    this.#seen.push({
-      label,
-      members: listed.Members.sort((a, b) => (a.Name < b.Name ? -1 : 1)),
-      stats: { members, failed, left, member_time, event_time, query_time },
-      heard: this.heard(),
-    });
+    const heard = new Set<string>();
+    let seen: unknown;
+    const giveUpAt = performance.now() + AGREEMENT_TIMEOUT_MS;
+    while (!agree() && performance.now() < giveUpAt) {
+      const state = await this.#observe();
+      for (const message of this.heard()) heard.add(message);
+      if (agree()) break;
+      seen = { label, ...state, heard: [...heard].sort() };
+      latest.set(this.ip, JSON.stringify(withoutNetwork(seen, this.ip)));
+    }
+    this.#seen.push(seen);
   }
 
-  /** The agent's statistics once it has told the peer all it has to tell, so that no step hears of the one before. */
-  async #drained(): Promise<Record<string, string>> {
-    for (let looks = 1; ; looks += 1) {
-      const [, groups] = (await this.#rpc.ask('stats')) as [unknown, { serf: Record<string, string> }];
-      const queued = ['intent_queue', 'event_queue', 'query_queue'].some(
-        (queue) => groups.serf[queue] !== '0',
-      );
-      if (!queued || looks === DRAIN_LOOKS) return groups.serf;
-      await settle();
-    }
+  async #members(): Promise<Listed[]> {
+    const [, listed] = (await this.#rpc.ask('members')) as [unknown, { Members: Listed[] }];
+    return listed.Members.sort((a, b) => (a.Name < b.Name ? -1 : 1));
+  }
+
+  /** The agent's state after it has handled all input and sent all broadcasts, so that none reaches the next step. */
+  async #observe(): Promise<object> {
+    await this.peer.roundTrip(this.ip);
+    let stats: Record<string, string> = {};
+    await until(async () => {
+      [, { serf: stats }] = (await this.#rpc.ask('stats')) as [unknown, { serf: Record<string, string> }];
+      if (['intent_queue', 'event_queue', 'query_queue'].every((queue) => stats[queue] === '0')) return true;
+      // Without a live member the queues never drain.
+      if ((await this.#members()).some(({ Name, Status }) => Name === 'p' && Status === 'left')) return true;
+      // Each ack carries broadcasts, so pings drain the queues sooner, and to the peer rather than to absent members.
+      this.peer.ping(this.ip);
+      return false;
+    }, 'the broadcast queues to drain');
+    await this.peer.roundTrip(this.ip);
+    const { members, failed, left, member_time, event_time, query_time } = stats;
+    return {
+      members: await this.#members(),
+      stats: { members, failed, left, member_time, event_time, query_time },
+    };
   }
 
   async steps(steps: readonly Step[]): Promise<void> {
@@ -144,19 +175,13 @@ class Bench {
   }
 }
 
-/** Looks at the queues before a step is judged as it is; where nobody listens they never drain. */
-const DRAIN_LOOKS = 4;
-
-function settle(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
-}
-
 let twins: Twins;
 
 /** Runs the script with a bench at each agent. */
 function same(script: (bench: Bench) => Promise<void>): Promise<unknown> {
+  const observations: Observations = [];
   return expectSame(twins, async (ip) => {
-    const bench = await Bench.open(ip);
+    const bench = await Bench.open(ip, observations);
     try {
       await script(bench);
     } catch (error) {
@@ -171,7 +196,11 @@ afterAll(stopAll);
 
 describeWithSerf('gossip, the same bytes to a real agent and to ours', () => {
   beforeEach(async () => {
-    twins = await startTwins(['127.98.21.', '127.98.22.'], ['-tag', 'role=web', '-tag', 'dc=eu-1']);
+    // The local profile sends a broadcast only twice, and both copies may go to absent members.
+    twins = await startTwins(
+      ['127.98.21.', '127.98.22.'],
+      ['-profile=lan', '-tag', 'role=web', '-tag', 'dc=eu-1'],
+    );
   });
   afterEach(() => killTwins(twins));
 
@@ -420,7 +449,7 @@ describeWithSerf('gossip, the same bytes to a real agent and to ours', () => {
       await say('tags', { Tags: { new: '1' }, DeleteTags: ['dc'] });
       await say('join', { Existing: [bench.peer.ip], Replay: false });
       rpc.send(request('leave', 7));
-      bench.note(await rpc.listen(5_000));
+      bench.note(await rpc.untilClosed());
       bench.note(bench.heard());
       rpc.close();
     });

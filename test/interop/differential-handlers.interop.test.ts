@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { describeWithSerf } from '../support/interop.ts';
 import { connected, expectSame, killTwins, startTwins, type Twins } from './differential.ts';
 import { stopAll, waitFor } from './helpers.ts';
-import { type Body, type Heard, request } from './raw-rpc.ts';
+import { type Body, isRecord, request } from './raw-rpc.ts';
 
 /** The same handlers under a real agent and under ours: what they are given, and what becomes of what they say. */
 
@@ -116,14 +116,14 @@ describeWithSerf('handlers, under a real agent and under ours', () => {
     });
   });
 
-  it.each([...ANSWERS.map(([name]) => name), 'two'])('a query answered with %s', async (name) => {
+  // A query always lasts until its deadline, which must leave a busy machine time to run the handler.
+  it.concurrent.each([...ANSWERS.map(([name]) => name), 'two'])('a query answered with %s', async (name) => {
     await same(async (ip) => {
       const client = await connected(ip);
-      client.send(request('query', 5, { Name: name, Payload: Buffer.from('in'), Timeout: 1_200_000_000n }));
-      const heard = [...(await client.fenced()), ...(await client.listen(1_400))];
+      client.send(request('query', 5, { Name: name, Payload: Buffer.from('in'), Timeout: 4_000_000_000n }));
+      const heard = await client.untilQueryEnds();
       client.close();
-      const isAnswer = (item: Heard): boolean => (item as { Type?: unknown } | null)?.Type === 'response';
-      return heard.filter(isAnswer);
+      return heard.filter(isRecord('response'));
     });
   });
 

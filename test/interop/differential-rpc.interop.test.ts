@@ -9,8 +9,8 @@ import {
   stranger,
   type Twins,
 } from './differential.ts';
-import { stopAll } from './helpers.ts';
-import { type Body, HANDSHAKE, type Heard, RawRpc, request, value } from './raw-rpc.ts';
+import { stopAll, waitFor } from './helpers.ts';
+import { type Body, field, type Heard, isRecord, RawRpc, request, value } from './raw-rpc.ts';
 
 /**
  * What stays out because ours differs on purpose: bytes as a text, floats as integers and an empty array for tags
@@ -29,24 +29,28 @@ const query = (seq: number, over: Body): Buffer =>
     FilterTags: null,
     RequestAck: false,
     RelayFactor: 0,
-    Timeout: 300_000_000n,
+    Timeout: 2_000_000_000n,
     Name: 'q',
     Payload: null,
     ...over,
   });
 
-const QUERY_OVER_MS = 700;
-
-/** The query on a connection of its own, with everything until it is long over. */
-function queried(over: Body, waitMs = QUERY_OVER_MS): (ip: string) => Promise<Heard[]> {
+/** Sends the query on its own connection, and returns everything up to its end. */
+function queried(over: Body): (ip: string) => Promise<Heard[]> {
   return async (ip) => {
     const client = await connected(ip);
     client.send(query(5, over));
-    const heard = await client.listen(waitMs);
+    const heard = await client.untilQueryEnds();
     client.close();
     return heard;
   };
 }
+
+/** Matches once `count` streamed events or queries have arrived. */
+const hasEvents =
+  (count: number) =>
+  (heard: readonly Heard[]): boolean =>
+    heard.filter((item) => field(item, 'Event') !== undefined).length >= count;
 
 /** Records without the times of this agent's own clocks. */
 function untimed(heard: readonly Heard[]): Heard[] {
@@ -156,7 +160,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       await same(async (ip) => {
         const client = await RawRpc.open(ip);
         await client.trickle(pipeline);
-        const heard = await client.listen();
+        const heard = await client.fenced();
         client.close();
         return heard;
       });
@@ -283,11 +287,14 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       const client = await connected(ip);
       for (let seq = 1; seq <= 300; seq += 1) client.send(query(seq, { Timeout: 1_500_000_000n }));
       for (let seq = 301; seq <= 400; seq += 1) client.send(request('stream', seq, { Type: 'user:none' }));
-      const heard = await client.fenced();
-      const done = await client.listen(2_000);
+      await client.received((heard) => heard.filter(isRecord('done')).length >= 300);
+      const heard = await client.untilQueryEnds();
       client.close();
-      const isDone = (item: Heard): boolean => (item as { Type?: unknown } | null)?.Type === 'done';
-      return [heard.filter((item) => !isDone(item)), [...heard, ...done].filter(isDone).length];
+      const isDone = isRecord('done');
+      // Each record follows a header, and records may arrive between the answers.
+      const answers = heard.filter((item, i) => !isDone(item) && !isDone(heard[i + 1]));
+      expect(answers).toHaveLength(400);
+      return [answers, heard.filter(isDone).length];
     });
   });
 
@@ -311,7 +318,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
     it('join that nobody answers: the text, and a body after it', async () => {
       const outcome = await same(async (ip) => {
         const heard = await conversation(
-          request('join', 1, { Existing: ['127.98.200.1', 'x/127.98.200.2:22'], Replay: true }),
+          request('join', 1, { Existing: ['127.98.200.1', 'x/127.98.200.2:7999'], Replay: true }),
         )(ip);
         // 0.9.4 names only the host, later agents also the port.
         return JSON.parse(
@@ -323,7 +330,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
           {
             Error:
               '2 errors occurred:\n\t* Failed to join 127.98.200.1: dial tcp 127.98.200.1:7946: connect: connection refused\n' +
-              '\t* Failed to join 127.98.200.2: dial tcp 127.98.200.2:22: connect: connection refused\n\n',
+              '\t* Failed to join 127.98.200.2: dial tcp 127.98.200.2:7999: connect: connection refused\n\n',
             Seq: 1,
           },
           { Num: 0 },
@@ -382,12 +389,14 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         const client = await connected(ip);
         client.send(request('stream', 1, { Type: 'user,user:mine' }));
         await client.fenced();
-        const heard: Heard[] = [];
         const other = await connected(ip);
         for (const Payload of [null, Buffer.alloc(0), Buffer.from([0, 255])]) {
           await other.ask('event', { Name: 'mine', Payload, Coalesce: false });
-          heard.push(untimed(await client.listen()));
         }
+        // Events are streamed in order, so a duplicate would arrive before this one.
+        await other.ask('event', { Name: 'last', Payload: null, Coalesce: false });
+        await client.received((heard) => heard.some((item) => field(item, 'Name') === 'last'));
+        const heard = untimed(await client.fenced());
         client.close();
         other.close();
         return heard;
@@ -402,18 +411,22 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         for (const text of ['1', '2', '3']) {
           client.send(request('event', 2, { Name: 'co', Payload: Buffer.from(text), Coalesce: true }));
         }
-        const answers = await client.fenced();
-        const records = untimed(await client.listen(1_600));
+        await client.received(hasEvents(1));
+        const heard = untimed(await client.fenced());
         client.close();
-        return [answers, records];
+        return heard;
       });
     });
 
     it('monitor: levels, a second one, and stop', async () => {
-      const isLog = (item: Heard): boolean => item !== null && typeof item === 'object' && 'Log' in item;
-      await same(async (ip) => {
+      const isLog = (item: Heard): boolean => field(item, 'Log') !== undefined;
+      /** The Seq of each monitor that sent a log line. */
+      const logging = (heard: readonly Heard[]): unknown[] => [
+        ...new Set(heard.filter((_, i) => isLog(heard[i + 1])).map((header) => field(header, 'Seq'))),
+      ];
+      const outcome = await same(async (ip) => {
         const client = await connected(ip);
-        const heard: unknown[] = [];
+        const heard: Heard[] = [];
         for (const bytesOut of [
           request('monitor', 1, { LogLevel: 'zzz' }),
           request('monitor', 2, { LogLevel: 'DeBuG' }),
@@ -426,17 +439,27 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
           request('monitor', 7, { LogLevel: ' info' }),
         ]) {
           client.send(bytesOut);
-          const all = [...(await client.fenced()), ...(await client.listen(150))];
-          heard.push(all[0], all.some(isLog));
+          heard.push(...(await client.fenced()));
+          // An accepted monitor sends the backlog, which must arrive before the monitor is stopped.
+          for (const seq of [2, 5].filter((one) => heard.some((item) => field(item, 'Seq') === one))) {
+            await client.received((more) => logging([...heard, ...more]).includes(seq));
+          }
         }
+        await conversation(request('event', 1, { Name: 'after-stop', Coalesce: false }))(ip);
+        const agent = ip === twins.real.ip ? twins.real : twins.ours;
+        await waitFor('the event to be logged', () => agent.logs().includes('user-event: after-stop'));
+        heard.push(...(await client.fenced()));
         client.close();
-        return heard;
+        expect(JSON.stringify(heard)).not.toContain('after-stop');
+        const answers = heard.filter((item, i) => !isLog(item) && !isLog(heard[i + 1]));
+        return { answers, logging: logging(heard) };
       });
+      expect(outcome).toMatchObject({ logging: [2, 5] });
     });
   });
 
   describe('query', () => {
-    it.each<[string, Body]>([
+    it.concurrent.each<[string, Body]>([
       ['an ack', { RequestAck: true }],
       ['a ping', { Name: '_serf_ping', RequestAck: true }],
       ['a ping with a payload', { Name: '_serf_ping', Payload: Buffer.from('x') }],
@@ -456,8 +479,16 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
     });
 
     it('with an early end, which a real agent takes for an unknown field and ours heeds', async () => {
-      const ask = (ip: string): Promise<Heard[]> =>
-        queried({ Until: 'acks', RequestAck: true, Timeout: 2_000_000_000n }, 1_000)(ip);
+      const ask = async (ip: string): Promise<Heard[]> => {
+        const client = await connected(ip);
+        client.send(query(5, { Until: 'acks', RequestAck: true, Timeout: 3_600_000_000_000n }));
+        await client.received((heard) => heard.some(isRecord('ack')));
+        // An early end would arrive before a later query reaches its deadline.
+        await queried({ Timeout: 300_000_000n })(ip);
+        const heard = await client.fenced();
+        client.close();
+        return heard;
+      };
       const [real, ours] = await Promise.all([ask(twins.real.ip), ask(twins.ours.ip)]);
       const records = (heard: readonly Heard[]): unknown[] =>
         heard.flatMap((item) =>
@@ -491,7 +522,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
     });
 
     it('without a timeout is over after the default one', async () => {
-      await same(queried({ Timeout: 0 }, 2_500));
+      await same(queried({ Timeout: 0 }));
     });
 
     it('answers: unknown ids, too big, good, repeated, late; each stream has its own id', async () => {
@@ -504,10 +535,12 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         answerer.send(request('stream', 2, { Type: 'query:ask' }));
         await answerer.fenced();
         asker.send(
-          query(5, { Name: 'ask', RequestAck: true, Payload: Buffer.alloc(0), Timeout: 3_000_000_000n }),
+          query(5, { Name: 'ask', RequestAck: true, Payload: Buffer.alloc(0), Timeout: 4_000_000_000n }),
         );
-        const streamed = untimed(await answerer.listen()).filter((item) => 'ID' in (item as object));
-        heard.push(streamed, await asker.listen());
+        await answerer.received(hasEvents(2));
+        await asker.received((records) => records.some(isRecord('ack')));
+        const streamed = untimed(await answerer.fenced()).filter((item) => 'ID' in (item as object));
+        heard.push(streamed, await asker.fenced());
         for (const [client, body] of [
           [answerer, { ID: 99, Payload: null }],
           [asker, { ID: 1, Payload: null }],
@@ -519,7 +552,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         ] as const) {
           heard.push(await client.ask('respond', body));
         }
-        heard.push(await asker.listen(3_200));
+        heard.push(await asker.untilQueryEnds());
         heard.push(await answerer.ask('respond', { ID: 1, Payload: Buffer.from('late') }));
         heard.push(await answerer.ask('respond', {}));
         heard.push(await answerer.ask('respond', { ID: -1 }));
@@ -539,10 +572,11 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         const asker = await connected(ip);
         answerer.send(request('stream', 1, { Type: 'query:small' }));
         await answerer.fenced();
-        asker.send(query(5, { Name: 'small', Timeout: 1_000_000_000n }));
-        await answerer.listen();
+        asker.send(query(5, { Name: 'small' }));
+        await answerer.received(hasEvents(1));
+        await answerer.fenced();
         const answer = await answerer.ask('respond', { ID: 1, Payload });
-        const heard = await asker.listen(1_200);
+        const heard = await asker.untilQueryEnds();
         answerer.close();
         asker.close();
         return [answer, heard];
@@ -556,7 +590,8 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         await answerer.fenced();
         const asker = await connected(ip);
         asker.send(query(5, { Name: 'sized', Timeout: 8_000_000_000n }));
-        await answerer.listen();
+        await answerer.received(hasEvents(1));
+        await answerer.fenced();
         const heard: unknown[] = [];
         for (let size = 985; size > 970; size -= 1) {
           answerer.send(request('respond', size, { ID: 1, Payload: bytes(size) }));
@@ -584,11 +619,9 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
 
   it('leave: the answer comes first, then the agent hangs up and ends with 0', async () => {
     await same(async (ip) => {
-      const client = await RawRpc.open(ip);
-      client.send(HANDSHAKE);
-      await client.listen(200);
+      const client = await connected(ip);
       client.send(request('leave', 7));
-      const heard = await client.listen(5_000);
+      const heard = await client.untilClosed();
       return [heard, await (ip === twins.real.ip ? twins.real : twins.ours).gone];
     });
   });

@@ -45,36 +45,30 @@ export async function connected(ip: string): Promise<RawRpc> {
   return client;
 }
 
+type Script = (ip: string) => Promise<Heard[][]>;
+
 /** Sends each request on one connection, waits for its answers, and returns them all. */
-export function conversation(...requests: readonly Uint8Array[]): (ip: string) => Promise<Heard[][]> {
-  return async (ip) => {
-    const client = await connected(ip);
-    const heard: Heard[][] = [];
-    for (const bytes of requests) {
-      client.send(bytes);
-      heard.push(await client.fenced());
-    }
-    client.close();
-    return heard;
-  };
+export function conversation(...requests: readonly Uint8Array[]): Script {
+  return async (ip) => answersTo(requests, await connected(ip));
 }
 
-/** The same for a connection without a handshake: silence ends an answer. */
-export function stranger(...requests: readonly Uint8Array[]): (ip: string) => Promise<Heard[][]> {
-  return async (ip) => {
-    const client = await RawRpc.open(ip);
-    const heard: Heard[][] = [];
-    for (const bytes of requests) {
-      client.send(bytes);
-      heard.push(await client.listen());
-    }
-    client.close();
-    return heard;
-  };
+/** The same for a connection without a handshake. */
+export function stranger(...requests: readonly Uint8Array[]): Script {
+  return async (ip) => answersTo(requests, await RawRpc.open(ip));
+}
+
+async function answersTo(requests: readonly Uint8Array[], client: RawRpc): Promise<Heard[][]> {
+  const heard: Heard[][] = [];
+  for (const bytes of requests) {
+    client.send(bytes);
+    heard.push(await client.fenced());
+  }
+  client.close();
+  return heard;
 }
 
 /** Addresses of the agent's own network, as text and as bytes, made the same for both. */
-function withoutNetwork(outcome: unknown, ip: string): unknown {
+export function withoutNetwork(outcome: unknown, ip: string): unknown {
   const network = ip.slice(0, ip.lastIndexOf('.') + 1);
   const bytes = network
     .split('.')

@@ -12,7 +12,8 @@ import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } f
  */
 
 const NAMES = ['one', 'two', 'three'] as const;
-const GRACE_S = 3;
+/** Longer than a restart takes on a busy machine. */
+const GRACE_S = 5;
 
 describeWithSerf('a duty among real agents', () => {
   const folder = mkdtempSync(join(tmpdir(), 'reeve-duties-'));
@@ -27,7 +28,13 @@ describeWithSerf('a duty among real agents', () => {
     const run = `echo "$SERF_SELF_NAME $SERF_EVENT $REEVE_DUTY_EPOCH" >> ${told}`;
     const config = { state_dir: state, duties: { vip: { run, grace: `${GRACE_S}s`, quorum: '50%' } } };
     writeFileSync(`${state}.json`, JSON.stringify(config));
-    const args = [`-config-file=${state}.json`, '-retry-join=127.87.1.1', '-retry-interval=1s'];
+    // Ownership travels in tags, and the local profile's two transmissions miss a member by chance.
+    const args = [
+      '-profile=lan',
+      `-config-file=${state}.json`,
+      '-retry-join=127.87.1.1',
+      '-retry-interval=1s',
+    ];
     agents.set(name, await startReeve({ name, ip, args }));
   };
 
@@ -36,7 +43,14 @@ describeWithSerf('a duty among real agents', () => {
     serf = await startSerf({
       name: 'old',
       ip: '127.87.1.9',
-      args: ['-join=127.87.1.1', '-tag', 'duties=vip:1000', '-tag', 'duty.vip=999999999999999'],
+      args: [
+        '-profile=lan',
+        '-join=127.87.1.1',
+        '-tag',
+        'duties=vip:1000',
+        '-tag',
+        'duty.vip=999999999999999',
+      ],
     });
   }, 120_000);
 

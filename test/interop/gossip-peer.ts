@@ -8,11 +8,15 @@ import { StreamDecoder } from '../../src/swim/exchange/stream-decoder.ts';
 import * as m from '../../src/swim/messages/messages.ts';
 import { type EnvelopeConfig, openPacket, sealPacket, sealStream } from '../../src/wire/envelope.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
+import { until } from '../support/until.ts';
 import { envelope } from '../vectors/load.ts';
+import { relayRoundTrip } from './round-trip.ts';
 
 /** A gossip peer without a mind of its own: sends what a test tells it, and writes down every message it hears. */
 
 const PORT = 7946;
+/** Longer than any answer takes on a busy machine. */
+const ANSWER_TIMEOUT_MS = 20_000;
 
 /** One message, decoded. */
 export interface Decoded {
@@ -73,7 +77,7 @@ export class GossipPeer {
   readonly #envelope: EnvelopeConfig;
   readonly #udp: UdpSocket;
   readonly #tcp: Server;
-  readonly #random = seededRandom(Date.now() >>> 0);
+  readonly #random = seededRandom(1);
   #seq = 1000;
 
   private constructor(ip: string, config: EnvelopeConfig, udp: UdpSocket, tcp: Server) {
@@ -119,14 +123,20 @@ export class GossipPeer {
     this.sendRaw(ip, sealPacket(message, this.#envelope, { crc: false }, this.#random));
   }
 
-  /** The first message that fits, already heard since `since` or coming within `ms`. */
-  async hear(fits: (heard: Heard) => boolean, ms: number, since = 0): Promise<Heard | undefined> {
-    const end = performance.now() + ms;
-    for (;;) {
-      const found = this.heard.find((heard) => heard.at >= since && fits(heard));
-      if (found !== undefined || performance.now() > end) return found;
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
+  /** Waits for the first message that fits, from index `from` of `heard` on. */
+  async hear(fits: (heard: Heard) => boolean, from = 0): Promise<Heard> {
+    const find = (): Heard | undefined => this.heard.slice(from).find(fits);
+    await until(() => find() !== undefined, `a message to ${this.ip} that fits ${fits}`, ANSWER_TIMEOUT_MS);
+    return find() as Heard;
+  }
+
+  /** Resolves when the agent has handled every earlier datagram. */
+  roundTrip(ip: string): Promise<void> {
+    return relayRoundTrip(
+      this.ip,
+      (message) => this.send(ip, Uint8Array.of(m.MessageType.user, ...message)),
+      (marker) => this.heard.some(({ type, body }) => type === m.MessageType.user && body.equals(marker)),
+    );
   }
 
   /** Sends a message (or, `raw`, bytes as they are) over a stream of its own, in these chunks, and reads the reply. */
@@ -141,7 +151,7 @@ export class GossipPeer {
     const got: Buffer[] = [];
     socket.on('data', (chunk: Buffer) => got.push(chunk));
     const closed = new Promise<boolean>((resolve) => {
-      const timer = setTimeout(() => resolve(false), 1500);
+      const timer = setTimeout(() => resolve(false), ANSWER_TIMEOUT_MS);
       const finish = (): void => {
         clearTimeout(timer);
         resolve(true);
@@ -154,6 +164,7 @@ export class GossipPeer {
     const size = Math.ceil(bytes.length / chunks);
     for (let at = 0; at < bytes.length; at += size) {
       socket.write(bytes.subarray(at, at + size));
+      // The pause is the stimulus: it makes the agent read a partial message.
       if (chunks > 1) await new Promise((resolve) => setTimeout(resolve, 5));
     }
     const ended = await closed;

@@ -29,8 +29,6 @@ const NOTHING = new Uint8Array(0);
 type Source = Pick<m.Ping, 'sourceAddr' | 'sourcePort' | 'sourceNode'>;
 const NOWHERE: Source = { sourceAddr: NOTHING, sourcePort: 0, sourceNode: '' };
 const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5);
-/** How long silence must last to count as such. */
-const SILENCE_MS = 400;
 
 /** One node under test, and the raw peer that talks to it. */
 interface Subject {
@@ -49,21 +47,21 @@ afterAll(stopAll);
 async function subjects(
   binary: string,
   group: number,
-  options: { keys?: readonly Uint8Array[]; peer?: Partial<EnvelopeConfig> } = {},
+  options: { keys?: readonly Uint8Array[]; peer?: Partial<EnvelopeConfig>; profile?: 'lan' | 'wan' } = {},
 ): Promise<readonly [real: Subject, ours: Subject]> {
-  const { keys, peer = {} } = options;
+  const { keys, peer = {}, profile = 'lan' } = options;
   const ip = (host: number): string => `127.96.${group}.${host}`;
   // Forged claims say that others have the name too: a vote would end both nodes seconds later.
   const config = join(scratchFolder(), 'no-votes.json');
   writeFileSync(config, '{"disable_name_resolution": true}');
   const key = keys?.[0] === undefined ? [] : [`-encrypt=${Buffer.from(keys[0]).toString('base64')}`];
-  const args = [`-config-file=${config}`, ...key];
+  const args = [`-config-file=${config}`, `-profile=${profile}`, ...key];
   const [daemon, cluster, realPeer, ourPeer] = await Promise.all([
     startSerf({ name: NAME, ip: ip(1), args, binary }),
     Cluster.start({
       nodeName: NAME,
       bind: { ip: ip(2) },
-      profile: 'local',
+      profile,
       keys,
       serf: { enableNameConflictResolution: false },
     }),
@@ -74,7 +72,10 @@ async function subjects(
     () => realPeer.close(),
     () => ourPeer.close(),
     () => cluster.shutdown(),
-    () => daemon.stop().then(() => undefined),
+    async () => {
+      daemon.kill('SIGKILL');
+      await daemon.gone;
+    },
   );
   return [
     { ip: ip(1), peer: realPeer, leave: async () => daemon.kill('SIGINT') },
@@ -126,17 +127,23 @@ const isAnswer =
   ({ type, body }: Heard) =>
     (type === m.MessageType.ack || type === m.MessageType.nack) && body.seqNo === seq;
 
-/** The answer to a datagram that asks under `seq`: its type, or silence. */
+/**
+ * The answer to a datagram that asks under `seq`: its type, or silence. Silence means that a `later` request, which
+ * takes the same path through the agent and is always answered, got its answer first.
+ */
 async function ask(
   { ip, peer }: Subject,
   message: (seq: number) => Uint8Array,
-  options: { raw?: boolean; ms?: number } = {},
+  options: { raw?: boolean; later?: (seq: number) => Uint8Array } = {},
 ): Promise<unknown> {
-  const { raw = false, ms = SILENCE_MS } = options;
-  const seq = peer.nextSeq();
+  const { raw = false, later = ping(NAME) } = options;
+  const [seq, laterSeq] = [peer.nextSeq(), peer.nextSeq()];
   if (raw) peer.sendRaw(ip, message(seq));
   else peer.send(ip, message(seq));
-  const answer = await peer.hear(isAnswer(seq), ms);
+  peer.send(ip, later(laterSeq));
+  await peer.hear(isAnswer(laterSeq));
+  await peer.roundTrip(ip);
+  const answer = peer.heard.find(isAnswer(seq));
   if (answer === undefined) return 'silence';
   return {
     type: answer.type,
@@ -178,10 +185,8 @@ function alive(node: string, ip: string, changes: Partial<m.Alive> = {}): Uint8A
 async function tell(subject: Subject, ...messages: readonly Uint8Array[]): Promise<void> {
   for (const message of messages) {
     subject.peer.send(subject.ip, message);
-    await ask(subject, ping(NAME));
+    await subject.peer.roundTrip(subject.ip);
   }
-  // Serf handles claims on another task than pings.
-  await new Promise((resolve) => setTimeout(resolve, 50));
 }
 
 const NEWER = process.env['REEVE_SERF_NEWER'];
@@ -198,7 +203,8 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
   let pair: readonly [Subject, Subject];
   const kept: (typeof closing)[number][] = [];
   beforeAll(async () => {
-    pair = await subjects(binary, first + 1);
+    // The wan profile probes rarely, so the invented members are not suspected while a test compares their states.
+    pair = await subjects(binary, first + 1, { profile: 'wan' });
     kept.push(...closing.splice(0));
   });
   afterAll(async () => {
@@ -259,7 +265,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
     const acks = await same(pair, async (subject) => {
       const seqs = Array.from({ length: 127 }, () => subject.peer.nextSeq());
       subject.peer.send(subject.ip, encodeCompound(seqs.map((seq) => ping('')(seq))));
-      await subject.peer.hear(isAnswer(seqs.at(-1) ?? 0), 2000);
+      await subject.peer.hear(isAnswer(seqs.at(-1) ?? 0));
       return seqs.filter((seq) => subject.peer.heard.some(isAnswer(seq))).length;
     });
     expect(acks).toBe(127);
@@ -280,9 +286,10 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
     const relayed = await same(pair, async (subject) => {
       const { peer } = subject;
       peer.answers = true;
-      const since = performance.now();
-      const ack = await ask(subject, request(subject, peer.ip, true), { ms: 1000 });
-      const seen = await peer.hear(({ type }) => type === m.MessageType.ping, 0, since);
+      const since = peer.heard.length;
+      const reachable = request(subject, peer.ip, true);
+      const ack = await ask(subject, reachable, { later: reachable });
+      const seen = await peer.hear(({ type }) => type === m.MessageType.ping, since);
       peer.answers = false;
       const { seqNo, ...body } = seen?.body ?? {};
       return {
@@ -298,15 +305,14 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
       canonical: true,
     });
     const dead = '127.96.250.250';
-    expect(
-      await same(pair, (subject) => ask(subject, request(subject, dead, true), { ms: 1000 })),
-    ).toMatchObject({
-      type: m.MessageType.nack,
-      canonical: true,
-    });
-    expect(await same(pair, (subject) => ask(subject, request(subject, dead, false), { ms: 1000 }))).toBe(
+    const unanswered = (nack: boolean): Promise<unknown> =>
+      same(pair, (subject) =>
+        ask(subject, request(subject, dead, nack), { later: request(subject, dead, true) }),
+      );
+    expect(await Promise.all([unanswered(true), unanswered(false)])).toMatchObject([
+      { type: m.MessageType.nack, canonical: true },
       'silence',
-    );
+    ]);
   });
 
   it.each([
@@ -460,7 +466,6 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
         entry('odd', 7, 1),
       ];
       await subject.peer.exchange(subject.ip, m.encodePushPull({ join: false, nodes, userState: NOTHING }));
-      await tell(subject);
       steps.push(await members(subject));
       return steps;
     });
@@ -485,7 +490,6 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
         subject.ip,
         m.encodePushPull({ join: true, nodes, userState: NOTHING }),
       );
-      await tell(subject);
       const names = (await stateOf(subject)).nodes.map(({ name }) => name);
       return { closed, type: message?.type, known: names.includes('strange') };
     });
@@ -524,39 +528,36 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
         };
         peer.answers = true;
         await tell(subject, alive('raw', peer.ip));
-        const ping = await peer.hear(({ type }) => type === m.MessageType.ping, 5000);
-        const news = await peer.hear(
-          ({ type, body }) => type === m.MessageType.alive && body.node === NAME,
-          2000,
-        );
+        const ping = await peer.hear(({ type }) => type === m.MessageType.ping);
+        const news = await peer.hear(({ type, body }) => type === m.MessageType.alive && body.node === NAME);
         const gossip = {
           ...(plain(news) as object),
           wrap: news?.wrap === 7 || news?.wrap === 9 ? 'ack' : news?.wrap,
         };
         peer.answers = false;
-        const silentSince = performance.now();
+        const silentSince = peer.heard.length;
         const suspect = await peer.hear(
           ({ type, together }) => type === m.MessageType.suspect && together === 2,
-          8000,
           silentSince,
         );
         // Those of one datagram have the same time.
         const beside = peer.heard.filter(({ at }) => at === suspect?.at);
         const overStream = peer.streams.find(({ type }) => type === m.MessageType.ping);
-        const dead = await peer.hear(
-          ({ type, body }) => type === m.MessageType.dead && body.node === 'raw',
-          15_000,
+        await waitFor('the silent member to be declared dead', async () =>
+          (await stateOf(subject)).nodes.some(({ name, state }) => name === 'raw' && state === 2),
         );
-        deaths.set(subject, plain(dead));
+        const isDeath = ({ type, body }: Heard): boolean =>
+          type === m.MessageType.dead && body.node === 'raw';
+        // Where Serf gossips to the dead member, reeve sends the ping that verifies its name.
+        if (subject === pair[0]) await peer.hear(isDeath);
+        else await peer.hear(({ type }) => type === m.MessageType.ping, peer.heard.length);
+        deaths.set(subject, plain(peer.heard.find(isDeath)));
         const gone = await members(subject);
         await tell(subject, alive('raw', peer.ip, { incarnation: 2 }));
         peer.answers = true;
         const back = await members(subject);
         void subject.leave();
-        const left = await peer.hear(
-          ({ type, body }) => type === m.MessageType.dead && body.node === NAME,
-          8000,
-        );
+        const left = await peer.hear(({ type, body }) => type === m.MessageType.dead && body.node === NAME);
         const named = beside.map(({ type }) => type);
         const { seqNo, ...streamBody } = overStream?.body ?? {};
         return {
@@ -600,7 +601,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
       const pair = await subjects(binary, first + 3, { keys: [KEY], peer: { keyring } });
       const sealing = (key: Uint8Array, protocolVersion: number): EnvelopeConfig =>
         envelope({ keyring: new Keyring([], key), protocolVersion });
-      const random = seededRandom(Date.now() >>> 0);
+      const random = seededRandom(2);
       const packet = (config: EnvelopeConfig) => (seq: number) =>
         sealPacket(ping(NAME)(seq), config, { crc: false }, random);
       const expected: readonly (readonly [string, EnvelopeConfig, unknown])[] = [
@@ -671,9 +672,10 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('IPv6 beside %s', (_name,
       'ours alive',
       'real alive',
     ]);
-    await new Promise((resolve) => setTimeout(resolve, 4000));
+    await waitFor('our probes to succeed', () => (cluster.counters().get('probe:succeeded') ?? 0) >= 2);
+    // Serf learns a member's coordinate from the ack to a probe.
+    await waitFor("Serf's probe to succeed", async () => (await daemon.cli(['rtt', 'ours'])).code === 0);
     expect((await daemon.members()).get('ours')?.status).toBe('alive');
-    expect(cluster.counters().get('probe:succeeded')).toBeGreaterThan(0);
     expect(cluster.counters().get('probe:failed') ?? 0).toBe(0);
   });
 });

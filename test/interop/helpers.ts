@@ -20,7 +20,7 @@ const CLI_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
 /** More than any test looks at. */
-const LARGEST_LOG_CHARS = 8 << 20;
+const MAX_LOG_CHARS = 8 << 20;
 
 /** What a finished program left. `code` is null when a signal ended it. */
 export interface Finished {
@@ -107,7 +107,7 @@ export async function stopAll(): Promise<void> {
   await Promise.all([...running].map(evict));
 }
 
-/** Ends a process that is still there: the first try of a test leaves its daemons to the second one. */
+/** Kills a process if it is still running, and waits until it has exited. */
 async function evict(child: ChildProcess | undefined): Promise<void> {
   if (child === undefined) return;
   child.kill('SIGCONT');
@@ -152,7 +152,10 @@ export async function waitFor<T>(
       last = error;
     }
     if (performance.now() > deadline) {
-      throw new Error(`waited ${timeoutMs} ms in vain for ${description}`, { cause: last });
+      throw new Error(
+        `waited ${timeoutMs} ms for ${description}${last === undefined ? '' : `: ${String(last)}`}`,
+        { cause: last },
+      );
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
@@ -272,7 +275,7 @@ export function track(child: ChildProcess): void {
 export function collect(child: ChildProcess): () => string {
   let text = '';
   const add = (chunk: Buffer): void => {
-    if (text.length < LARGEST_LOG_CHARS) text += chunk.toString();
+    if (text.length < MAX_LOG_CHARS) text += chunk.toString();
   };
   child.stdout?.on('data', add);
   child.stderr?.on('data', add);

@@ -18,6 +18,9 @@ import { scratchFolder } from './mixed.ts';
 
 const KEY = (fill: number): string => `-encrypt=${Buffer.alloc(32, fill).toString('base64')}`;
 
+/** With the local profile a stream times out after one second, which on a busy machine hides the real cause. */
+const LAN = '-profile=lan';
+
 const endings: (() => void)[] = [];
 afterAll(async () => {
   for (const end of endings) end();
@@ -32,7 +35,7 @@ async function startOld(ip: string): Promise<void> {
   const onFatal = (error: unknown): void => {
     throw error;
   };
-  const config = swimConfig('old', { ip, port: 7946 }, { ...PROFILES.local, delegateVersion: [2, 3, 3] });
+  const config = swimConfig('old', { ip, port: 7946 }, { ...PROFILES.lan, delegateVersion: [2, 3, 3] });
   const pump = new Pump<Swim>({ transport, clock: systemClock, onFatal });
   const make = () =>
     new Swim({ config, random: systemRandom(), effects: transport, delegate: SILENT_DELEGATE });
@@ -49,10 +52,11 @@ function startSilent(ip: string): Promise<void> {
 describeWithSerf('a join that fails', () => {
   const ip = (host: number): string => `127.108.1.${host}`;
   const start = (kind: typeof startSerf, host: number, ...args: string[]): Promise<Daemon> =>
-    kind({ name: `n${host}`, ip: ip(host), args });
+    kind({ name: `n${host}`, ip: ip(host), args: [LAN, ...args] });
 
   const CLOSED = `${ip(1)}:7999`;
-  const NAMELESS = 'nowhere.invalid';
+  // The empty label makes the lookup fail without a name server, whose delay would vary.
+  const NAMELESS = 'nowhere..invalid';
   const JOINERS = {
     'other key': { host: 11, flags: [KEY(2)], to: [ip(2)] },
     key: { host: 12, flags: [KEY(1)], to: [ip(1)] },
@@ -70,7 +74,7 @@ describeWithSerf('a join that fails', () => {
       startSilent(ip(5)),
     ]);
     const started = Object.entries(JOINERS).map(async ([name, { host, flags, to }]) => {
-      const args = [...flags, ...to.map((place) => `-retry-join=${place}`)];
+      const args = [LAN, ...flags, ...to.map((place) => `-retry-join=${place}`)];
       joiners.set(name, await startReeve({ name, ip: ip(host), args }));
     });
     await Promise.all(started);
@@ -141,7 +145,7 @@ describeWithSerf('a join that fails', () => {
       /i\/o timeout$/m,
       'That host does not answer: is it up, and does every firewall',
     ],
-    ['a name without an address', 'plain', NAMELESS, /nowhere\.invalid/, ''],
+    ['a name without an address', 'plain', NAMELESS, /nowhere\.\.invalid/, ''],
   ])('%s: the command says why and what to do, and so does the log, at start too', async (...row) => {
     const [, name, to, why, next] = row;
     const joiner = joiners.get(name);
@@ -177,14 +181,14 @@ describeWithSerf('a join that fails', () => {
     'a name that a %s agent has: the command fails and names it, and the agent that loses the vote ends with 1',
     async (kind, host) => {
       const startOwner = kind === 'serf' ? startSerf : startReeve;
-      const owner = await startOwner({ name: 'twin', ip: ip(host), args: ['-profile=lan'] });
+      const owner = await startOwner({ name: 'twin', ip: ip(host), args: [LAN] });
       const seed = await startSerf({
         name: 'seed',
         ip: ip(host + 1),
-        args: ['-profile=lan', `-join=${ip(host)}`],
+        args: [LAN, `-join=${ip(host)}`],
       });
       await waitForMember(seed, 'twin', 'alive');
-      const late = await startReeve({ name: 'twin', ip: ip(host + 2), args: ['-profile=lan'] });
+      const late = await startReeve({ name: 'twin', ip: ip(host + 2), args: [LAN] });
       const { code, stdout, stderr } = await late.cli(['join', seed.ip], { via: 'reeve' });
       expect([code, stdout]).toEqual([1, '']);
       expect(stderr).toBe(
@@ -204,13 +208,12 @@ describeWithSerf('a join that fails', () => {
   it.concurrent('a taken name is a join to a real command line, which reads what it always did', async () => {
     const config = join(scratchFolder(), 'config.json');
     writeFileSync(config, '{"disable_name_resolution": true}');
-    const owner = await startSerf({ name: 'two', ip: ip(50), args: ['-profile=lan'] });
+    const owner = await startSerf({ name: 'two', ip: ip(50), args: [LAN, `-config-file=${config}`] });
     const late = await startReeve({
       name: 'two',
       ip: ip(51),
-      args: ['-profile=lan', `-config-file=${config}`],
+      args: [LAN, `-config-file=${config}`],
     });
-    // Both at once: a few seconds later the owner, which does hold a vote, may have lost it and ended.
     const [{ code, stdout, stderr }, ours] = await Promise.all([
       late.cli(['join', owner.ip], { via: 'serf' }),
       late.cli(['join', owner.ip], { via: 'reeve' }),

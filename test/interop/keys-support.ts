@@ -3,9 +3,9 @@ import { RpcClient } from '../../src/rpc/client/client.ts';
 import { type Daemon, waitFor } from './helpers.ts';
 
 const RPC_PORT = 7373;
-/** One event every so often, from one member after another. */
+/** The rate of the load, which is the stimulus: one event per interval, from one member after another. */
 const LOAD_INTERVAL_MS = 40;
-const ARRIVAL_MS = 10_000;
+const ARRIVAL_MS = 20_000;
 
 /** A 32-byte key in base64. */
 export function keyText(fill: number): string {
@@ -46,6 +46,8 @@ async function listen(daemon: Daemon): Promise<Ear> {
 
 /** User events from every member in turn, and what every member hears. */
 export interface Load {
+  /** Resolves when every member has sent two more events. */
+  twoRounds(): Promise<void>;
   /** Stops sending, waits for stragglers, and says what went wrong: nothing, if all is well. */
   stop(): Promise<{ readonly sent: number; readonly faults: readonly string[] }>;
 }
@@ -68,6 +70,10 @@ export async function startLoad(daemons: readonly Daemon[], tag: string): Promis
     }
   })();
   return {
+    async twoRounds() {
+      const wanted = sent.length + 2 * ears.length;
+      await waitFor('two more events from every member', () => sent.length >= wanted);
+    },
     async stop() {
       isOver = true;
       await sending;
@@ -88,6 +94,6 @@ export async function startLoad(daemons: readonly Daemon[], tag: string): Promis
 /** What keeps members from hearing an event of each member once: nothing, if all is well. */
 export async function allHearAll(daemons: readonly Daemon[], tag: string): Promise<readonly string[]> {
   const load = await startLoad(daemons, tag);
-  await new Promise((resolve) => setTimeout(resolve, 2 * daemons.length * LOAD_INTERVAL_MS));
+  await load.twoRounds();
   return (await load.stop()).faults;
 }

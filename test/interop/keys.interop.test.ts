@@ -1,6 +1,5 @@
 import { chmodSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { describeWithSerf } from '../support/interop.ts';
 import {
@@ -11,6 +10,7 @@ import {
   startReeve,
   startSerf,
   stopAll,
+  waitFor,
   waitForMember,
 } from './helpers.ts';
 import { keysIn, keyText, startLoad, writeKeys } from './keys-support.ts';
@@ -18,8 +18,6 @@ import { scratchFolder } from './mixed.ts';
 
 /** The starts of four members, with the settling of a cluster. */
 const LONG_MS = 180_000;
-/** Nobody passes a query on for longer in so small a cluster. */
-const PASSED_ON_MS = 2_000;
 
 afterEach(stopAll);
 
@@ -75,7 +73,6 @@ describeWithSerf('keys in a mixed cluster', () => {
       const { s1, s2, r1, r2 } = await startMixed('127.101.1', K1);
       const all = [s1, s2, r1, r2];
       const load = await startLoad(all, 'rotation');
-      const started = performance.now();
       const turns: readonly [Keyed, Kind, string, string][] = [
         [r1, 'reeve', K1, K2],
         [s1, 'serf', K2, K3],
@@ -86,6 +83,7 @@ describeWithSerf('keys in a mixed cluster', () => {
         const turn = `${via}'s command line at ${node.name}`;
         const run = async (args: readonly string[], stdout: string): Promise<void> => {
           expect(await node.keys(...args)(via), turn).toEqual({ code: 0, stdout, stderr: '' });
+          await load.twoRounds();
         };
         await run([`-install=${next}`], DONE.install);
         for (const { file } of all) expect(keysIn(file)).toEqual([old, next]);
@@ -97,8 +95,6 @@ describeWithSerf('keys in a mixed cluster', () => {
         expect(listed.stdout.trimEnd(), turn).toBe(`${DONE.list}${next}  [4/4]`);
       }
       const { sent, faults } = await load.stop();
-      const seconds = ((performance.now() - started) / 1000).toFixed(1);
-      process.stdout.write(`4 rotations in ${seconds} s, ${sent} user events heard by 4 members\n`);
       expect(faults).toEqual([]);
       expect(sent).toBeGreaterThan(50);
       for (const node of all) {
@@ -140,7 +136,11 @@ describeWithSerf('keys in a mixed cluster', () => {
       await isRefused('is failed, so its keys are unknown');
 
       // For a moment the change of the key is still passed on, also to whoever returns.
-      await sleep(PASSED_ON_MS);
+      for (const node of [s1, r1, r2]) {
+        await waitFor(`the query queue of ${node.name} to drain`, async () =>
+          (await node.cli(['info'], { via: 'serf' })).stdout.includes('query_queue = 0\n'),
+        );
+      }
       const back = await startKeyed('serf', 's2', s2.ip, s2.file, r1);
       for (const node of [s1, r1, r2]) await waitForMember(node, 's2', 'alive');
       await isRefused('still encrypts with the key to be removed');
@@ -168,11 +168,11 @@ describeWithSerf('keys in a mixed cluster', () => {
       const file = join(scratchFolder(), 'keys.json');
       writeKeys(file, K1);
       const open = ['-gossip-verify-incoming=false', '-gossip-verify-outgoing=false'];
-      const plain = await startSerf({ name: 'plain', ip: '127.101.3.1' });
+      const plain = await startSerf({ name: 'plain', ip: '127.101.3.1', args: ['-profile=lan'] });
       const keyed = await startReeve({
         name: 'keyed',
         ip: '127.101.3.2',
-        args: [`-keyring-file=${file}`, `-join=${plain.ip}`, ...open],
+        args: [`-keyring-file=${file}`, '-profile=lan', `-join=${plain.ip}`, ...open],
       });
       await waitForMember(plain, 'keyed', 'alive');
       const failed = (why: string, error: string): string =>
@@ -196,7 +196,11 @@ describeWithSerf('keys in a mixed cluster', () => {
       );
 
       // Both kinds of agent without keys: the same answer by each, whoever asks.
-      const bare = await startReeve({ name: 'bare', ip: '127.101.3.3', args: [`-join=${plain.ip}`] });
+      const bare = await startReeve({
+        name: 'bare',
+        ip: '127.101.3.3',
+        args: ['-profile=lan', `-join=${plain.ip}`],
+      });
       await waitForMember(bare, 'keyed', 'alive');
       const asked = await Promise.all(
         [plain, bare].map((daemon) => daemon.cli(['keys', `-install=${K3}`], { via: 'serf' })),

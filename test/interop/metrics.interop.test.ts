@@ -75,14 +75,14 @@ describeWithSerf('metrics, a real agent and ours', () => {
   it('have the same keys and kinds for the same happenings, over UDP and TCP', async () => {
     const real = await listener('127.118.0.8');
     const ours = await listener('127.118.0.9');
-    // Four transmissions instead of two: its leave reaches both, who else would have it for failed first.
+    // The lan profile sends each broadcast four times instead of twice, so that it reaches both agents.
     const peer = await startSerf({ name: 'peer', ip: '127.118.0.1', args: ['-profile=lan'] });
-    const join1 = `-join=${peer.ip}`;
+    const joining = ['-profile=lan', `-join=${peer.ip}`];
     const [a, b] = await Promise.all([
-      startSerf({ name: 'real', ip: '127.118.0.2', args: [...real.args, join1] }),
-      startReeve({ name: 'ours', ip: '127.118.0.3', args: [...ours.args, join1] }),
+      startSerf({ name: 'real', ip: '127.118.0.2', args: [...real.args, ...joining] }),
+      startReeve({ name: 'ours', ip: '127.118.0.3', args: [...ours.args, ...joining] }),
     ]);
-    const third = await startSerf({ name: 'third', ip: '127.118.0.4', args: [join1] });
+    const third = await startSerf({ name: 'third', ip: '127.118.0.4', args: joining });
     const sees = async (daemon: Daemon, name: string): Promise<string | undefined> =>
       (await daemon.members()).get(name)?.status;
     for (const daemon of [a, b])
@@ -105,8 +105,11 @@ describeWithSerf('metrics, a real agent and ours', () => {
     );
     const certain = (keys: ReadonlySet<string>): string[] => [...keys].filter(isCertain).sort();
     for (const over of ['udp', 'tcp'] as const) {
-      expect(certain(real[over]).filter((key) => !ours[over].has(key))).toEqual([]);
-      expect(certain(ours[over]).filter((key) => !real[over].has(key))).toEqual([]);
+      // Each agent sends some keys only periodically.
+      await waitFor(`the same keys over ${over}`, () => {
+        expect(certain(ours[over])).toEqual(certain(real[over]));
+        return true;
+      });
     }
     expect(certain(real.udp).length).toBeGreaterThan(20);
     expect([...ours.udp]).toContain('serf-agent.serf.coordinate.adjustment-ms|ms');

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Kind, stopAll, waitFor } from './helpers.ts';
+import { type Kind, stopAll, waitFor, waitForMember } from './helpers.ts';
 import {
   describeMixed,
   memberOf,
@@ -39,21 +39,18 @@ interface Trio {
   readonly start: (ip: string) => Promise<Node>;
 }
 
-/**
- * A real agent and ours, and a third of `kind`. Profile lan: the local one sends every message to two nodes only, of
- * whatever kind. Where one of these is dead, a survivor may hear of it late, or of a pruning never.
- */
+/** A real agent and ours, and a third of `kind`. */
 async function startTrio(real: Real, group: number, kind: Kind): Promise<Trio> {
   const [first, second] = [real.ip(group, 1), real.ip(group, 2)];
-  const s1 = await startNode(real, 'serf', { name: 's1', ip: first, args: ['-profile=lan'] });
+  const s1 = await startNode(real, 'serf', { name: 's1', ip: first });
   const r1 = await startNode(real, 'reeve', {
     name: 'r1',
     ip: second,
-    args: ['-profile=lan', `-join=${first}`],
+    args: [`-join=${first}`],
   });
   const start = async (ip: string): Promise<Node> => {
     const seed = kind === 'serf' ? r1 : s1;
-    const args = ['-profile=lan', `-join=${seed.ip}`];
+    const args = [`-join=${seed.ip}`];
     const node = await startNode(real, kind, { name: 'victim', ip, args });
     await waitForAll([s1, r1, node], ['s1', 'r1', 'victim'], 'alive');
     return node;
@@ -120,7 +117,8 @@ describeMixed('death and return among real agents and ours', (real) => {
       'a %s agent that returns through a newcomer does not fail by its old leave',
       async (kind) => {
         const start = (maker: Kind, name: string, host: number, seed?: Node): Promise<Node> => {
-          const args = ['-profile=lan', ...(seed === undefined ? [] : [`-join=${seed.ip}`])];
+          // With the wan profile the first periodic push/pull, which would repair the state, is a minute away.
+          const args = ['-profile=wan', ...(seed === undefined ? [] : [`-join=${seed.ip}`])];
           return startNode(real, maker, { name, ip: real.ip(kind === 'serf' ? 28 : 29, host), args });
         };
         const keeper = await start('serf', 'keeper', 1);
@@ -129,9 +127,10 @@ describeMixed('death and return among real agents and ours', (real) => {
         expect(await victim.stop()).toBe(0);
         const newcomer = await start('reeve', 'newcomer', 3, keeper);
         await waitForAll([newcomer], ['keeper'], 'alive');
+        await waitForAll([keeper], ['victim'], 'left');
         await start(kind, 'victim', 2, newcomer);
-        // Much less than the time between two push/pulls.
-        await waitForAll([keeper], ['victim'], 'alive', 5_000);
+        await waitForMember(keeper, 'victim', 'alive');
+        expect(keeper.logs()).not.toContain('Initiating push/pull');
         await succeed(newcomer, 'join', keeper.ip);
         await waitForAll([newcomer], ['victim'], 'alive');
         await waitForHistory([newcomer], 'victim', ['join']);
@@ -236,7 +235,7 @@ describeMixed('death and return among real agents and ours', (real) => {
       const pretender = await startNode(real, OTHER[kind], {
         name: victim.name,
         ip: real.ip(group, 4),
-        args: ['-profile=lan', `-join=${observers[kind === 'serf' ? 0 : 1].ip}`],
+        args: [`-join=${observers[kind === 'serf' ? 0 : 1].ip}`],
       });
       // Ours tells its service manager that it has failed.
       expect(await pretender.gone).toBe(kind === 'serf' ? 1 : 0);

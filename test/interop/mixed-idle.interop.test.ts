@@ -1,6 +1,5 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/release.ts';
 import { type Kind, stopAll, waitFor, waitForMember } from './helpers.ts';
@@ -19,7 +18,10 @@ import {
 
 afterAll(stopAll);
 
-const IDLE_MS = 60_000;
+/** Pushes and pulls the state every 15 seconds instead of 30. */
+const LOCAL = '-profile=local';
+/** Two periodic push/pulls take up to 45 seconds. */
+const PUSH_PULLS_TIMEOUT_MS = 90_000;
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
 /** A cluster of `kinds`, each joined to the one before. */
@@ -46,15 +48,25 @@ function kindsOfComplaint(nodes: readonly Node[]): Set<string> {
 
 describeMixed('a cluster of real agents and ours at rest', (real) => {
   it('reports nobody, complains of nothing that real agents among themselves would not, and tells ours by release', {
-    timeout: 2 * IDLE_MS,
+    timeout: 2 * PUSH_PULLS_TIMEOUT_MS,
   }, async () => {
     const [baseline, mixed, encrypted] = await Promise.all([
-      startRow(real, 70, ['serf', 'serf', 'serf', 'serf'], []),
-      startCluster(real, 71).then(({ all }) => all),
-      startRow(real, 72, ['reeve', 'serf'], [`-encrypt=${KEY}`, '-profile=lan']),
+      startRow(real, 70, ['serf', 'serf', 'serf', 'serf'], [LOCAL]),
+      startCluster(real, 71, () => [LOCAL]).then(({ all }) => all),
+      startRow(real, 72, ['reeve', 'serf'], [`-encrypt=${KEY}`, LOCAL]),
     ]);
-    // The time itself is what is tested: several state exchanges, and many probes of everyone by everyone.
-    await wait(IDLE_MS);
+    // Between two periodic push/pulls a member also probes every other member several times.
+    await Promise.all(
+      [...baseline, ...mixed, ...encrypted].map((node) => {
+        const pushPulls = (): number => node.logs().split('Initiating push/pull sync').length;
+        const before = pushPulls();
+        return waitFor(
+          `two push/pulls by ${node.ip}`,
+          () => pushPulls() >= before + 2,
+          PUSH_PULLS_TIMEOUT_MS,
+        );
+      }),
+    );
     const usual = kindsOfComplaint(baseline);
     for (const nodes of [mixed, encrypted]) {
       const names = nodes.map(({ name }) => name);
@@ -72,9 +84,18 @@ describeMixed('a cluster of real agents and ours at rest', (real) => {
     const ours = listed.split('\n').filter((line) => line.endsWith(`  Agent: reeve ${VERSION}`));
     expect(ours.map((line) => line.split(' ')[0])).toEqual(['r1', 'r2']);
     for (const node of mixed) {
-      const info = JSON.parse(await succeed(node, 'info', '-format=json'));
-      expect(info.serf).toMatchObject({ failed: '0', left: '0', members: '4', health_score: '0' });
-      for (const queue of ['intent_queue', 'event_queue', 'query_queue']) expect(info.serf[queue]).toBe('0');
+      // One late ack on a busy machine raises the health score until the next probe succeeds.
+      await expect
+        .poll(async () => JSON.parse(await succeed(node, 'info', '-format=json')).serf, { timeout: 20_000 })
+        .toMatchObject({
+          failed: '0',
+          left: '0',
+          members: '4',
+          health_score: '0',
+          intent_queue: '0',
+          event_queue: '0',
+          query_queue: '0',
+        });
     }
   });
 

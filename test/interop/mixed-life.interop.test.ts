@@ -19,6 +19,9 @@ const burst = Array.from({ length: BURST }, (_, i) => String(i));
 /** Within this long a push/pull brings what gossip missed. */
 const ANTI_ENTROPY_MS = 75_000;
 
+/** Leaves a busy machine time to run every handler. Serf's queries always last this long. */
+const QUERY_TIMEOUT = '-timeout=4s';
+
 /** Sends user events over one connection, as fast as the agent takes them. */
 async function sendEvents(to: Daemon, name: string, payloads: readonly string[], coalesce: boolean) {
   const client = await RpcClient.connect({ address: { host: to.ip, port: 7373 } });
@@ -39,11 +42,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
   let all: Node[];
 
   beforeAll(async () => {
-    // The local profile sends each query twice: in a cluster of four, one node in nine misses it. Of any kind.
-    // The local profile sends each message only twice; who is missed then waits for the next push/pull.
     cluster = await startCluster(real, 1, (name) => [
-      '-profile=lan',
-      '-profile=lan',
       '-tag',
       `kind=${name[0]}`,
       '-tag',
@@ -148,7 +147,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
 
   it('hands the payload of a query to the handlers, and drops what a failing one said', async () => {
     const ask = (node: Daemon, ...args: string[]) =>
-      succeed(node, 'query', '-timeout=1500ms', '-no-ack', ...args);
+      succeed(node, 'query', QUERY_TIMEOUT, '-no-ack', ...args);
     await Promise.all(
       [cluster.s1, cluster.r1].map(async (node) => {
         const [echo, silent, broken] = await Promise.all([
@@ -169,7 +168,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     );
   });
 
-  it.each([
+  it.concurrent.each([
     [
       ['-node=s2', '-node=r2', '-node=nobody'],
       ['r2', 's2'],
@@ -196,7 +195,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
   ])('query %j is answered by %j', async (flags, names) => {
     await Promise.all(
       [cluster.s2, cluster.r2].map(async (node) => {
-        const text = await succeed(node, 'query', '-format=json', '-timeout=1500ms', ...flags, 'load');
+        const text = await succeed(node, 'query', '-format=json', QUERY_TIMEOUT, ...flags, 'load');
         const { Acks, Responses } = JSON.parse(text);
         expect({ from: node.name, acks: [...(Acks ?? [])].sort(), responses: Responses }).toEqual({
           from: node.name,
@@ -207,8 +206,8 @@ describeMixed('a cluster of real agents and ours', (real) => {
     );
   });
 
-  it('an expression that is none finds nobody, and ours says so before it asks', async () => {
-    const flags = ['-format=json', '-timeout=1500ms', '-tag', 'kind=(', 'load'];
+  it.concurrent('an expression that is none finds nobody, and ours says so before it asks', async () => {
+    const flags = ['-format=json', QUERY_TIMEOUT, '-tag', 'kind=(', 'load'];
     const { Acks, Responses } = JSON.parse(await succeed(cluster.s2, 'query', ...flags));
     expect([Acks ?? [], Responses ?? {}]).toEqual([[], {}]);
     const { code, stderr } = await cluster.r2.cli(['query', ...flags]);
@@ -225,16 +224,13 @@ describeMixed('a cluster of real agents and ours', (real) => {
     }
   });
 
-  // Somebody may exchange states with a joiner before its join is over, which brings it old events: rare, and Serf's way.
-  let attempt = 0;
   it('replays old events to joiners of both kinds that ask for them, and to no other', async () => {
     const { s1, r1 } = cluster;
-    attempt += 1;
     const joiner = (kind: 'serf' | 'reeve', name: string, host: number, seed: Node, ...more: string[]) =>
       startNode(real, kind, {
-        name: attempt === 1 ? name : `${name}-again`,
-        ip: real.ip(1, host + 4 * (attempt - 1)),
-        args: ['-profile=lan', `-join=${seed.ip}`, '-disable-compression', ...more],
+        name,
+        ip: real.ip(1, host),
+        args: [`-join=${seed.ip}`, '-disable-compression', ...more],
       });
     const [s3, r3, s4, r4] = await Promise.all([
       joiner('serf', 's3', 5, r1, '-replay'),

@@ -16,12 +16,12 @@ describeMixed('what ends a real agent', (real) => {
     const ours = await startNode(real, 'reeve', {
       name: 'ours',
       ip: real.ip(95, 1),
-      args: ['-profile=lan', '-event-handler=query:sound=echo heard'],
+      args: ['-event-handler=query:sound=echo heard'],
     });
     const theirs = await startNode(real, 'serf', {
       name: 'theirs',
       ip: real.ip(95, 2),
-      args: ['-profile=lan', `-join=${ours.ip}`, '-event-handler=query:sound=echo heard'],
+      args: [`-join=${ours.ip}`, '-event-handler=query:sound=echo heard'],
     });
     await waitForAll([ours, theirs], ['ours', 'theirs'], 'alive');
     const peer = await RawPeer.open({ name: 'stranger', ip: real.ip(95, 3) });

@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import { stopAll, waitFor } from './helpers.ts';
 import { describeMixed, memberOf, scratchFolder, startNode, waitForAll } from './mixed.ts';
@@ -8,6 +9,7 @@ afterAll(stopAll);
 
 /** Reaping runs every 15 seconds, after a failure that took some more. */
 const REAPED_WITHIN_MS = 60_000;
+const PAST_RECLAIM_TIME_MS = 1_500;
 
 describeMixed('names and addresses used again among real agents and ours', (real) => {
   describe.concurrent('in clusters of both kinds', () => {
@@ -80,14 +82,15 @@ describeMixed('names and addresses used again among real agents and ours', (real
       const ours = await startNode(real, 'reeve', {
         name: 'ours',
         ip: real.ip(93, 1),
-        args: ['-profile=lan', '-dead-node-reclaim-time=1s'],
+        args: ['-dead-node-reclaim-time=1s'],
       });
-      const args = ['-profile=lan', `-join=${ours.ip}`];
+      const args = [`-join=${ours.ip}`];
       const before = await startNode(real, 'serf', { name: 'mover', ip: real.ip(93, 2), args });
       await waitForAll([ours, before], ['ours', 'mover'], 'alive');
       before.kill('SIGKILL');
       await waitForAll([ours], ['mover'], 'failed');
-      await new Promise((resolve) => setTimeout(resolve, 1_500));
+      // The delay is the stimulus: the reclaim time must have passed.
+      await sleep(PAST_RECLAIM_TIME_MS);
       await startNode(real, 'serf', { name: 'mover', ip: real.ip(93, 3), args });
       await waitForAll([ours], ['mover'], 'alive');
       expect((await memberOf(ours, 'mover')).addr).toBe(`${real.ip(93, 3)}:7946`);

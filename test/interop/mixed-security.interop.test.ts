@@ -158,7 +158,7 @@ describeMixed('real agents and ours', (real) => {
       cluster = await startCluster(real, 60, (name) => {
         writeFileSync(keyring(name), JSON.stringify([FIRST]), { mode: 0o600 });
         const encrypted = name.endsWith('2') ? [`-keyring-file=${keyring(name)}`] : [`-encrypt=${FIRST}`];
-        return ['-profile=lan', ...encrypted];
+        return [...encrypted];
       });
     });
 
@@ -208,7 +208,7 @@ describeMixed('real agents and ours', (real) => {
     it('admit who has the new key, and nobody with the old one', async () => {
       const { s1, r1, all } = cluster;
       const joiner = (kind: Kind, name: string, host: number, value: string) => {
-        const args = ['-profile=lan', `-encrypt=${value}`];
+        const args = [`-encrypt=${value}`];
         return startNode(real, kind, { name, ip: real.ip(60, host), args });
       };
       const [s3, r3, s4, r4] = await Promise.all([
@@ -226,7 +226,7 @@ describeMixed('real agents and ours', (real) => {
   });
 
   it('without keys say so alike when asked for them', async () => {
-    const [serf] = await startPair(real, 61, 'serf', '-profile=lan');
+    const [serf] = await startPair(real, 61, 'serf');
     for (const [args, words] of [
       [['-list'], 'Keyring is empty (encryption not enabled)'],
       [[`-install=${FIRST}`], 'No keyring to modify (encryption not enabled)'],

@@ -3,19 +3,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
-import { collect, type Kind, reeveCommand, stopAll, track, waitFor } from './helpers.ts';
+import { collect, type Kind, reeveCommand, runProgram, stopAll, track, waitFor } from './helpers.ts';
 
 /** Hosts that are silent for a while or for ever, among real agents and ours; each has a network of its own. */
 
 const SERFS = ['s1', 's2', 's3', 's4'];
 const OURS = ['r1', 'r2', 'r3', 'r4'];
 const HOSTS = [...SERFS, ...OURS];
-/** Joins have calmed down, and lifelines are held. */
-const SETTLE_MS = 5_000;
-/** What a silence has set off has come to everybody, or has been taken back. */
-const AFTERWARDS_MS = 6_000;
 /** Serf takes five to eight seconds, and a busy host longer. */
 const FAILED_MS = 30_000;
+/** Within this time a push/pull delivers what gossip missed. */
+const ANTI_ENTROPY_MS = 75_000;
 
 /** What a real agent logs of members that are stopped, dark or dead, whoever else is in its cluster. */
 const EXPECTED =
@@ -71,20 +69,48 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
       () => all.every((host) => HOSTS.every((name) => told(host, 'Join', name))),
       60_000,
     );
-    await sleep(SETTLE_MS);
+    const serf = (name: string, command: string, ...args: string[]) =>
+      runProgram([
+        ...at.enter(name),
+        SERF_BIN ?? 'serf',
+        command,
+        `-rpc-addr=${at.address(name)}:7373`,
+        ...args,
+      ]);
+    const reachesAll = (name: string) =>
+      waitFor(`${name} to reach all members`, async () => (await serf(name, 'reachability')).code === 0);
+    let rounds = 0;
+    /** A tag update raises the incarnation, so a member that has applied it holds no earlier suspicion. */
+    const suspicionsOver = async (): Promise<void> => {
+      await reachesAll('s4');
+      rounds += 1;
+      for (const name of ['s4', 'r4']) await serf(name, 'tags', '-set', `round=${rounds}`);
+      for (const { name } of all) {
+        await waitFor(
+          `the new tags at ${name}`,
+          async () => {
+            const { stdout } = await serf(name, 'members', '-status=alive', `-tag=round=${rounds}`);
+            return stdout.trim().split('\n').length === 2;
+          },
+          ANTI_ENTROPY_MS,
+        );
+      }
+    };
+    await reachesAll('s1');
 
+    // Each sleep is the stimulus: the length of a silence.
     for (const ms of [2_000, 4_000]) {
       // The host of a stopped process still accepts connections.
       for (const name of ['s4', 'r4']) of(name).kill('SIGSTOP');
       await sleep(ms);
       for (const name of ['s4', 'r4']) of(name).kill('SIGCONT');
-      await sleep(AFTERWARDS_MS);
+      await suspicionsOver();
       expect([ms, ...failures(all)]).toEqual([ms]);
     }
     for (const name of ['s4', 'r4']) at.link(name, false);
     await sleep(2_000);
     for (const name of ['s4', 'r4']) at.link(name, true);
-    await sleep(AFTERWARDS_MS);
+    await suspicionsOver();
     expect(failures(all)).toEqual([]);
 
     const dead: string[] = [];

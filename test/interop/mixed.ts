@@ -96,10 +96,13 @@ export interface NodeOptions extends DaemonOptions {
   readonly seen?: Recorder;
 }
 
-/** Starts an agent of either kind that records its events. */
+/**
+ * Starts an agent of either kind that records its events. The default profile is lan: the local profile sends each
+ * broadcast only twice, which misses a member by chance, and its timeouts are too short for a busy machine.
+ */
 export async function startNode(real: Real, kind: Kind, options: NodeOptions): Promise<Node> {
   const { seen = recorder(), args = [], ...rest } = options;
-  const all = { ...rest, args: [...seen.flags, ...args] };
+  const all = { ...rest, args: ['-profile=lan', ...seen.flags, ...args] };
   const daemon = kind === 'serf' ? await startSerf({ ...all, binary: real.binary }) : await startReeve(all);
   return { ...daemon, seen };
 }

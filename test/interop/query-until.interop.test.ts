@@ -1,20 +1,21 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { plainQuery } from '../../src/base/requests.ts';
+import { RpcClient } from '../../src/rpc/client/client.ts';
+import { PING_QUERY } from '../../src/rpc/protocol.ts';
 import { stopAll } from './helpers.ts';
 import { type Cluster, describeMixed, startCluster, succeed } from './mixed.ts';
 
 afterAll(stopAll);
 
 /** Far beyond what a test waits: a query that ends in time has ended early. */
-const TIMEOUT = '-timeout=80s';
+const TIMEOUT = '-timeout=1h';
 
 describeMixed('queries in a mixed cluster', (real) => {
   describe('end early for our command line at our agent', () => {
     let cluster: Cluster;
 
     beforeAll(async () => {
-      // The local profile sends each message only twice, which now and then misses a member.
       cluster = await startCluster(real, 79, (name) => [
-        '-profile=lan',
         '-event-handler=query:all=printf ok',
         ...(name.endsWith('1') ? ['-event-handler=query:some=printf ok', '-tag=half=first'] : []),
       ]);
@@ -48,10 +49,15 @@ describeMixed('queries in a mixed cluster', (real) => {
       });
     });
 
-    it('and so does a test of reachability', async () => {
-      const startedAt = performance.now();
+    it('once every member has acknowledged the ping that reachability sends', async () => {
+      await using client = await RpcClient.connect({ address: { host: cluster.r1.ip, port: 7373 } });
+      const ping = { ...plainQuery(PING_QUERY, null), requestAck: true, timeoutMs: 3_600_000 };
+      const acks: string[] = [];
+      for await (const record of await client.query({ ...ping, until: 'acks' })) {
+        if (record.type === 'ack') acks.push(record.from);
+      }
+      expect(acks.sort()).toEqual(['r1', 'r2', 's1', 's2']);
       expect(await succeed(cluster.r1, 'reachability')).toContain('Successfully contacted all live nodes');
-      expect(performance.now() - startedAt).toBeLessThan(3_000);
     });
   });
 });

@@ -12,6 +12,7 @@ import {
   decodePushPull,
   encodeAck,
   encodeAlive,
+  encodePing,
   encodePushPull,
   MessageType,
   type PushPull,
@@ -20,6 +21,7 @@ import {
 import { openPacket } from '../../src/wire/envelope.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
 import { envelope } from '../vectors/load.ts';
+import { relayRoundTrip } from './round-trip.ts';
 
 /**
  * A peer made of sockets and codecs, without any rule of its own: it answers pings so that nobody takes it for dead,
@@ -84,6 +86,24 @@ export class RawPeer {
   /** One Serf message in a datagram of its own. */
   say(to: string, message: Uint8Array): void {
     this.raw(to, frameUser(message));
+  }
+
+  /** Pings without waiting for the ack. */
+  ping(to: string): void {
+    const sourceAddr = ipBytes(this.ip) ?? new Uint8Array(0);
+    this.raw(to, encodePing({ seqNo: 1, node: '', sourceAddr, sourcePort: PORT, sourceNode: this.name }));
+  }
+
+  /** Resolves when the agent has handled every earlier datagram. Leaves nothing in `heard`. */
+  roundTrip(to: string): Promise<void> {
+    return relayRoundTrip(
+      this.ip,
+      (message) => this.say(to, message),
+      (marker) => {
+        const at = this.heard.findIndex((message) => Buffer.compare(message, marker) === 0);
+        return at >= 0 && this.heard.splice(at, 1).length > 0;
+      },
+    );
   }
 
   /** Any bytes. */

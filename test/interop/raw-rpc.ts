@@ -1,16 +1,15 @@
 import { createConnection, type Socket } from 'node:net';
 import { Packr } from 'msgpackr/pack';
 import { AGENT_LIMITS, FrameReader } from '../../src/rpc/wire/framing.ts';
+import { until } from '../support/until.ts';
 
 /** A client of the RPC port that knows no rules: it sends the bytes it is told and keeps every value that comes back. */
 
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 
-/** Silence after which an agent is taken to have said all it will. */
-const QUIET_MS = 300;
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Above what any command here takes. */
-const FENCE_TIMEOUT_MS = 20_000;
+const ANSWER_TIMEOUT_MS = 20_000;
 /** The Seq of a request whose answer says that all before it are out. */
 const FENCE = 99_999;
 
@@ -32,12 +31,27 @@ export const HANDSHAKE = request('handshake', 0, { Version: 1 });
 /** What an agent said, decoded: maps as objects with sorted keys, bytes as `0x…`, integers as numbers or texts. */
 export type Heard = unknown;
 
+/** A field of a decoded map; undefined for any other value. */
+export function field(item: Heard, name: string): unknown {
+  return (item as Body | null | undefined)?.[name];
+}
+
+/** Matches the query records of one type. */
+export function isRecord(type: 'ack' | 'response' | 'done'): (item: Heard) => boolean {
+  return (item) => field(item, 'Type') === type;
+}
+
+/** At a query's deadline Serf may read its closed channels and send records from nobody. Removes them and their headers. */
+function withoutEmptyRecords(heard: readonly Heard[]): Heard[] {
+  const isEmpty = (item: Heard): boolean => field(item, 'From') === '' && !isRecord('done')(item);
+  return heard.filter((item, i) => !isEmpty(item) && !isEmpty(heard[i + 1]));
+}
+
 export class RawRpc {
   readonly #socket: Socket;
   readonly #reader = new FrameReader(AGENT_LIMITS);
   readonly #heard: Heard[] = [];
   #closed = false;
-  #lastAt = performance.now();
 
   static async open(host: string): Promise<RawRpc> {
     const socket = createConnection({ host, port: 7373, noDelay: true });
@@ -66,7 +80,7 @@ export class RawRpc {
     if (!this.#socket.destroyed) this.#socket.write(bytes);
   }
 
-  /** Each byte in a packet of its own. */
+  /** Sends each byte in its own packet. The pause is the stimulus: it makes the agent read partial values. */
   async trickle(bytes: Uint8Array): Promise<void> {
     for (const byte of bytes) {
       this.send(Uint8Array.of(byte));
@@ -74,15 +88,22 @@ export class RawRpc {
     }
   }
 
-  /** Everything heard since the last call, once the agent has been silent; ends with `closed` when it hung up. */
-  async listen(quietMs = QUIET_MS): Promise<Heard[]> {
-    this.#lastAt = performance.now();
-    while (!this.#closed && performance.now() - this.#lastAt < quietMs) {
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-    const heard = this.#heard.splice(0);
-    if (this.#closed) heard.push('closed');
-    return heard;
+  /** Waits until the values not yet taken satisfy `holds`, or the agent closes the connection. Takes nothing. */
+  received(holds: (heard: readonly Heard[]) => boolean): Promise<void> {
+    const what = (): string => `the expected RPC value; received ${JSON.stringify(this.#heard)}`;
+    return until(() => this.#closed || holds(this.#heard), what, ANSWER_TIMEOUT_MS);
+  }
+
+  /** Everything up to the end of the connection, followed by `closed`. */
+  async untilClosed(): Promise<Heard[]> {
+    await this.received(() => false);
+    return [...this.#heard.splice(0), 'closed'];
+  }
+
+  /** Everything up to the end of a query: its `done` record, an error, or the end of the connection. */
+  async untilQueryEnds(): Promise<Heard[]> {
+    await this.received((heard) => heard.some((item) => isRecord('done')(item) || field(item, 'Error')));
+    return withoutEmptyRecords(await this.fenced());
   }
 
   /** Sends a request and returns its header and body; for connections without streams. */
@@ -93,21 +114,17 @@ export class RawRpc {
 
   /**
    * Everything heard since the last call up to the answer of a request of our own, so that no answer is missed however
-   * slow the agent; ends with `closed` when it hung up. The connection must have had its handshake.
+   * slow the agent; ends with `closed` when it hung up. The request is a handshake with an unsupported version, which
+   * an agent answers in every state of a session and which changes nothing.
    */
   async fenced(): Promise<Heard[]> {
-    this.send(request('stop', FENCE, { Stop: 0 }));
-    const deadline = performance.now() + FENCE_TIMEOUT_MS;
-    for (;;) {
-      const at = this.#heard.findIndex((item) => (item as { Seq?: unknown } | null)?.Seq === FENCE);
-      if (at >= 0) {
-        this.#heard.splice(at, 1);
-        return this.#heard.splice(0);
-      }
-      if (this.#closed) return [...this.#heard.splice(0), 'closed'];
-      if (performance.now() > deadline) throw new Error('the agent does not answer');
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
+    const isFence = (item: Heard): boolean => field(item, 'Seq') === FENCE;
+    this.send(request('handshake', FENCE, { Version: 0 }));
+    await this.received((heard) => heard.some(isFence));
+    const at = this.#heard.findIndex(isFence);
+    if (at < 0) return this.untilClosed();
+    this.#heard.splice(at, 1);
+    return this.#heard.splice(0);
   }
 
   close(): void {
@@ -115,7 +132,6 @@ export class RawRpc {
   }
 
   #take(chunk: Uint8Array): void {
-    this.#lastAt = performance.now();
     this.#reader.push(chunk);
     for (let next = this.#reader.next(); next !== undefined; next = this.#reader.next()) {
       this.#heard.push(plain(next));

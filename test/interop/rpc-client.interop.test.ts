@@ -93,7 +93,7 @@ describeWithSerf('our RPC client against a real agent', () => {
     await client.event('deploy', payload, false);
     expect(await until(events, 'user')).toMatchObject({ name: 'deploy', payload, coalesce: false });
 
-    const answers = await client.query({ name: 'ask', payload, requestAck: true, timeoutMs: 1500 });
+    const answers = await client.query({ name: 'ask', payload, requestAck: true, timeoutMs: 4000 });
     const asked = await until(events, 'query');
     expect(asked).toMatchObject({ name: 'ask', payload });
     await client.respond(asked.id, Buffer.from('mine'));

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest';
 import type { QueryReply } from '../../src/base/requests.ts';
 import { RpcServer } from '../../src/rpc/server/server.ts';
@@ -112,11 +113,14 @@ describeWithSerf("Serf's command line against our RPC server", () => {
     backend.onQuery = async function* (): AsyncGenerator<QueryReply> {
       yield { type: 'ack', from: 'alpha' };
       yield { type: 'response', from: 'alpha', payload: Buffer.from('0.42') };
-      // The command reads records and the end in no fixed order.
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      // The command reads records and the end in no fixed order, so the query ends only after both are printed.
+      await waitFor('both records', () =>
+        ['Ack from', 'Response from'].every((text) => command.output().includes(text)),
+      );
     };
-    const out = await serf(
+    const command = spawnCli('serf', [
       'query',
+      ADDRESS,
       '-timeout=2s',
       '-node=alpha',
       '-tag',
@@ -124,7 +128,9 @@ describeWithSerf("Serf's command line against our RPC server", () => {
       '-relay-factor=3',
       'load',
       'p',
-    );
+    ]);
+    expect(await once(command, 'close')).toEqual([0, null]);
+    const out = command.output();
     expect(out).toContain("Ack from 'alpha'");
     expect(out).toContain("Response from 'alpha': 0.42");
     expect(out).toContain('Total Acks: 1\nTotal Responses: 1');

@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
 import { describeWithSerf } from '../support/interop.ts';
 import { type Daemon, startReeve, startSerf, stopAll, waitFor } from './helpers.ts';
@@ -46,8 +45,11 @@ const CASES: readonly Case[] = [
   { title: 'HUP reloads, and INT then leaves', config: {}, signals: ['SIGHUP', 'SIGINT'], leaves: true },
 ];
 
-/** Between two signals: long enough for the first to be seen, too short for a leave. */
-const BETWEEN_MS = 200;
+/** What an agent prints once it has acted on a signal. It prints nothing for the signals that it ignores. */
+const REACTIONS: Partial<Record<NodeJS.Signals, string>> = {
+  SIGINT: '==> Gracefully shutting down',
+  SIGHUP: '==> Reloading configuration',
+};
 
 interface Outcome {
   readonly code: number | null;
@@ -57,8 +59,11 @@ interface Outcome {
 async function signalled(daemon: Daemon, signals: readonly NodeJS.Signals[]): Promise<Outcome> {
   await waitFor('the log to begin', () => daemon.logs().includes('Log data will now stream in'));
   for (const [index, signal] of signals.entries()) {
-    if (index > 0) await sleep(BETWEEN_MS);
     daemon.kill(signal);
+    if (index === signals.length - 1) break;
+    const reaction = REACTIONS[signal];
+    if (reaction === undefined) expect((await daemon.members()).get(daemon.name)?.status).toBe('alive');
+    else await waitFor(`the reaction to ${signal}`, () => daemon.logs().includes(reaction));
   }
   const code = await daemon.gone;
   const said = daemon
@@ -76,7 +81,8 @@ describeWithSerf('signals, a real agent and ours', () => {
       const path = join(folder, `${index}.json`);
       writeFileSync(path, JSON.stringify(config));
       const peer = await startSerf({ name: 'peer', ip: `${network}1` });
-      const args = [`-join=${peer.ip}`, '-config-file', path];
+      // The local profile sends a leave only twice, and both copies may go to the other leaving agent.
+      const args = ['-profile=lan', `-join=${peer.ip}`, '-config-file', path];
       const [real, ours] = await Promise.all([
         startSerf({ name: 'real', ip: `${network}2`, args }),
         startReeve({ name: 'ours', ip: `${network}3`, args }),

@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
 import { type Daemon, type Kind, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
@@ -10,8 +9,6 @@ import { type Daemon, type Kind, startReeve, startSerf, stopAll, waitFor, waitFo
 const folder = mkdtempSync(join(tmpdir(), 'snapshot-interop-'));
 let files = 0;
 
-/** Longer than a rejoin takes: what has not happened by now does not. */
-const LONG_ENOUGH_MS = 4_000;
 /** Finding out that somebody is gone takes a small cluster some ten seconds, a busy machine more. */
 const SLOW_MS = 60_000;
 /** The shortest file of clock lines that outgrows its content. */
@@ -26,7 +23,8 @@ function newPath(): string {
 }
 
 function start(kind: Kind, name: string, ip: string, ...args: string[]): Promise<Daemon> {
-  return (kind === 'serf' ? startSerf : startReeve)({ name, ip, args });
+  // The local profile sends each broadcast only twice, which misses a member by chance.
+  return (kind === 'serf' ? startSerf : startReeve)({ name, ip, args: ['-profile=lan', ...args] });
 }
 
 async function crash(daemon: Daemon): Promise<void> {
@@ -85,7 +83,7 @@ describeWithSerf('a snapshot goes on under the other program', () => {
       expect(first.logs()).toContain('Snapshot: true');
       if (!compacted) await loseMember(first, ip(3));
       for (const name of ['old-1', 'old-2', 'old-3']) await event(peer, name);
-      await waitFor('the last old event', () => received(first, 'old-3'));
+      await waitFor('the old events', () => [1, 2, 3].every((n) => received(first, `old-${n}`)));
       await waitForLines(path, peer, `alive: peer ${ip(1)}:7946`, 'event-clock: 3', /^query-clock: \d+$/);
       await crash(first);
       if (compacted) expect(readFileSync(path, 'utf8').length).toBeLessThan(OUTGROWN.length / 2);
@@ -116,14 +114,18 @@ describeWithSerf('a snapshot goes on under the other program', () => {
       await waitForMember(first, 'peer', 'alive');
       expect((await first.cli(['leave'])).code).toBe(0);
       await first.gone;
+      await waitForMember(peer, 'first', 'left');
       expect(readFileSync(path, 'utf8').split('\n')).toContain('leave');
       const again = readFileSync(path);
 
       const alone = await start(OTHER[writer], 'first', ip(2), `-snapshot=${path}`);
-      await sleep(LONG_ENOUGH_MS);
+      // A rejoin begins during startup, so it would precede the handling of this event.
+      await event(alone, 'started');
+      await waitFor('the event', () => received(alone, 'started'));
       expect([...(await alone.members()).keys()]).toEqual(['first']);
+      expect(await alone.stop()).toBe(0);
+      expect(alone.logs()).not.toMatch(/Attempting re-join|EventMemberJoin: peer/);
       expect((await peer.members()).get('first')?.status).toBe('left');
-      await crash(alone);
 
       writeFileSync(path, again);
       const back = await start(OTHER[writer], 'first', ip(2), `-snapshot=${path}`, '-rejoin');
@@ -177,7 +179,14 @@ describeWithSerf('our agent among real ones', () => {
     const again = await start('reeve', 'first', '127.100.8.2', `-snapshot=${path}`);
     await waitForMember(peer, 'first', 'alive');
     expect(again.logs()).toContain('Attempting re-join to previously known node: peer: 127.100.8.1:7946');
-    await sleep(LONG_ENOUGH_MS);
+    // The old leave could only take effect again through a pending broadcast or a push/pull.
+    expect((await peer.cli(['join', again.ip])).code).toBe(0);
+    for (const daemon of [peer, again]) {
+      await waitFor(
+        `the intents of ${daemon.name} to be sent`,
+        async () => (await statOf(daemon, 'intent_queue')) === 0,
+      );
+    }
     expect((await peer.members()).get('first')?.status).toBe('alive');
     expect(readFileSync(path, 'latin1')).not.toMatch(/:79$/m);
   });
