@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeEach, it } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import {
@@ -29,6 +30,8 @@ import { type RawRpc, request } from './raw-rpc.ts';
 
 /** How long a step waits for both agents to reach the same state before it records a difference. */
 const AGREEMENT_TIMEOUT_MS = 10_000;
+/** Longer than the time by which reeve lets a leave intent overtake its member's alive message. */
+const PAST_REORDER_WINDOW_MS = 2_100;
 
 interface Listed {
   readonly Name: string;
@@ -119,8 +122,8 @@ class Bench {
     const giveUpAt = performance.now() + AGREEMENT_TIMEOUT_MS;
     while (!agree() && performance.now() < giveUpAt) {
       const state = await this.#observe();
-      for (const message of this.heard()) heard.add(message);
       if (agree()) break;
+      for (const message of this.heard()) heard.add(message);
       seen = { label, ...state, heard: [...heard].sort() };
       latest.set(this.ip, JSON.stringify(withoutNetwork(seen, this.ip)));
     }
@@ -273,6 +276,8 @@ describeWithSerf('gossip, the same bytes to a real agent and to ours', () => {
         ['join 12 revives nobody', join(12, 'p')],
         ['leave 13', leave(13, 'p')],
       ]);
+      // The delay is the stimulus: reeve applies a more recent leave intent to the member that returns.
+      await sleep(PAST_REORDER_WINDOW_MS);
       await bench.step('alive again', () => bench.peer.announce(bench.ip));
     });
   });

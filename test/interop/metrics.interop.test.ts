@@ -96,7 +96,7 @@ describeWithSerf('metrics, a real agent and ours', () => {
     for (const daemon of [a, b]) {
       await waitFor('third to have failed', async () => (await sees(daemon, 'third')) === 'failed', 30_000);
     }
-    await peer.stop();
+    await peer.cli(['leave']);
     for (const daemon of [a, b])
       await waitFor('peer to have left', async () => (await sees(daemon, 'peer')) === 'left');
     const wanted = 'serf-agent.serf.member.left|c';

@@ -124,7 +124,8 @@ describeMixed('death and return among real agents and ours', (real) => {
         const keeper = await start('serf', 'keeper', 1);
         const victim = await start(kind, 'victim', 2, keeper);
         await waitForAll([keeper, victim], ['keeper', 'victim'], 'alive');
-        expect(await victim.stop()).toBe(0);
+        await succeed(victim, 'leave');
+        expect(await victim.gone).toBe(0);
         const newcomer = await start('reeve', 'newcomer', 3, keeper);
         await waitForAll([newcomer], ['keeper'], 'alive');
         await waitForAll([keeper], ['victim'], 'left');

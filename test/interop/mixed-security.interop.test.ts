@@ -62,7 +62,8 @@ describeMixed('real agents and ours', (real) => {
       ['with a key and no compression', 'serf', 45, [`-encrypt=${key(32, 6)}`, '-disable-compression']],
       ['speaking protocol 4', 'reeve', 46, ['-protocol=4']],
     ])('%s', async (_title, seed, group, args) => {
-      const nodes = await startPair(real, group, seed, ...args);
+      // Two members cannot miss a broadcast, and with the lan profile a leave nearly takes the 3 seconds that SIGINT allows.
+      const nodes = await startPair(real, group, seed, '-profile=local', ...args);
       await exchangeEvents(nodes);
       for (const node of nodes)
         expect(await succeed(node, 'reachability')).toContain('Successfully contacted all live nodes');

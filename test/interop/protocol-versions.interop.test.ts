@@ -17,6 +17,8 @@ describeMixed('every protocol version beside every other', (real) => {
     async ({ theirs, ours }) => {
       const group = FIRST_GROUP + theirs;
       const flags = (protocol: number): string[] => [
+        // Two members cannot miss a broadcast, and with the lan profile a leave nearly takes the 3 seconds that SIGINT allows.
+        '-profile=local',
         `-protocol=${protocol}`,
         '-tag=role=web',
         '-tag=zone=eu',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor } from './helpers.ts';
+import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
 
 /** What signals do to a real agent and to ours: exit codes, what is printed, and what a peer makes of it. */
 
@@ -80,22 +80,19 @@ describeWithSerf('signals, a real agent and ours', () => {
       const network = `127.120.${index}.`;
       const path = join(folder, `${index}.json`);
       writeFileSync(path, JSON.stringify(config));
-      const peer = await startSerf({ name: 'peer', ip: `${network}1` });
-      // The local profile sends a leave only twice, and both copies may go to the other leaving agent.
-      const args = ['-profile=lan', `-join=${peer.ip}`, '-config-file', path];
+      // Each agent has its own peer. In one cluster, both copies of a leave could go to the other leaving agent.
+      const peers = await Promise.all(
+        [1, 4].map((host) => startSerf({ name: 'peer', ip: `${network}${host}` })),
+      );
+      const args = (host: number): string[] => [`-join=${network}${host}`, '-config-file', path];
       const [real, ours] = await Promise.all([
-        startSerf({ name: 'real', ip: `${network}2`, args }),
-        startReeve({ name: 'ours', ip: `${network}3`, args }),
+        startSerf({ name: 'agent', ip: `${network}2`, args: args(1) }),
+        startReeve({ name: 'agent', ip: `${network}3`, args: args(4) }),
       ]);
       const outcomes = await Promise.all([signalled(real, signals), signalled(ours, signals)]);
       expect(outcomes[1]).toEqual(outcomes[0]);
       // That the others see a failure takes them many seconds to be sure of, so it is not waited for here.
-      for (const name of leaves ? ['real', 'ours'] : []) {
-        await waitFor(
-          `${name} to have left`,
-          async () => (await peer.members()).get(name)?.status === 'left',
-        );
-      }
+      for (const peer of leaves ? peers : []) await waitForMember(peer, 'agent', 'left');
       await stopAll();
     },
   );
