@@ -7,7 +7,7 @@ import { configSchema } from '../../../../src/config/show/schema.ts';
 import { shownValue } from '../../../../src/config/show/shown.ts';
 import { CONFIG_KEYS, specOf } from '../../../../src/config/table/table.ts';
 
-const read = (path: string) => readFileSync(new URL(`../../../../../${path}`, import.meta.url), 'utf8');
+const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
 
 const validate = new Ajv2020({ strict: true, allowUnionTypes: true }).compile(configSchema());
 
