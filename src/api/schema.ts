@@ -32,7 +32,7 @@ export interface RequestSchema<T = unknown> extends Schema<T> {
   readonly entries: Readonly<Record<string, Parameter | Optional<Parameter>>>;
 }
 
-export const toValibot = (schema: Schema): v.GenericSchema => schema as v.GenericSchema;
+const toValibot = (schema: Schema): v.GenericSchema => schema as v.GenericSchema;
 
 export const text: Schema<string, 'string'> = v.string();
 /** ISO 8601, UTC. */

@@ -1,4 +1,5 @@
 import { toJsonSchemaDefs } from '@valibot/to-json-schema';
+import type { GenericSchema } from 'valibot';
 import { DUTY_LIST, DUTY_RECORD } from '../api/duties.ts';
 import { HEALTH_RECORD, MEMBER_LIST_RECORD, MEMBER_RECORD } from '../api/health.ts';
 import { EVENT_LIST, HISTORY_ENTRY, MEMBER_DETAIL } from '../api/history.ts';
@@ -40,9 +41,8 @@ function see(schema: s.Schema) {
   return { $ref: pointer(name) };
 }
 
-function jsonSchemas() {
-  const schemas = Object.entries(NAMED).map(([name, schema]) => [name, s.toValibot(schema)] as const);
-  return toJsonSchemaDefs(Object.fromEntries(schemas), {
+function jsonSchemas(): Record<string, object> {
+  return toJsonSchemaDefs(NAMED as Record<string, s.Schema> as Record<string, GenericSchema>, {
     target: 'draft-2020-12',
     overrideRef: ({ referenceId }) => pointer(referenceId),
     overrideSchema: ({ jsonSchema }) =>
