@@ -17,7 +17,9 @@ const COMPRESSED = /\.woff2$/;
 /** Writes the page below `outdir`; returns what esbuild says of its inputs. */
 export async function bundlePage(outdir) {
   const html = readFileSync(join(ROOT, HTML), 'utf8');
-  const sources = [...new Set([...html.matchAll(/"(src\/page\/[^"]+)"/g)].map(([, path]) => path))];
+  const sources = [...new Set([...html.matchAll(/"(src\/ui\/[^"]+)"/g)].map(([, path]) => path))];
+  if (sources.length === 0)
+    throw new Error(`${HTML} names no file below src/ui, so the web UI would be empty`);
   const page = join(outdir, 'page');
   const built = await build({
     absWorkingDir: ROOT,
@@ -44,7 +46,7 @@ export async function bundlePage(outdir) {
       return source === undefined ? [] : [[source, relative(page, join(ROOT, path))]];
     }),
   );
-  const linked = html.replace(/"(src\/page\/[^"]+)"/g, (_, path) => {
+  const linked = html.replace(/"(src\/ui\/[^"]+)"/g, (_, path) => {
     const name = names.get(path);
     if (name === undefined) throw new Error(`${HTML} names ${path}, which was not built`);
     return `"${name}"`;
