@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
-import { MAINT_QUERY, type MaintAnswer, type MaintRecord, type MaintRequest } from '../api/maintenance.ts';
+import { MAINT_QUERY, MAINT_REQUEST, type MaintAnswer, type MaintRecord } from '../api/maintenance.ts';
+import { parse } from '../api/schema.ts';
 import { textOfBytes } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
@@ -63,7 +64,7 @@ async function answerQuery(
           'it lets no other member do that; write "remote_maint": true into its configuration and reload it, or do it there',
       };
     }
-    const request = requestIn(payload);
+    const request = parse(MAINT_REQUEST, jsonIn(textOfBytes(payload ?? new Uint8Array())));
     if (request === undefined) return { error: 'it does not understand the question' };
     return { record: await maintenance.set({ ...request, by: `${request.by} at ${sourceNode}` }) };
   };
@@ -71,17 +72,4 @@ async function answerQuery(
   const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';
   log.write('INFO', 'agent', oneLine(`Maintenance asked for by ${sourceNode}: ${outcome}`));
   return answer;
-}
-
-function requestIn(payload: Uint8Array | null): MaintRequest | undefined {
-  const { on, reason, by, forMs } = (jsonIn(textOfBytes(payload ?? new Uint8Array())) ?? {}) as Readonly<
-    Record<string, unknown>
-  >;
-  const isRight =
-    typeof on === 'boolean' &&
-    typeof reason === 'string' &&
-    typeof by === 'string' &&
-    typeof forMs === 'number' &&
-    forMs >= 0;
-  return isRight ? { on, reason, by, forMs } : undefined;
 }
