@@ -9,6 +9,7 @@ import { RpcClient } from '../../src/rpc/client/client.ts';
 import type { RpcAddress } from '../../src/rpc/protocol.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
+import { until } from '../support/until.ts';
 
 /** What operators can see and do about handlers, through a running agent. */
 
@@ -23,7 +24,6 @@ const clients: RpcClient[] = [];
 
 beforeEach(() => {
   directory = folderOfTest();
-  lines = [];
 });
 afterEach(async () => {
   for (const client of clients.splice(0)) await client.close();
@@ -40,16 +40,6 @@ async function connect(address: RpcAddress, authKey = ''): Promise<RpcClient> {
   const client = await RpcClient.connect({ address, authKey });
   clients.push(client);
   return client;
-}
-
-async function eventually(what: string, check: () => Promise<boolean>): Promise<void> {
-  const giveUpAt = performance.now() + 15_000;
-  for (;;) {
-    const done = await check().catch(() => false);
-    if (done) return;
-    if (performance.now() > giveUpAt) throw new Error(`never happened: ${what}`);
-    await sleep(20);
-  }
 }
 
 function configure(config: object): void {
@@ -71,6 +61,7 @@ async function start(config: object): Promise<RpcClient> {
     `-config-file=${join(directory, 'config.json')}`,
   ];
   const own = signals;
+  lines = [];
   ended = runAgent(givenFlags(words), {
     env: { XDG_RUNTIME_DIR: directory },
     uid: process.getuid?.() ?? -1,
@@ -79,10 +70,13 @@ async function start(config: object): Promise<RpcClient> {
     host: systemHost,
     now: () => new Date(),
     signals: () => own,
-    sleep: (ms, until) => sleep(ms, undefined, { ref: false, signal: until }).catch(() => undefined),
+    sleep: (ms, signal) => sleep(ms, undefined, { ref: false, signal }).catch(() => undefined),
   });
   const key = (config as { readonly rpc_auth?: string }).rpc_auth ?? '';
-  await eventually('the agent answers', async () => (await connect(socket(), key)) !== undefined);
+  await until(
+    () => lines.some((text) => text.includes('Log data will now stream')),
+    () => lines.join('\n'),
+  );
   return await connect(socket(), key);
 }
 
@@ -97,10 +91,11 @@ describe('handlers of a running agent', () => {
   it('are listed, tried, run again and approved over its socket', async () => {
     const client = await start({ handlers: handlersIn(directory), event_handlers: ['member-join=true'] });
     await client.event('deploy', Buffer.from('v7'), false);
-    await eventually(
-      'the run',
+    await until(
       async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+      'the run',
     );
+    await until(async () => (await client.call('handlers'))[2]?.state === 'held', 'the hold');
     const list = await client.call('handlers');
     expect(list.map(({ name, kind }) => [name, kind])).toEqual([
       ['member-join=true', 'script'],
@@ -119,10 +114,7 @@ describe('handlers of a running agent', () => {
     const tried = await client.call('handler-test', { name: 'echo', run: recorded?.id ?? 0, execute: true });
     expect(tried.executed).toMatchObject({ ok: true, stdout: 'v7\ngot user\n' });
     await client.call('approve', { name: 'view' });
-    await eventually(
-      'the approved run',
-      async () => (await client.call('handlers'))[2]?.last?.state === 'ok',
-    );
+    await until(async () => (await client.call('handlers'))[2]?.last?.state === 'ok', 'the approved run');
     expect(JSON.parse(readFileSync(join(directory, 'view'), 'utf8'))).toMatchObject({ reason: 'approve' });
     await expect(client.call('approve', { name: 'echo' })).rejects.toThrow("Nothing holds 'echo' back");
     await expect(client.call('handler-log', { name: 'nobody', limit: 0 })).rejects.toThrow(
@@ -155,14 +147,12 @@ describe('handlers of a running agent', () => {
     const client = await start({ handlers: handlersIn(directory) });
     configure({ handlers: { echo: { run: 'true', tiemout: '1s' } } });
     signals.push('SIGHUP');
-    await eventually('the refusal', () =>
-      Promise.resolve(lines.some((line) => line.includes('Failed to reload'))),
-    );
+    await until(() => lines.some((line) => line.includes('Failed to reload')), 'the refusal');
     expect(lines.join('\n')).toContain("unknown key 'tiemout'");
     expect(await client.call('handlers')).toHaveLength(2);
     configure({ handlers: { fresh: { run: 'true' } } });
     signals.push('SIGHUP');
-    await eventually('the change', async () => (await client.call('handlers'))[0]?.name === 'fresh');
+    await until(async () => (await client.call('handlers'))[0]?.name === 'fresh', 'the change');
   });
 
   it('keep their record over a restart', async () => {
@@ -171,13 +161,13 @@ describe('handlers of a running agent', () => {
     const config = { handlers: handlersIn(directory), renderers };
     const client = await start(config);
     await client.event('deploy', Buffer.from('v7'), false);
-    await eventually(
-      'the run',
+    await until(
       async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+      'the run',
     );
-    await eventually(
-      'the file',
+    await until(
       async () => (await client.call('handler-log', { name: 'file', limit: 0 }))[0]?.state === 'ok',
+      'the file',
     );
     signals.push('SIGTERM');
     await ended;

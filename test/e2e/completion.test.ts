@@ -2,8 +2,8 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
 
 const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const IP = '127.112.1.1';
@@ -48,11 +48,7 @@ describe.skipIf(!HAS_TERMINAL)('bash', () => {
     const flags = ['run', '-node=only-one', `-bind=${IP}`, `-rpc-addr=${RPC}`, '-profile=local'];
     const agent = spawn(process.execPath, [AGENT, ...flags], { stdio: 'ignore' });
     stop = () => agent.kill('SIGKILL');
-    const giveUpAt = performance.now() + READY_MS;
-    while (spawnSync(AGENT, ['members'], { env }).status !== 0) {
-      if (performance.now() > giveUpAt) throw new Error('the agent did not start');
-      await sleep(100);
-    }
+    await until(() => spawnSync(AGENT, ['members'], { env }).status === 0, 'the agent starts', READY_MS);
   });
 
   afterAll(() => {

@@ -2,10 +2,10 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/rpc/client/client.ts';
+import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { until } from '../support/until.ts';
 
@@ -17,9 +17,9 @@ const ORPHANS = 40;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Runs of a handler that orphans a child each time; ten thousand in `npm run bench -- container`. */
 const RUNS = Number(process.env['REEVE_CONTAINER_RUNS'] ?? 60);
-/** Runs on their way at a time: fewer than any queue holds. */
 /** From here on memory is compared. */
 const LONG = 5_000;
+/** Runs in flight at a time: fewer than any queue holds. */
 const WINDOW = 40;
 const IP = '127.111.4.1';
 
@@ -106,16 +106,16 @@ describe.skipIf(!isRoot)('the entry point of a container (a process namespace ne
         ...[`-state-dir=${join(folder, 'state')}`, `-config-file=${join(folder, 'config.json')}`],
       ]);
       const agent = processes().find(({ parent }) => parent === entry)?.pid ?? 0;
-      await using client = await RpcClient.connect({ address: { host: IP, port: 7373 } });
+      await using client = await waitFor('the RPC port', () =>
+        RpcClient.connect({ address: { host: IP, port: 7373 } }),
+      );
       const done = (): number => (existsSync(ran) ? statSync(ran).size : 0);
       const reach = async (count: number): Promise<void> => {
-        for (let sent = done(); sent < count; ) {
-          const room = Math.min(WINDOW - (sent - done()), count - sent);
-          if (room <= 0) await sleep(2);
-          for (let i = 0; i < room; i += 1) await client.event('e', Buffer.from(String(sent + i)), false);
-          sent += Math.max(0, room);
+        for (let sent = done(); sent < count; sent += 1) {
+          await until(() => sent - done() < WINDOW, 'a run finishes');
+          await client.event('e', Buffer.from(String(sent)), false);
         }
-        while (done() < count) await sleep(2);
+        await until(() => done() >= count, 'every run finishes');
       };
       const from = performance.now();
       await reach(Math.floor(RUNS / 2));
@@ -123,10 +123,13 @@ describe.skipIf(!isRoot)('the entry point of a container (a process namespace ne
       await reach(RUNS);
       const endMiB = residentMiB(agent);
       const seconds = (performance.now() - from) / 1000;
-      // Only then do the last ones end, as children of the entry point, which has one child that stays: the agent.
-      const family = () => processes().filter(({ parent }) => parent === entry || parent === agent);
-      await until(() => family().every(({ pid, state }) => pid === agent || state === 'Z'));
-      expect(family().filter(({ state }) => state === 'Z')).toEqual([]);
+      // The last orphans exit as children of the entry point. A zombie would stay in this list.
+      const others = () =>
+        processes().filter(({ pid, parent }) => pid !== agent && [entry, agent].includes(parent));
+      await until(
+        () => others().length === 0,
+        () => `processes remain: ${JSON.stringify(others())}`,
+      );
       const memory = `the agent has ${halfMiB.toFixed(0)} MiB half-way, ${endMiB.toFixed(0)} MiB in the end`;
       console.info(`${RUNS} runs, ${(RUNS / seconds).toFixed(0)} a second: no zombie, ${memory}`);
       // The first runs fill the record and the heap; a leak of one descriptor or buffer a run would show beyond.
@@ -155,7 +158,9 @@ describe.skipIf(!isRoot)('the entry point of a container (a process namespace ne
   });
 
   it('ends with the code of an agent that ends by itself', async () => {
-    await start('touch ready\nsleep 0.3\nexit 3');
-    expect(await exitOf(outer)).toBe(3);
+    await start('touch ready\nuntil [ -e go ]; do sleep 0.05; done\nexit 3');
+    const ended = exitOf(outer);
+    writeFileSync(join(folder, 'go'), '');
+    expect(await ended).toBe(3);
   });
 });

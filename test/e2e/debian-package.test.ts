@@ -1,11 +1,11 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
 import { makeRelease } from '../support/host/release.ts';
 import { SystemdHost } from '../support/host/systemd.ts';
+import { until } from '../support/until.ts';
 
 /** The package on a clean Debian 12 under its own systemd, without Node.js and without a way to the internet. */
 
@@ -48,12 +48,8 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     return text;
   }
 
-  async function until(what: string, check: () => boolean): Promise<void> {
-    for (const end = performance.now() + 20_000; !check(); await sleep(100)) {
-      if (performance.now() > end) {
-        throw new Error(`waited in vain for ${what}:\n${host.run('journalctl -n 50').text}`);
-      }
-    }
+  function untilOnHost(what: string, check: () => boolean): Promise<void> {
+    return until(check, () => `${what}:\n${host.run('journalctl -n 50').text}`, 20_000);
   }
 
   const pid = (): string => succeed('systemctl show -P MainPID reeve').trim();
@@ -65,10 +61,10 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     succeed('reeve recipe add hosts -now');
     const installed = performance.now();
     succeed(PEER);
-    await until('the peer', () => host.run(SEEN).code === 0);
+    await untilOnHost('the peer', () => host.run(SEEN).code === 0);
     const joining = performance.now();
     succeed('reeve join 10.88.0.3');
-    await until('the hosts file', () => /^10\.88\.0\.3\s+peer$/m.test(succeed('cat /etc/hosts')));
+    await untilOnHost('the hosts file', () => /^10\.88\.0\.3\s+peer$/m.test(succeed('cat /etc/hosts')));
     const seconds = (installed - began + performance.now() - joining) / 1_000;
     console.info(`From dpkg -i to a hosts file with the other host: ${seconds.toFixed(1)} s`);
     expect(succeed('systemctl is-enabled reeve')).toBe('enabled\n');
@@ -106,7 +102,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
       succeed(`rm -rf /opt/new; dpkg-deb -R /opt/reeve.deb /opt/new
         sed -i 's/^Version: .*/Version: ${version}/' /opt/new/DEBIAN/control
         dpkg-deb -Znone -b /opt/new /opt/new.deb; dpkg -i /opt/new.deb`);
-    // Runs until some time after the new release is in place.
+    // The 8 seconds are the stimulus: the handler still runs when the package wants to restart the agent.
     const slow =
       'until dpkg -s reeve | grep -q half-configured; do sleep 0.1; done; sleep 8; echo done >/var/lib/reeve/slow';
     succeed(`echo '{"event_handlers":["user:slow=${slow}"]}' >/etc/reeve/slow.json
@@ -117,7 +113,10 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     const second = pid();
     expect(second).not.toBe(first);
     expect(succeed('reeve members')).toMatch(/^peer .*alive/m);
-    await sleep(3_000);
+    // The peer logs this update from the new process after any failure of the old one, and the update ends any suspicion.
+    succeed('reeve tags -set upgraded=yes');
+    await untilOnHost('the new tag', () => succeed(SEEN).includes('upgraded=yes'));
+    succeed('journalctl --sync');
     expect(succeed(SEEN)).toMatch(/^one .*alive/m);
     expect(succeed('journalctl -u peer')).not.toMatch(/EventMember(Failed|Leave|Reap): one/);
 

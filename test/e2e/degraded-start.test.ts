@@ -1,7 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Daemon, reeveCli, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
@@ -52,7 +51,8 @@ describe.skipIf(NO_MOUNTS !== undefined)(
       try {
         names.records.set('seed.test', [`${NET}.1`]);
         for (const name of ['statsd.test', 'statsite.test', 'gone.test', 'lost.test']) names.silent.add(name);
-        writeFileSync(join(folder, 'resolv.conf'), `nameserver ${NET}.53\n`);
+        // The system resolver does not give up on a silent name during this test.
+        writeFileSync(join(folder, 'resolv.conf'), `nameserver ${NET}.53\noptions timeout:30 attempts:5\n`);
         const seed = await start('seed', 1);
         const resolv = `mount --bind ${folder}/resolv.conf /etc/resolv.conf; exec "$0" "$@"`;
         const config = join(folder, 'agent.json');
@@ -60,7 +60,7 @@ describe.skipIf(NO_MOUNTS !== undefined)(
         writeFileSync(config, JSON.stringify(metrics));
         const seeds = ['gone.test', 'lost.test', 'seed.test'].map((name) => `-retry-join=${name}`);
         const args = [`-config-file=${config}`, ...seeds, '-retry-interval=1s'];
-        await startReeve({
+        const late = await startReeve({
           name: 'late',
           // The command as it is installed makes room for names that take long.
           binary: join(ROOT, 'dist/bin/agent.js'),
@@ -68,7 +68,10 @@ describe.skipIf(NO_MOUNTS !== undefined)(
           args,
           within: ['unshare', '--mount', 'sh', '-c', resolv],
         });
-        await waitForMember(seed, 'late', 'alive', 5_000);
+        await waitForMember(seed, 'late', 'alive');
+        // The result of a join is logged once every lookup has ended, so the silent names are still pending.
+        await waitFor('the log of the join', () => late.logs().includes('EventMemberJoin: seed'));
+        expect(late.logs()).not.toMatch(/agent: (joined:|error joining)/);
       } finally {
         names.close();
       }
@@ -82,12 +85,21 @@ describe.skipIf(NO_MOUNTS !== undefined)('the installed program in a container',
     execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   });
 
-  it('runs an agent and its handlers at once where there is no /proc', async () => {
+  it('runs an agent and its handlers without waiting for a timeout where there is no /proc', async () => {
     const ran = join(folder, 'ran');
-    const within = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs tmpfs /proc; exec "$0" "$@"'];
+    // Child processes get no timeout, so a helper shell that waits for /proc would block the handler indefinitely.
+    const preload = join(folder, 'no-timeout.cjs');
+    writeFileSync(
+      preload,
+      `const processes = require('node:child_process');
+      const { spawn } = processes;
+      processes.spawn = (file, args, options) => spawn(file, args, { ...options, timeout: undefined });`,
+    );
+    const script = `mount -t tmpfs tmpfs /proc; NODE_OPTIONS=--require=${preload} exec "$0" "$@"`;
+    const within = ['unshare', '--mount', 'sh', '-c', script];
     const args = [`-event-handler=member-join=cat >${ran}`];
     await startReeve({ name: 'one', binary, ip: `${NET}.1`, args, within });
-    await waitFor('the handler', () => existsSync(ran) && readFileSync(ran, 'utf8').includes('one'), 3_000);
+    await waitFor('the handler', () => existsSync(ran) && readFileSync(ran, 'utf8').includes('one'));
   });
 
   it.each([
@@ -144,18 +156,18 @@ describe('an agent that was restarted in good order', () => {
 
   it('does not handle an event again', async () => {
     const runs = join(folder, 'runs');
-    const args = [state('one'), `-event-handler=user:deploy=echo ran >>${runs}`];
+    const args = [state('one'), `-event-handler=user:deploy=cat >>${runs}`];
     const first = await start('one', 1, ...args);
     const other = await start('two', 2, `-join=${NET}.1`);
     await other.cli(['event', '-coalesce=false', 'deploy', '41'], { via: 'reeve' });
-    await waitFor('the first run', () => readFileSync(runs, 'utf8') === 'ran\n');
+    await waitFor('the first run', () => readFileSync(runs, 'utf8') === '41\n');
     await first.stop();
     const again = await start('one', 1, ...args);
     await waitForMember(again, 'two', 'alive');
     await other.cli(['event', '-coalesce=false', 'deploy', '42'], { via: 'reeve' });
-    await waitFor('the run of the next event', () => readFileSync(runs, 'utf8').startsWith('ran\nran\n'));
-    await sleep(1_000);
-    expect(readFileSync(runs, 'utf8')).toBe('ran\nran\n');
+    // A handler runs its events in order, so a replay during the rejoin would come before this one.
+    await waitFor('the run of the next event', () => readFileSync(runs, 'utf8').includes('42\n'));
+    expect(readFileSync(runs, 'utf8')).toBe('41\n42\n');
   });
 
   it('finds the others again, though the only address it was given is its own', async () => {

@@ -1,9 +1,9 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/rpc/client/client.ts';
+import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 
@@ -90,15 +90,9 @@ function start(at: HostNetwork, host: string): void {
 }
 
 async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const giveUpAt = performance.now() + 45_000;
-  while (
-    !(await Promise.resolve()
-      .then(holds)
-      .catch(() => false))
-  ) {
-    if (performance.now() > giveUpAt) throw new Error(`not within 45 s: ${what}\n${log().slice(-4_000)}`);
-    await sleep(200);
-  }
+  await waitFor(what, holds, 45_000).catch((error: Error) => {
+    throw new Error(`${error.message}\n${log().slice(-4_000)}`, { cause: error });
+  });
 }
 
 /** The guards that hold now, by renderer. */
@@ -165,7 +159,7 @@ describeWithNamespaces('guards in a partition', () => {
     await killed(WATCH);
     start(at, WATCH);
     await until('all are held', async () => Object.values(await held()).every((guards) => guards !== ''));
-    await sleep(2_500);
+    await until('the settle time is over', async () => (await held())['isolated'] === 'hold_when_isolated');
     expect(await held()).toMatchObject({
       removed: 'settle',
       quorum: 'settle',

@@ -1,10 +1,10 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 /** Handlers that run as another user, on a host whose user has groups beside the first: a mount namespace with an own list. */
 
@@ -37,7 +37,7 @@ function longer(name: string, lines: readonly string[]): void {
 }
 
 async function lines(path: string): Promise<readonly string[]> {
-  while (!existsSync(path) || !readFileSync(path, 'utf8').includes('end')) await sleep(20);
+  await until(() => existsSync(path) && readFileSync(path, 'utf8').includes('end'), 'the handler runs');
   return readFileSync(path, 'utf8').split('\n');
 }
 

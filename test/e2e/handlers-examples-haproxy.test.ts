@@ -2,6 +2,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, get, type Server } from 'node:http';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { beforeEach, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
@@ -11,6 +12,7 @@ import { parseHandlerSpec } from '../../src/handlers/spec.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import { clusterFacts } from '../support/member.ts';
+import { until } from '../support/until.ts';
 import { member } from '../unit/events/samples.ts';
 
 const example = fileURLToPath(new URL('../../handlers-examples/scripts/haproxy/', import.meta.url));
@@ -154,14 +156,17 @@ describeWithHaproxy('haproxy handler', () => {
     timeout: 60_000,
   }, async () => {
     await using cluster = await startCluster();
-    const { dispatch, names, until, kill } = cluster;
+    const { dispatch, names, loaded, kill } = cluster;
     dispatch('member-join', 'one');
     await until(() => names().has('one'), 'the first server answers');
+    await loaded(2);
     dispatch('member-join', 'two');
     await until(() => names().has('two'), 'the second server answers');
+    await loaded(3);
     await kill('two');
     dispatch('member-failed', 'two');
     await until(() => servers().length === 1, 'the list converges');
+    await loaded(4);
     await cluster.settled();
     const failures = cluster.failures();
     const answers = cluster.answers();
@@ -174,6 +179,7 @@ describeWithHaproxy('haproxy handler', () => {
 const ADDRESSES = { one: '127.41.7.2', two: '127.41.7.3' } as const;
 const FRONT = { host: '127.41.7.1', port: 18_041 };
 const BACKEND_PORT = 18_042;
+const REQUEST_INTERVAL_MS = 10;
 
 /** A running haproxy, two servers behind it, the handler under a runner, and a steady stream of requests. */
 async function startCluster() {
@@ -203,17 +209,30 @@ backend web
 `,
   );
   writeFileSync(config, readFileSync(template, 'utf8').replace(/ *@SERVERS@.*\n/, ''));
-  const haproxy = spawn(HAPROXY_BIN ?? 'haproxy', ['-W', '-f', config], { stdio: 'ignore' });
+  const haproxy = spawn(HAPROXY_BIN ?? 'haproxy', ['-W', '-f', config], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   const exited = new Promise<void>((resolve) => haproxy.once('exit', () => resolve()));
+  let output = '';
+  haproxy.stderr.on('data', (chunk) => {
+    output += chunk;
+  });
+  /** The master handles a reload signal only after it has finished loading. */
+  const loaded = (times: number) =>
+    until(
+      () => output.split('Loading success').length > times,
+      () => output,
+    );
+  await loaded(1);
   const runner = startRunner(template, haproxy);
   const load = startLoad();
   return {
     names: load.names,
     failures: load.failures,
     answers: load.answers,
-    until: waitUntil,
+    loaded,
     settled: () =>
-      waitUntil(
+      until(
         () => runner.units.map(({ status }) => status).every((one) => !one.running),
         'the handler is done',
       ).then(load.calm),
@@ -275,7 +294,7 @@ function startLoad() {
         answers += 1;
         recent = [...recent, name].slice(-50);
       }
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await sleep(REQUEST_INTERVAL_MS);
     }
   };
   const done = loop();
@@ -286,7 +305,7 @@ function startLoad() {
     /** Waits until only the new worker answers. */
     calm: async () => {
       const from = answers;
-      await waitUntil(() => answers >= from + 50, 'fifty answers after the change');
+      await until(() => answers >= from + 50, 'fifty answers after the change');
     },
     stop: () => {
       stopped = true;
@@ -308,14 +327,6 @@ function ask(): Promise<string | undefined> {
     request.on('timeout', () => request.destroy());
     request.on('error', () => resolve(undefined));
   });
-}
-
-async function waitUntil(check: () => boolean, what: string): Promise<void> {
-  const end = performance.now() + 20_000;
-  while (!check()) {
-    if (performance.now() > end) throw new Error(`never happened: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
 }
 
 function closeServer(server: Server): Promise<void> {

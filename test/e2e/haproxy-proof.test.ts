@@ -31,6 +31,8 @@ const AGENT = join(ROOT, 'dist/bin/agent.js');
 const DEATH = 'one killed, one stopped';
 /** The recipe's `wait.min`: no two reloads come closer. */
 const QUIET_MS = 1_000;
+/** The stimulus: how long the partition lasts after a guard has started to hold. */
+const PARTITION_MS = 3_000;
 
 beforeAll(() => {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
@@ -55,35 +57,42 @@ async function started(): Promise<Site> {
   return made;
 }
 
+/** Waits until haproxy sends requests to these servers and no others. */
+async function serving(at: Site, webs: readonly string[]): Promise<void> {
+  await listed(at, webs);
+  await at.untilReloaded();
+}
+
 /** Everything that happens while the balancer sees the cluster, in order. */
 async function story(at: Site): Promise<Phase[]> {
   return [
     await phase('green takes over from blue, by a tag', async () => {
       await changeRole(at, GREEN, 'web');
-      await listed(at, WEBS);
+      await serving(at, WEBS);
       await changeRole(at, BLUE, 'blue');
-      await listed(at, GREEN);
+      await serving(at, GREEN);
+      const since = Date.now();
+      await at.until('ten more requests', () => at.asked.filter((one) => one.at > since).length >= 10);
     }),
     await phase('blue serves as well', async () => {
       await changeRole(at, BLUE, 'web');
-      await listed(at, WEBS);
+      await serving(at, WEBS);
     }),
     await phase(DEATH, async () => {
       at.signal('web0', 'SIGKILL');
       at.signal('web1', 'SIGSTOP');
-      await listed(at, without('web0', 'web1'));
+      await serving(at, without('web0', 'web1'));
     }),
     await phase('one leaves, then its server ends', async () => {
       at.agent('web2')?.kill('SIGINT');
-      await listed(at, without('web0', 'web1', 'web2'));
-      await sleep(500);
+      await serving(at, without('web0', 'web1', 'web2'));
       at.stopWeb('web2');
     }),
     await phase('all three come back', async () => {
       at.signal('web1', 'SIGCONT');
       await Promise.all(['web0', 'web2'].map((web) => at.startWeb(web)));
       for (const web of ['web0', 'web2']) at.startAgent(web);
-      await listed(at, WEBS);
+      await serving(at, WEBS);
     }),
   ];
 }
@@ -100,10 +109,10 @@ async function partition(at: Site): Promise<Phase[]> {
     const render = (): Promise<unknown> => at.rpc(BALANCER, (client) => client.runRenderer('haproxy'));
     const isHeld = async (): Promise<boolean> => {
       await render();
-      return (await held(at)).length > 0;
+      return (await held(at)).includes('hold_when_isolated');
     };
     await at.until('a guard holds', isHeld, 60_000, 500);
-    await sleep(3_000);
+    await sleep(PARTITION_MS);
   });
   expectSame();
   await expectLoud(at);
@@ -148,10 +157,7 @@ describeWithHaproxy('haproxy before ten web servers', () => {
     // A render by hand finds nothing to do.
     const preview = await at.rpc(BALANCER, (client) => client.previewRenderer('haproxy'));
     expect(preview).toMatchObject({ same: true, holds: [] });
-    await at.until('the last requests have ended', () =>
-      at.asked.some(({ at: when }) => when > phases.at(-1)!.to),
-    );
-    await sleep(2_500);
+    await at.untilRequestsEnded();
     const outcomes = phases.map((one) => outcomeOf(at, one));
     console.info(report(outcomes));
     expect(lostRequests(outcomes, (name) => name === DEATH)).toEqual([]);

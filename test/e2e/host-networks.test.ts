@@ -90,6 +90,6 @@ describe.skipIf(NO_NAMESPACES !== undefined)('the procedure for removing a compr
     });
     expect(bad.cli('keys', '-list').stdout).not.toContain(newKey);
     for (const agent of [one, two])
-      expect(agent.cli('members').stdout.match(/^\w+/gm)).toEqual(['one', 'two']);
+      await expect.poll(() => agent.cli('members').stdout.match(/^\w+/gm), POLL).toEqual(['one', 'two']);
   });
 });

@@ -1,6 +1,6 @@
 import { connect as open, type Socket } from 'node:net';
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, sleep, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
+import { connect, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
 import { hostileConnections } from '../fuzz/hostile.ts';
 
 /** Rounds, of which the first half warms the heap. */
@@ -11,7 +11,7 @@ const REQUESTS = Number(process.env['REEVE_HOSTILE_REQUESTS'] ?? 20_000) / ROUND
 const SLOW = 256;
 const HEAP_MIB = 96;
 const GROWTH_MIB = 60;
-const PATIENCE_MS = 5_000;
+const ANSWER_TIMEOUT_MS = 5_000;
 
 afterAll(stopAll);
 
@@ -22,7 +22,7 @@ describe('the HTTP server under hostile requests', () => {
     const one = startAgent('reeve', 'one', ip, flags, [`--max-old-space-size=${HEAP_MIB}`]);
     const answers = async (): Promise<boolean> => {
       const answer = await fetch(`http://${ip}:7470/v1/members`, {
-        signal: AbortSignal.timeout(PATIENCE_MS),
+        signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS),
       });
       return answer.status === 200 && (await answer.text()).includes('"role":"web"');
     };
@@ -54,7 +54,6 @@ describe('the HTTP server under hostile requests', () => {
       clearInterval(drip);
       for (const socket of slow) socket.destroy();
     }
-    await sleep(500);
     expect(one.process.exitCode, one.output).toBeNull();
     expect((await statuses(one)).get('one')).toBe('alive');
     await using client = await connect(one);

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, sleep, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
+import { connect, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
 import { hostileConnections, hostilePackets } from '../fuzz/hostile.ts';
 
 /** Rounds, of which the first half warms the heap; together 100,000 packets and streams. */
@@ -31,7 +31,6 @@ describe('an agent under hostile input', () => {
       await hostileConnections({ ip: one.ip, port: 7373, kind: 'rpc' }, RPC_CONNECTIONS, round);
       if (round === ROUNDS / 2) warm = usage(one.pid).residentMiB;
     }
-    await sleep(2_000);
 
     expect(one.process.exitCode, one.output).toBeNull();
     await until('the cluster is as it was', async () => (await statuses(one)).get('two') === 'alive', 20_000);

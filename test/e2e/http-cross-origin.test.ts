@@ -17,8 +17,7 @@ const SECRET = 'crown-jewels';
 const ATTACK = `async (agent) => {
   const loot = {};
   const attempt = async (name, work) => {
-    const late = new Promise((resolve) => setTimeout(() => resolve('nothing'), 1500));
-    loot[name] = String(await Promise.race([work().catch((error) => 'refused ' + error), late]));
+    loot[name] = String(await work().catch((error) => 'refused ' + error));
   };
   const element = (name, address, more = {}) => new Promise((resolve) => {
     const one = Object.assign(document.createElement(name), more);

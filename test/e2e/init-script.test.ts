@@ -96,7 +96,7 @@ up() { for i in $(seq 100); do serf members >/dev/null 2>&1 && break; sleep 0.1;
 gone() { for i in $(seq 100); do pgrep -x serf >/dev/null || break; sleep 0.1; done; }
 init status; init start; up; first=$(cat /run/serf.pid)
 init start; init status; init reload
-say pgrep -x serf; say pidof serf; say killall -HUP serf; sleep 0.5; say pgrep -x serf
+say pgrep -x serf; say pidof serf; say killall -HUP serf; up; say pgrep -x serf
 init restart; up; test "$first" != "$(cat /run/serf.pid)"; echo "$? another"
 init status; init stop; init status; init stop; say pgrep -x serf
 for end in pkill killall; do init start; up; $end serf; echo "$? $end"; gone; init status; done`;

@@ -1,5 +1,4 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
 import { Cluster, type ClusterEvent, type ClusterOptions, RpcClient } from '../../src/index.ts';
@@ -81,7 +80,7 @@ describeWithSerf('a library node and real serf agents', () => {
     const toldReal: string[] = [];
     const stream = await rpc.stream('user');
     // The stream breaks when the agent leaves, further down.
-    void (async () => {
+    const streamEnded = (async () => {
       for await (const event of stream) if (event.type === 'user') toldReal.push(event.name);
     })().catch(() => undefined);
     await real.command('event', '-coalesce=false', 'from-serf', 'one');
@@ -90,12 +89,13 @@ describeWithSerf('a library node and real serf agents', () => {
     await until(() => toldReal.length === 2);
 
     const replies: string[] = [];
-    for await (const reply of a.query({ name: 'up', requestAck: true })) {
+    for await (const reply of a.query({ name: 'up', requestAck: true, timeoutMs: 30_000 })) {
       replies.push(
         reply.type === 'ack'
           ? `ack ${reply.from}`
           : `${reply.from}: ${Buffer.from(reply.payload).toString().trim()}`,
       );
+      if (replies.length === 4) break;
     }
     expect(replies.sort()).toEqual(['ack a', 'ack other', 'ack real', 'other: yes']);
 
@@ -103,7 +103,8 @@ describeWithSerf('a library node and real serf agents', () => {
     await until(() => status(a, 'real') === 'left');
     await a.leave();
     await until(async () => /^a .* left /m.test(await other.command('members')));
-    await sleep(500);
+    await streamEnded;
+    await until(() => told.includes('member-leave a'), 'the last event');
     expect(toldReal.sort()).toEqual(['from-serf', 'from-us']);
     expect(told.filter((line) => line.startsWith('user')).sort()).toEqual([
       'user from-serf one',

@@ -1,24 +1,13 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { Cluster, type ClusterOptions } from '../../src/index.ts';
+import { afterAll, describe, expect, it } from 'vitest';
+import type { Cluster } from '../../src/index.ts';
+import { start } from '../support/library-clusters.ts';
 import { until } from '../support/until.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'library-snapshot-'));
-const started: Cluster[] = [];
-
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((cluster) => cluster.shutdown()));
-});
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
-async function start(nodeName: string, ip: string, more: Partial<ClusterOptions> = {}): Promise<Cluster> {
-  const cluster = await Cluster.start({ nodeName, bind: { ip }, profile: 'local', ...more });
-  started.push(cluster);
-  return cluster;
-}
 
 const status = (node: Cluster, name: string): string | undefined =>
   node.members().find((member) => member.name === name)?.status;
@@ -42,7 +31,8 @@ describe('a library node with a snapshot', () => {
     await until(() => status(peer, 'node') === 'left', 'a status', 20_000);
 
     const third = await start('node', '127.100.30.2', { snapshot });
-    await sleep(1_500);
+    // A rejoin begins during the start, so it would finish before this push/pull of the node with itself.
+    await third.join(['127.100.30.2']);
     expect(third.remembered()).toEqual([]);
     expect(third.members().map(({ name }) => name)).toEqual(['node']);
   });

@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Cluster, ClusterEvent } from '../../src/index.ts';
 import { start } from '../support/library-clusters.ts';
 import { until } from '../support/until.ts';
@@ -34,7 +35,8 @@ describe('three nodes in one process', () => {
   it('form a cluster, share events and tags, answer queries, and see one leave', async () => {
     const a = await start('a', '127.84.1.1', { tags: new Map([['role', 'web']]) });
     const told = watch(a);
-    const [b, c] = [await start('b', '127.84.1.2'), await start('c', '127.84.1.3')];
+    const lookup = (host: string) => Promise.reject(new Error(`no such host: ${host}`));
+    const [b, c] = [await start('b', '127.84.1.2'), await start('c', '127.84.1.3', { lookup })];
     const toldC = watch(c);
     expect(await b.join(['127.84.1.1'])).toBe(1);
     expect(await c.join(['b/127.84.1.2', 'nosuch.invalid'])).toBe(1);
@@ -46,7 +48,7 @@ describe('three nodes in one process', () => {
 
     await b.setTags(new Map([['role', 'db']]));
     await until(() => c.members().some(({ name, tags }) => name === 'b' && tags.get('role') === 'db'));
-    expect(told).toContain('member-update b');
+    await until(() => told.includes('member-update b'));
 
     void (async () => {
       for await (const event of c.events({ filter: 'query:load' })) {
@@ -54,12 +56,14 @@ describe('three nodes in one process', () => {
       }
     })();
     const replies: string[] = [];
-    for await (const reply of a.query({ name: 'load', requestAck: true, timeoutMs: 800 })) {
+    for await (const reply of a.query({ name: 'load', requestAck: true, timeoutMs: 30_000 })) {
       replies.push(
         reply.type === 'ack' ? `ack ${reply.from}` : `${reply.from} ${Buffer.from(reply.payload)}`,
       );
+      if (replies.length === 4) break;
     }
     expect(replies.sort()).toEqual(['ack a', 'ack b', 'ack c', 'c 0.7']);
+    expect((await a.query({ name: 'unanswered', timeoutMs: 50 }).next()).done).toBe(true);
 
     await c.leave();
     expect(c.state).toBe('left');
@@ -86,6 +90,7 @@ describe('three nodes in one process', () => {
     const stranger = await start('s', '127.84.3.3', { keys: [new Uint8Array(16).fill(8)] });
     const open = await start('o', '127.84.3.4');
     expect(await b.join(['127.84.3.1'])).toBe(1);
+    await until(() => statuses(a) === 'a=alive b=alive');
     expect(a.stats().get('encrypted')).toBe('true');
     await expect(stranger.join(['127.84.3.1'])).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
     await expect(open.join(['127.84.3.1'])).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
@@ -134,6 +139,12 @@ describe('the life of a node', () => {
   });
 
   it('says so when asked for anything after its end, and ends everything under way', async () => {
+    const silent = createServer((socket) => socket.on('error', () => undefined).resume()).listen(
+      7946,
+      '127.84.4.55',
+    );
+    onTestFinished(() => void silent.close());
+    await once(silent, 'listening');
     const a = await start('a', '127.84.4.5');
     const events = a.events();
     const waiting = (async () => {
@@ -142,8 +153,8 @@ describe('the life of a node', () => {
       return seen;
     })();
     const query = a.query({ name: 'q', timeoutMs: 60_000 });
-    const joining = a.join(['203.0.113.1']).catch((error: Error) => error.message);
-    await sleep(50);
+    const joining = a.join(['127.84.4.55']).catch((error: Error) => error.message);
+    await once(silent, 'connection');
     await Promise.all([a.shutdown(), a.shutdown()]);
     expect(await waiting).toEqual(['member-join', 'query']);
     const replies: unknown[] = [];
@@ -206,7 +217,8 @@ describe('the life of a node', () => {
         if (dropped.length === 1) a.userEvent('from-a-callback');
       },
     });
-    await sleep(10);
+    // The node's own join fills the subscription.
+    await a.events().next();
     a.userEvent('one');
     expect(dropped).toEqual(['member-join a', 'user one ']);
     expect(lineOf((await events.next()).value as ClusterEvent)).toBe('user from-a-callback ');
@@ -240,6 +252,7 @@ describe('docs/library.md', () => {
       await helper.join(['127.84.5.1']);
       helper.userEvent('hello', Buffer.from('world'));
       await until(() => one.output.includes('hello world'));
+      await until(() => second.output.includes('hello world'));
       second.child.kill('SIGINT');
       await until(() => second.ended !== undefined && one.output.includes('member-leave node-127.84.5.2'));
       expect(second.ended).toBe(0);

@@ -1,6 +1,6 @@
 // The measured client of the proof: `node load.mjs URL REQUESTS-A-SECOND`. Each request is a connection of its own and is
-// begun on schedule, however long others take. Prints one JSON line for each: [begun at, ms, outcome], where the outcome is
-// the server's name or, after `!`, what went wrong. Ends with its standard input.
+// begun on schedule, however long others take. Prints one JSON line for each: [begun at, ms, outcome, number], where the
+// outcome is the server's name or, after `!`, what went wrong. Ends with its standard input.
 
 import { get } from 'node:http';
 
@@ -11,14 +11,17 @@ const pause = 1_000 / Number(rate);
 const TIMEOUT_MS = 10_000;
 const now = () => performance.timeOrigin + performance.now();
 
+let begun = 0;
 function ask() {
+  const number = begun;
+  begun += 1;
   const at = now();
   let reported = false;
   const report = (outcome) => {
     if (reported) return;
     reported = true;
     process.stdout.write(
-      `${JSON.stringify([Math.round(at), Math.round((now() - at) * 10) / 10, outcome])}\n`,
+      `${JSON.stringify([Math.round(at), Math.round((now() - at) * 10) / 10, outcome, number])}\n`,
     );
   };
   const request = get(url, { agent: false, timeout: TIMEOUT_MS }, (response) => {

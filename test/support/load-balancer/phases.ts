@@ -4,7 +4,7 @@ import { type Asked, BALANCER, type Site } from './site.ts';
 
 /** What happens to the site, one thing after another, and what clients noticed. */
 
-/** After an outcome is reached the phase goes on for a moment, so that its consequences are seen in it. */
+/** The stimulus after each outcome: the client keeps sending requests for this long, and they count for the phase. */
 const AFTER_MS = 700;
 
 /** A request may fail this long after the reload that should have spared it: the old worker still had it. */
@@ -90,10 +90,11 @@ export function lostRequests(outcomes: readonly Outcome[], isDeath: (name: strin
   });
 }
 
-function failuresAfterReload({ failures, reloads, from }: Outcome): readonly Asked[] {
+/** A phase that waits for the old workers to exit excuses failures until then, however slow the reload is. */
+function failuresAfterReload({ failures, reloads, from, tookMs }: Outcome): readonly Asked[] {
   const last = reloads.at(-1);
   if (last === undefined) return failures;
-  return failures.filter(({ at }) => at > from + last + OLD_WORKER_MS);
+  return failures.filter(({ at }) => at > from + Math.max(last + OLD_WORKER_MS, tookMs));
 }
 
 /** What is wrong with the versions that were put in force; haproxy itself is asked. */

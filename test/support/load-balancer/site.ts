@@ -37,6 +37,8 @@ export interface SiteOptions {
 
 /** One request as the client measured it; times in milliseconds since the epoch. */
 export interface Asked {
+  /** How many requests began before this one. */
+  readonly number: number;
   readonly at: number;
   readonly tookMs: number;
   /** Who answered; undefined when nobody did. */
@@ -60,6 +62,8 @@ export class Site {
   readonly #webs = new Map<string, ChildProcess>();
   readonly #others: ChildProcess[] = [];
   readonly #asked: Asked[] = [];
+  /** When haproxy last reported that it had loaded its configuration. */
+  #loadedAt = 0;
 
   static async open(options: SiteOptions): Promise<Site> {
     const hosts = [BALANCER, CLIENT, ...options.webs];
@@ -167,6 +171,7 @@ export class Site {
     let output = '';
     child.stderr.on('data', (chunk: Buffer) => {
       output = (output + chunk.toString()).slice(-10_000);
+      if (chunk.includes('Loading success')) this.#loadedAt = Date.now();
     });
     child.once('exit', (code, signal) => {
       if (signal !== 'SIGKILL') console.warn(`haproxy ended (${code ?? signal}): ${output}`);
@@ -184,9 +189,10 @@ export class Site {
       const lines = (rest + chunk.toString()).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) {
-        const [at, tookMs, outcome] = JSON.parse(line) as [number, number, string];
+        const [at, tookMs, outcome, number] = JSON.parse(line) as [number, number, string, number];
         const failed = outcome.startsWith('!');
         this.#asked.push({
+          number,
           at,
           tookMs,
           by: failed ? undefined : outcome,
@@ -249,6 +255,26 @@ export class Site {
     return this.until(`${host} sees ${count} members alive`, async () => {
       const members = await this.rpc(host, (client) => client.members());
       return members.filter(({ status }) => status === 'alive').length === count;
+    });
+  }
+
+  /** Waits until haproxy has loaded the current file and its old workers have exited. */
+  untilReloaded(): Promise<number> {
+    return this.until('haproxy runs only the current configuration', () => {
+      const last = this.versions().at(-1);
+      if (last === undefined || this.#loadedAt < last.at) return false;
+      if (!readFileSync(last.path).equals(readFileSync(this.config))) return false;
+      const master = readFileSync(join(this.folder, 'master'), 'utf8');
+      return execFileSync('pgrep', ['--count', '--parent', master], { encoding: 'utf8' }).trim() === '1';
+    });
+  }
+
+  /** Waits until every request that began before now has ended. */
+  untilRequestsEnded(): Promise<number> {
+    const now = Date.now();
+    return this.until('the requests in flight have ended', () => {
+      const later = this.#asked.find(({ at }) => at > now)?.number;
+      return later !== undefined && this.#asked.filter(({ number }) => number < later).length === later;
     });
   }
 
