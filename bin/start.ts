@@ -28,11 +28,14 @@ const IS_20 = process.version.startsWith('v20.');
  * An agent is idle most of its life, and its members should cost little memory. V8 keeps less for speed then, and does not let a
  * busy moment make the place for new objects 16 times as large. A quiet agent runs each function now and then; V8 would spend
  * more on optimizing it than that ever saves, so it is to wait fifteen times as long. Later releases count otherwise, and have a
- * cheaper compiler in between. It looks for garbage as soon as a start is over, and after a busy time once, not up to three times.
+ * cheaper compiler in between. It looks for garbage as soon as a start is over.
+ *
+ * `builtin` turns these flags off and on again, so each must be safe to change at any time. `--memory-reducer-single-gc` is not:
+ * if a collection finishes while it is off, V8 aborts the process a second later.
  */
-const LOW_MEMORY_FLAGS = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000 --memory-reducer-single-gc' : ''}`;
+const LOW_MEMORY_FLAGS = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000' : ''}`;
 /** What V8 has without them; the size follows from the first. */
-const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2 --gc-memory-reducer-start-delay-ms=8000${IS_20 ? ' --interrupt-budget=67584 --no-memory-reducer-single-gc' : ''}`;
+const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2 --gc-memory-reducer-start-delay-ms=8000${IS_20 ? ' --interrupt-budget=67584' : ''}`;
 
 /** Modules of Node.js that an agent has by now; at first those that `tune` brings. To change flags for them would be wasted. */
 const builtins = new Set(
