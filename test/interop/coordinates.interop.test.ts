@@ -89,16 +89,22 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
       [real, 'first'],
     ] as const) {
       for (const via of ['serf', 'reeve'] as const) {
-        // Coordinates move with every probe, so the estimate is compared until none falls between the two reads.
+        // Coordinates move with every probe, so they are sampled for as long as the command runs.
         await waitFor(`the estimate of ${via} to match the coordinates`, async () => {
-          const { stdout, code } = await agent.cli(['rtt', node], { via });
-          const [own, other] = await Promise.all([coordinate(agent, agent.name), coordinate(agent, node)]);
+          let isRunning = true;
+          const command = agent.cli(['rtt', node], { via }).finally(() => {
+            isRunning = false;
+          });
+          const samples: number[] = [];
+          await waitFor('the command to exit', async () => {
+            const [own, other] = await Promise.all([coordinate(agent, agent.name), coordinate(agent, node)]);
+            samples.push(distance(own as Coordinate, other as Coordinate) * 1e3);
+            return !isRunning;
+          });
+          const { stdout, code } = await command;
           const estimate = /^Estimated (\S+) <-> (\S+) rtt: (\d+\.\d{3}) ms\n$/.exec(stdout);
           expect([code, estimate?.slice(1, 3)]).toEqual([0, [node, agent.name]]);
-          expect(Number(estimate?.[3])).toBeCloseTo(
-            distance(own as Coordinate, other as Coordinate) * 1e3,
-            2,
-          );
+          expect(samples).toContainEqual(expect.closeTo(Number(estimate?.[3]), 2));
           return true;
         });
       }
