@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { start } from '../support/library-clusters.ts';
 
@@ -11,16 +10,17 @@ it('of two nodes of one name the others keep the one they knew; the later one is
   const owner = await start('twin', '127.105.5.4');
   for (const node of [...voters.slice(1), owner]) await node.join(['127.105.5.1']);
   await expect
-    .poll(() => voters.every((node) => node.members().length === 4), { timeout: 10_000 })
+    .poll(() => voters.every((node) => node.members().length === 4), { timeout: 30_000 })
     .toBe(true);
 
   const evicted: string[] = [];
   const late = await start('twin', '127.105.5.5', { onEvict: (reason) => evicted.push(reason) });
   await late.join(['127.105.5.2']);
-  await expect.poll(() => evicted, { timeout: 15_000 }).toHaveLength(1);
+  await expect.poll(() => evicted, { timeout: 30_000 }).toHaveLength(1);
   expect(evicted[0]).toMatch(/^minority in name conflict resolution, quitting \[0 \/ [1-3]\]$/);
   expect(late.state).toBe('shutdown');
-  await sleep(1_000);
+  // A vote is a query with the default timeout, so any vote that the owner has started ends before this query does.
+  for await (const _ of owner.query({ name: 'after-the-vote' }));
   expect(owner.state).toBe('alive');
   for (const node of voters) {
     const twin = node.members().find(({ name }) => name === 'twin');

@@ -55,8 +55,8 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     try {
       const out = execFileSync('sh', ['-c', script, process.execPath, ...words], { encoding: 'utf8' });
       return { out, errors: readFileSync(join(folder, 'errors'), 'utf8') };
-    } catch {
-      return { out: '', errors: '' };
+    } catch (error) {
+      return { out: '', errors: String(error) };
     }
   }
 
@@ -75,9 +75,10 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     const before = log().length;
     const told = (): string => log().slice(before);
     network.link('one', false);
-    const { out, errors } = members();
-    expect(out).toMatch(/^two /m);
-    expect(errors).toMatch(/^Warning: this node has lost its address 10\.77\.1\.2: eth0 is down/);
+    const lost = /^Warning: this node has lost its address 10\.77\.1\.2: eth0 is down/;
+    // The kernel publishes a change of the link state asynchronously.
+    await until(() => lost.test(members().errors), true);
+    expect(members().out).toMatch(/^two /m);
     await until(() => members().errors.includes('Warning: this node hears nobody since '), true);
     expect(agent('info').out).toMatch(
       /network:\n\taddress = this node has lost .*\n\tpeers = this node hears/,

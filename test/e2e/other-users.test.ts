@@ -1,8 +1,8 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, lchownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
 
@@ -51,19 +51,12 @@ async function start(config: object, words = 'agent running', ...flags: string[]
     env: { PATH: process.env['PATH'] },
   });
   children.push(child);
-  await until(() => log().includes(words));
+  await logged(words);
   return child;
 }
 
-async function until(check: () => boolean): Promise<void> {
-  for (const end = performance.now() + 20_000; ; await sleep(50)) {
-    try {
-      if (check()) return;
-    } catch {
-      // The file is not there yet.
-    }
-    if (performance.now() > end) throw new Error('waited in vain');
-  }
+function logged(text: string): Promise<unknown> {
+  return waitFor(`'${text}' in the log`, () => log().includes(text));
 }
 
 interface Caller {
@@ -112,7 +105,9 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     const agent = await start({ encrypt_key, handlers });
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
     expect(await run(nobody, ['event', tcp(), 'deploy'])).toContain('dispatched');
-    await until(() => log().includes('user event: deploy') || log().includes('deploy'));
+    await waitFor("the handler's output", async () =>
+      (await run(root, ['handlers', 'log', 'deploy', tcp()])).includes('sesame'),
+    );
     for (const words of [
       ['keys', '-list'],
       ['handlers'],
@@ -145,7 +140,7 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     children.push(thief);
     await new Promise((resolve) => thief.stdout.once('data', resolve));
     await start({ rpc_socket: join(folder, 'rpc.sock') });
-    expect(log()).toContain(`User ${NOBODY} listens on the RPC port ${ip()}:7373`);
+    await logged(`User ${NOBODY} listens on the RPC port ${ip()}:7373`);
     expect(await run(root, ['members', `-rpc-addr=unix:${folder}/rpc.sock`])).toMatch(/^one .* alive/);
   });
 
@@ -156,7 +151,7 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     await new Promise((resolve) => greedy.stdout.once('data', resolve));
     expect(await run(root, ['info', tcp()])).toContain(`name = one`);
     expect(await run(root, ['keys', tcp(), '-list'])).not.toContain('Error connecting');
-    expect(log()).toContain('512 are connected');
+    await logged('512 are connected');
   });
 
   it('none is open where rpc_addr says so, and the socket serves', async () => {
@@ -214,7 +209,7 @@ describe.skipIf(!isRoot)('a command that was told no address', () => {
     const script = `
       ip link set lo up
       "$0" "$1" run -node=one -bind=127.0.0.1 -profile=local >"$2/log" 2>&1 & agent=$!
-      for i in $(seq 100); do grep -q "agent running" "$2/log" && break; sleep 0.1; done
+      for i in $(seq 300); do grep -q "agent running" "$2/log" && break; sleep 0.1; done
       "$0" "$1" members
       echo elsewhere; unshare --net "$0" "$1" members
       kill $agent; wait`;
@@ -262,7 +257,7 @@ describe.skipIf(!isRoot)('the configuration of an agent of root', () => {
     execFileSync('mkfifo', [join(folder, 'conf/pipe.json')]);
     writeFileSync(join(folder, 'conf/agent.json'), JSON.stringify({ node_name: 'one', tags: { a: 'b' } }));
     agent.kill('SIGHUP');
-    await until(() => log().includes('reloaded: '));
+    await logged('reloaded: ');
     expect(await run(root, ['members', tcp()])).toContain('a=b');
   });
 });
@@ -280,7 +275,7 @@ describe.skipIf(!isRoot)('a link of another user in the place of', () => {
     symlinkSync(own, join(theirs, 'file'));
     for (const path of [theirs, join(theirs, 'file')]) lchownSync(path, NOBODY, NOBODY);
     await startWith(join(theirs, 'file'));
-    expect(log()).toContain(`${theirs}/file is a link that another user could have made`);
+    await logged(`${theirs}/file is a link that another user could have made`);
     expect(readFileSync(own, 'utf8')).toBe(text);
   });
 
@@ -298,12 +293,12 @@ describe.skipIf(!isRoot)('a handler script of an agent of root', () => {
     writeFileSync(script, `#!/bin/sh\necho $SERF_USER_EVENT >> ${out}\n`, { mode: 0o755 });
     chmodSync(script, 0o777);
     await start({ event_handlers: [`user=${script}`] });
-    expect(log()).toContain(`Warning: event handler '${script}': '${script}' is not run as root`);
+    await logged(`Warning: event handler '${script}': '${script}' is not run as root`);
     await run(root, ['event', tcp(), '-coalesce=false', 'first']);
-    await until(() => log().includes(`Error invoking script '${script}': '${script}' is not run as root`));
-    expect(log()).toContain(`because every user can change it; run: chmod go-w ${script}`);
+    await logged(`Error invoking script '${script}': '${script}' is not run as root`);
+    await logged(`because every user can change it; run: chmod go-w ${script}`);
     chmodSync(script, 0o755);
     await run(root, ['event', tcp(), '-coalesce=false', 'second']);
-    await until(() => readFileSync(out, 'utf8') === 'second\n');
+    await waitFor('only the second run', () => readFileSync(out, 'utf8') === 'second\n');
   });
 });

@@ -1,4 +1,5 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   cpSync,
   existsSync,
@@ -12,9 +13,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import packageJson from '../../package.json' with { type: 'json' };
+import { collect, waitFor } from '../interop/helpers.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** A build may be due first. */
@@ -87,7 +88,7 @@ describe('the packed package', () => {
     mkdirSync(conf);
     const unit = readFileSync(join(installed, 'packaging/reeve.service'), 'utf8');
     const commands = [...unit.matchAll(/^Exec\w+=(.*)$/gm)].map(([, line]) => `${line}`);
-    expect(commands.map((line) => line.split(' ')[0])).toEqual(['reeve', 'reeve', 'sh', 'sh']);
+    expect(commands.map((line) => line.split(' ')[0])).toEqual(['reeve', 'reeve', '/bin/sh', '/bin/sh']);
     for (const line of commands.filter((each) => each.startsWith('reeve '))) {
       const words = line.replace(/^reeve (run|config check) /, '').split(' ');
       const args = words.map((word) => word.replace('/etc/reeve', conf).replace('%S', folder));
@@ -121,7 +122,8 @@ describe('the packed package', () => {
       rpc,
     ]);
     onTestFinished(() => void agent.kill('SIGKILL'));
-    for await (const line of createInterface(agent.stdout)) if (line.includes('EventMemberJoin')) break;
+    const output = collect(agent);
+    await waitFor('the agent to start', () => output().includes('EventMemberJoin'));
     rmSync(old, { recursive: true });
     expect(node([join(installed, packageJson.bin.agent), 'members', rpc, '-name=o.+'])).toMatch(/^old /);
   });
@@ -145,7 +147,7 @@ describe('the packed package', () => {
       expect(compiled().map((name) => statSync(join(files(), name)).mtimeMs)).toEqual(before);
     });
 
-    it('and an agent takes what Node.js has compiled of its own modules', () => {
+    it('and an agent takes what Node.js has compiled of its own modules', async () => {
       const note = join(folder, 'note.cjs');
       const found = join(folder, 'found');
       const program = `
@@ -154,13 +156,19 @@ describe('the packed package', () => {
         process.once('exit', () => {
           const { compiledWithCache, compiledWithoutCache } = builtins.getCacheUsage();
           writeFileSync(${JSON.stringify(found)}, JSON.stringify([[...compiledWithCache], [...compiledWithoutCache]]));
-        });
-        setTimeout(() => process.kill(process.pid, 'SIGTERM'), 2_000);`;
+        });`;
       writeFileSync(note, program);
       const ip = '127.50.8.3';
       const flags = [`-bind=${ip}`, `-rpc-addr=${ip}:7373`, `-http-addr=${ip}:7470`];
       const command = join(installed, packageJson.bin.agent);
-      spawnSync(process.execPath, ['--expose-internals', '-r', note, command, 'run', ...flags]);
+      const agent = spawn(process.execPath, ['--expose-internals', '-r', note, command, 'run', ...flags]);
+      onTestFinished(() => void agent.kill('SIGKILL'));
+      const output = collect(agent);
+      const gone = once(agent, 'exit');
+      await waitFor('the agent to start', () => output().includes('EventMemberJoin'));
+      await waitFor('the HTTP server', async () => (await fetch(`http://${ip}:7470/`)).text());
+      agent.kill('SIGTERM');
+      await gone;
       const [taken = [], anew = []] = JSON.parse(readFileSync(found, 'utf8')) as string[][];
       expect(taken).toEqual(expect.arrayContaining(['net', 'dgram', 'child_process', 'http']));
       expect(anew.filter((name) => !name.startsWith('internal/'))).toEqual([]);

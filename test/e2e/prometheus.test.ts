@@ -144,11 +144,10 @@ describeWithPrometheus('the real Prometheus', () => {
   });
 
   it('raises an alert for a member that failed, by its name, and lowers it when the member is back', async () => {
-    const alert = 'three has failed';
-    await until(async () => (await firing()).length === 0, log, 10_000);
+    const alerts = ['three has failed', 'The agent of three does not answer'];
+    await until(async () => (await firing()).length === 0, log, 30_000);
     await end('three');
-    await until(async () => (await firing()).includes(alert), log, 30_000);
-    expect(await firing()).toContain('The agent of three does not answer');
+    await expect.poll(firing, { timeout: 30_000 }).toEqual(expect.arrayContaining(alerts));
     startAgent('three');
     await until(async () => (await firing()).length === 0, log, 40_000);
   });

@@ -8,6 +8,7 @@ import { folderOfTest } from '../support/folder.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const NET = '127.150';
+const BALANCER = `${NET}.0.1:8080`;
 const PATH = `${process.env['PATH']}:/usr/sbin`;
 const has = (program: string): boolean =>
   spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
@@ -61,9 +62,13 @@ describe.runIf(canRun)('the first balancer of the README (skipped without haprox
       balancer,
       webHosts,
       untilItHas(look.replace(/^sleep \d+; /, ''), 'I am web1', 'I am web2', 'I am web3'),
-      // Other tests have members of that name too.
-      kill.replace("'node=web2 '", `'node=web2 -bind=${NET}'`).replace(/^(?:curl|reeve).*\n/gm, ''),
-      'for try in $(seq 60); do grep -q "server web2" haproxy.cfg || break; sleep 0.5; done; sleep 1',
+      // Only children of this shell: other tests have members of that name too.
+      kill
+        .replace('pkill', () => 'pkill -P $$')
+        .replace(/; sleep \d+/, '')
+        .replace(/^(?:curl|reeve).*\n/gm, ''),
+      // HAProxy reloads some time after the file has changed. Until then, one of any three answers is from web2.
+      `for try in $(seq 150); do [[ $(curl -s ${BALANCER} ${BALANCER} ${BALANCER} | grep -c 'I am web[13]') == 3 ]] && ! grep -q 'server web2' haproxy.cfg && break; sleep 0.2; done`,
       kill.replace(/^pkill.*\n/m, ''),
     ].join('\n');
     const env = { ...process.env, PATH: `${join(folder, 'bin')}:${PATH}`, REEVE_RPC_ADDR: `${NET}.0.1:7373` };

@@ -8,6 +8,7 @@ import { systemHost } from '../../src/config/host.ts';
 import { rejoinLoop } from '../../src/discovery/retry-join.ts';
 import { expandSources } from '../../src/discovery/sources.ts';
 import { Cluster, type ClusterOptions } from '../../src/index.ts';
+import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
@@ -52,15 +53,6 @@ function runIn(ip: string, ...words: string[]): string[] {
   return lines;
 }
 
-async function until(what: string, done: () => boolean, limitMs: number): Promise<number> {
-  const from = performance.now();
-  while (!done()) {
-    if (performance.now() - from > limitMs) throw new Error(`${what}: not within ${limitMs} ms`);
-    await sleep(20);
-  }
-  return Math.round(performance.now() - from);
-}
-
 const alive = (cluster: Cluster): string =>
   cluster
     .members()
@@ -94,13 +86,12 @@ describe('a lonely agent', () => {
     });
 
     await Promise.all(old.map((cluster) => cluster.shutdown()));
-    await until('the sleeper is alone', () => alive(sleeper) === 'sleeper', 40_000);
+    await waitFor('the sleeper is alone', () => alive(sleeper) === 'sleeper', 40_000);
     const asked = dns.asked;
-    await until('it looks the name up again while it leads nowhere', () => dns.asked > asked, 15_000);
+    await waitFor('it looks the name up again while it leads nowhere', () => dns.asked > asked);
     await Promise.all([start('new1', '127.89.0.3'), start('new2', '127.89.0.4')]);
     dns.records.set('seeds.test', ['127.89.0.3', '127.89.0.4']);
-    const took = await until('the sleeper has company', () => alive(sleeper) === 'new1 new2 sleeper', 20_000);
-    process.stdout.write(`found the replaced members ${took} ms after the name changed\n`);
+    await waitFor('the sleeper has company', () => alive(sleeper) === 'new1 new2 sleeper');
   });
 });
 
@@ -133,16 +124,12 @@ describe('an agent of ours', () => {
   it('joins what a file names once the file is there, and a command names', async () => {
     const [first, second] = [await start('first', '127.89.1.1'), await start('second', '127.89.1.2')];
     const seeds = join(directory, 'seeds');
-    const lines = runIn('127.89.1.9', `-retry-join=file:${seeds}`, '-retry-interval=5s');
-    await until(
-      'the missing file is told of',
-      () => lines.some((line) => /seeds: ENOENT/.test(line)),
-      10_000,
-    );
+    const lines = runIn('127.89.1.9', `-retry-join=file:${seeds}`, '-retry-interval=1s');
+    await waitFor('the missing file is told of', () => lines.some((line) => /seeds: ENOENT/.test(line)));
     writeFileSync(seeds, '# the first\n127.89.1.1\n');
-    await until('the first is joined', () => alive(first) === 'agent first', 10_000);
+    await waitFor('the first is joined', () => alive(first) === 'agent first');
     const more = runIn('127.89.1.8', '-node=other', '-retry-join=exec:echo 127.89.1.2');
-    await until('the second is joined', () => alive(second) === 'other second', 10_000);
+    await waitFor('the second is joined', () => alive(second) === 'other second');
     expect(more.filter((line) => /Join failed/.test(line))).toEqual([]);
   });
 
@@ -150,11 +137,13 @@ describe('an agent of ours', () => {
     const anchor = await start('anchor', '127.89.2.1');
     anchor.userEvent('old', null);
     const lines = runIn('127.89.2.9', '-anchor=127.89.2.1', '-anchor=127.89.2.2', '-anchor=127.89.2.9');
-    await until('the anchor is met', () => alive(anchor) === 'agent anchor', 10_000);
-    await until('it is told', () => lines.some((line) => /reached 1 of anchors/.test(line)), 10_000);
+    await waitFor('the anchor is met', () => alive(anchor) === 'agent anchor');
+    await waitFor('it is told', () => lines.some((line) => /reached 1 of anchors/.test(line)));
     expect(lines.filter((line) => /looking for anchors/.test(line))).toEqual([
       expect.stringMatching(/looking for anchors: 127\.89\.2\.1:7946, 127\.89\.2\.2:7946$/),
     ]);
+    anchor.userEvent('new', null);
+    await waitFor('a later event', () => lines.some((line) => /user-event: new/.test(line)));
     expect(lines.filter((line) => /user-event: old/.test(line))).toEqual([]);
   });
 });

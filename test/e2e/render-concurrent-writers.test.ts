@@ -1,11 +1,13 @@
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { RenderAttempt } from '../../src/api/renderers.ts';
+import { RpcClient } from '../../src/index.ts';
+import { waitFor } from '../interop/helpers.ts';
 import { until } from '../support/until.ts';
 
 /** A hosts file that another program writes too. */
@@ -13,7 +15,6 @@ import { until } from '../support/until.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const AGENT = join(ROOT, 'dist/bin/agent.js');
 const IP = '127.15.1.1';
-const run = promisify(execFile);
 
 /** As in the packaged unit: root without a capability does not see what root's other programs have open. */
 const SANDBOX =
@@ -21,6 +22,7 @@ const SANDBOX =
 
 let folder = '';
 let agent: ChildProcess | undefined;
+let client: RpcClient;
 const hosts = () => readFileSync(join(folder, 'hosts'), 'utf8');
 
 beforeAll(async () => {
@@ -41,10 +43,19 @@ beforeAll(async () => {
   const flags = [`-config-file=${folder}/c.json`, '-node=web1', `-bind=${IP}`, `-rpc-addr=${IP}:7373`];
   const command = [...SANDBOX, process.execPath, AGENT, 'run', ...flags, `-rpc-socket=${folder}/rpc`];
   agent = spawn(command[0] ?? '', command.slice(1), { stdio: 'ignore' });
-  await until(() => hosts().includes('web1'), hosts, 15_000);
+  client = await waitFor('the RPC socket', () =>
+    RpcClient.connect({ address: { path: join(folder, 'rpc') } }),
+  );
+  await until(() => hosts().includes('web1'), hosts);
 }, 120_000);
 
+/** Requests a render and returns its result. A render that has to wait fails only after the quiet period of an unchanged file. */
+async function render(): Promise<RenderAttempt | undefined> {
+  return (await client.runRenderer('hosts')).attempt;
+}
+
 afterAll(async () => {
+  await client?.close();
   if (agent !== undefined && agent.exitCode === null) {
     const gone = once(agent, 'exit');
     agent.kill('SIGKILL');
@@ -54,41 +65,45 @@ afterAll(async () => {
 });
 
 describe('a hosts file that another program writes', () => {
-  it('has its block back within seconds when the file was replaced', async () => {
+  // The previous write is complete, and the agent has counted the lines outside the block.
+  beforeEach(async () => expect(await render()).toMatchObject({ outcome: 'unchanged' }));
+
+  it('has its block back when the file was replaced', async () => {
     writeFileSync(join(folder, 'new'), '127.0.0.1 localhost\n192.0.2.7 printer\n');
     renameSync(join(folder, 'new'), join(folder, 'hosts'));
-    await until(() => hosts().includes('web1'), hosts, 15_000);
+    await until(() => hosts().includes('web1'), hosts);
     expect(hosts()).toContain('printer');
   });
 
   it('keeps the lines of a program that empties it and fills it seconds later', async () => {
     writeFileSync(join(folder, 'hosts'), '');
-    await run(process.execPath, [AGENT, 'render', `-rpc-addr=${IP}:7373`, 'hosts']).catch(() => undefined);
-    await sleep(4_000);
+    expect((await render())?.error).toContain('everything outside the block is gone');
     expect(hosts()).toBe('');
     writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n192.0.2.8 scanner\n');
-    await until(() => hosts().includes('web1'), hosts, 15_000);
+    await until(() => hosts().includes('web1'), hosts);
     expect(hosts()).toContain('scanner');
   });
 
   it('waits for a program that pauses between its lines, though members change meanwhile', async () => {
-    const lines =
-      'echo 127.0.0.1 localhost; sleep 7; echo 192.0.2.9 plotter; sleep 7; echo 192.0.2.10 copier';
-    const written = run('sh', ['-c', `{ ${lines}; } >${folder}/hosts`]);
-    await run(process.execPath, [AGENT, 'tags', '-set', 'role=web', `-rpc-addr=${IP}:7373`]);
-    await sleep(10_000);
+    await using writer = await open(join(folder, 'hosts'), 'w');
+    await writer.write('127.0.0.1 localhost\n');
+    await client.updateTags(new Map([['role', 'web']]));
+    expect(await render()).toMatchObject({ code: 'ERR_RENDER_FOREIGN' });
+    // The file has as many lines as before now. Only the open descriptor shows that it is incomplete.
+    await writer.write('192.0.2.9 plotter\n');
+    expect((await render())?.error).toContain('another program has it open for writing');
     expect(hosts()).toBe('127.0.0.1 localhost\n192.0.2.9 plotter\n');
-    await written;
+    await writer.write('192.0.2.10 copier\n');
+    await writer.close();
     await until(() => hosts().includes('web1'));
     expect(hosts()).toMatch(/^127.0.0.1 localhost\n192.0.2.9 plotter\n192.0.2.10 copier\n# BEGIN/);
   });
 
   it('leaves a file that somebody has open the same file', async () => {
-    const written = run('sh', ['-c', `{ sleep 4; echo 192.0.2.11 camera; } >>${folder}/hosts`]);
-    await sleep(500);
-    await run(process.execPath, [AGENT, 'tags', '-set', 'role=db', `-rpc-addr=${IP}:7373`]);
-    await until(() => hosts().includes('# db'));
-    await written;
+    await using writer = await open(join(folder, 'hosts'), 'a');
+    await client.updateTags(new Map([['role', 'db']]));
+    await until(() => hosts().includes('# db'), hosts);
+    await writer.write('192.0.2.11 camera\n');
     expect(hosts()).toContain('camera');
   });
 });

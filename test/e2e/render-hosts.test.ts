@@ -1,8 +1,9 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { RpcClient } from '../../src/index.ts';
+import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { churn } from '../support/render-churn.ts';
 
@@ -64,7 +65,7 @@ function host(name: string, ip: string, join_: string | undefined): Host {
   chmodSync(join(etc, 'hosts'), 0o604);
   const config = join(folder, `${name}.json`);
   // A member that failed may come back elsewhere at once.
-  writeFileSync(config, JSON.stringify({ dead_node_reclaim_time: '1s' }));
+  writeFileSync(config, JSON.stringify({ dead_node_reclaim_time: '1ms' }));
   const words = [AGENT, 'run', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'];
   const more = [
     `-config-file=${config}`,
@@ -86,20 +87,27 @@ function lookUp(at: Host, name: string): string | undefined {
   return found.status === 0 ? found.stdout.trim().split(/\s+/)[0] : undefined;
 }
 
-/** Milliseconds until every host sees every name as it should. */
+/** Waits until every host resolves every name to the wanted address. */
 async function untilAll(
   hosts: readonly Host[],
   wanted: ReadonlyMap<string, string | undefined>,
-): Promise<number> {
-  const began = performance.now();
-  for (;;) {
-    const wrong = hosts.flatMap((at) =>
-      [...wanted].filter(([name, ip]) => lookUp(at, name) !== ip).map(([name]) => `${name} on ${at.name}`),
-    );
-    if (wrong.length === 0) return Math.round(performance.now() - began);
-    if (performance.now() - began > 40_000) throw new Error(`after 40 s still wrong: ${wrong.join(', ')}`);
-    await sleep(50);
-  }
+): Promise<void> {
+  await expect.poll(() => wrongNames(hosts, wanted), { timeout: 40_000, interval: 100 }).toEqual([]);
+}
+
+function wrongNames(hosts: readonly Host[], wanted: ReadonlyMap<string, string | undefined>): string[] {
+  return hosts.flatMap((at) =>
+    [...wanted].filter(([name, ip]) => lookUp(at, name) !== ip).map(([name]) => `${name} on ${at.name}`),
+  );
+}
+
+/** Waits until the host has rendered its file from a view in which the member has failed. */
+async function renderedWithFailed(at: Host, member: string): Promise<void> {
+  await using client = await RpcClient.connect({ address: { host: at.ip, port: 7373 } });
+  await waitFor(`${at.name} to see ${member} as failed`, async () =>
+    (await client.members()).some(({ name, status }) => name === member && status === 'failed'),
+  );
+  expect((await client.runRenderer('hosts')).attempt).toMatchObject({ outcome: 'unchanged' });
 }
 
 describeWithMounts('/etc/hosts on four hosts', () => {
@@ -110,31 +118,31 @@ describeWithMounts('/etc/hosts on four hosts', () => {
     const b = host('b', '127.110.1.2', a.ip);
     const c = host('c', '127.110.1.3', a.ip);
     const all = new Map<string, string | undefined>([a, b, c].map(({ name, ip }) => [name, ip]));
-    const delays = [['three hosts start', await untilAll([a, b, c], all)]];
+    await untilAll([a, b, c], all);
 
     const d = host('d', '127.110.1.4', b.ip);
     all.set('d', d.ip);
-    delays.push(['a fourth joins', await untilAll([a, b, c, d], all)]);
+    await untilAll([a, b, c, d], all);
 
     // A member that failed keeps its name; it comes back elsewhere.
     await ended(d.agent);
-    await sleep(3_000);
-    await untilAll([a, b, c], all);
+    await Promise.all([a, b, c].map((at) => renderedWithFailed(at, 'd')));
+    expect(wrongNames([a, b, c], all)).toEqual([]);
     const moved = host('d', '127.110.1.5', a.ip);
     all.set('d', moved.ip);
-    delays.push(['it comes back with another address', await untilAll([a, b, c, moved], all)]);
+    await untilAll([a, b, c, moved], all);
 
     moved.agent.kill('SIGINT');
     all.set('d', undefined);
-    delays.push(['it leaves', await untilAll([a, b, c], all)]);
-    console.info(delays.map(([what, ms]) => `  ${what}: right everywhere after ${ms} ms`).join('\n'));
+    await untilAll([a, b, c], all);
     const block = `# BEGIN reeve hosts\n${a.ip}\ta\n${b.ip}\tb\n${c.ip}\tc\n# END reeve hosts\n`;
     for (const { name, etc } of [a, b, c]) {
       const file = join(etc, 'hosts');
       expect([name, readFileSync(file, 'utf8')]).toEqual([name, `${FOREIGN}${block}`]);
       expect(statSync(file).mode & 0o777).toBe(0o604);
-      // No helper of a write stays.
-      expect(readdirSync(etc).filter((one) => one.startsWith('.hosts'))).toEqual([]);
+      // The temporary files of a write are removed after the target has changed.
+      const temporary = (): string[] => readdirSync(etc).filter((one) => one.startsWith('.hosts'));
+      await expect.poll(temporary, { timeout: 15_000 }).toEqual([]);
     }
   }, 180_000);
 });

@@ -2,8 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { waitFor } from '../interop/helpers.ts';
 import { type CommandOutput, NO_SYSTEMD, SystemdHost } from '../support/host/systemd.ts';
 
 /** The unit as it ships, under a systemd that really runs, and what another user of that host can do. */
@@ -38,7 +38,8 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     host = await SystemdHost.boot(INSTALL);
     succeed('ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up');
     succeed('ip address add 10.88.0.2/24 dev eth0; ip address add 10.88.0.3/24 dev eth0');
-    succeed(`systemd-run --unit=peer reeve run -node=peer -bind=10.88.0.3 ${PEER}`);
+    // With the WAN profile the peer gives a killed agent 7.5 seconds to return, which is enough on a busy host.
+    succeed(`systemd-run --unit=peer reeve run -profile=wan -node=peer -bind=10.88.0.3 ${PEER}`);
     configure({ ...CONFIG, tags: { role: 'web' } });
     succeed('systemctl start reeve');
   }, 180_000);
@@ -62,16 +63,16 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   }
 
   async function until(check: () => boolean): Promise<void> {
-    for (const end = performance.now() + 20_000; !check(); await sleep(200)) {
-      if (performance.now() > end)
-        throw new Error(`waited in vain:\n${host.run('journalctl -u reeve').text}`);
-    }
+    await waitFor(String(check), check, 30_000).catch((cause: unknown) => {
+      throw new Error(host.run('journalctl -u reeve').text, { cause });
+    });
   }
 
   /** The commands in a section of a page, as root gives them. */
   function blocksBelow(page: string, heading: string): readonly string[] {
-    const [, section = ''] = readFileSync(join(ROOT, page), 'utf8').split(`\n${heading}`);
-    const [own = ''] = section.split('\n## ');
+    const text = `\n${readFileSync(join(ROOT, page), 'utf8')}`;
+    expect(text, page).toContain(`\n${heading}`);
+    const [own = ''] = text.slice(text.indexOf(`\n${heading}`) + 1).split('\n## ');
     return [...own.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = '']) =>
       block.replaceAll('sudo ', ''),
     );
@@ -123,17 +124,17 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   });
 
   it('runs the first script of the README and of docs/handlers.md, and explains why one cannot write elsewhere', async () => {
-    const firstBlocks = (page: string, heading: string, count: number): string => {
-      const [, section = ''] = readFileSync(join(ROOT, page), 'utf8').split(heading);
-      const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].slice(0, count);
-      return blocks.map(([, block = '']) => block.replaceAll('sudo ', '')).join('');
-    };
-    succeed(firstBlocks('README.md', '## Run a script when a host joins', 1));
+    succeed(blocksBelow('README.md', '## Run a script when a host joins')[0] ?? '');
     await until(() => succeed('reeve handlers').includes('joined'));
     succeed('reeve handlers test joined -event member-join=peer -run');
     await until(() => host.run('journalctl -t joined').text.includes('peer'));
-    const first = firstBlocks('docs/handlers.md', '# React', 2).replace(/(?<=reload reeve\n)/, 'sleep 2\n');
-    expect(succeed(first)).toContain('member-join');
+    const [install = '', tryOut = ''] = blocksBelow('docs/handlers.md', '# ');
+    const reloads = (): number => succeed('journalctl -u reeve').split('reloaded: ').length;
+    const before = reloads();
+    succeed(install);
+    await until(() => reloads() > before);
+    expect(succeed(tryOut)).toContain('member-join');
+    await until(() => /^peer\t/m.test(succeed('cat /var/lib/reeve/joined.log')));
     expect(succeed('cat /var/lib/reeve/joined.log')).toMatch(/^peer\t10\.88\.0\.3$/m);
     succeed("sed -i 's,/var/lib/reeve,/var/log,' /etc/reeve/joined.sh");
     expect(host.run('reeve handlers test joined -event member-join=peer -run').text).toContain('Read-only');
@@ -164,8 +165,10 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed(make.replace(/^.* \| ssh .*\n/m, ''));
     const steps = blocksBelow('docs/encryption.md', '## From a plain');
     expect(steps).toHaveLength(3);
-    expect(succeed(steps[0] ?? '')).toMatch(/^peer .* alive/m);
-    for (const step of steps.slice(1)) succeed(step.replace('sleep 5', 'true'));
+    const [first = '', ...others] = steps.map((step) => step.replace('sleep 5', 'true'));
+    succeed(first);
+    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    for (const step of others) succeed(step);
     await until(() => host.run('reeve health').text.includes('does not encrypt, and this node does'));
     succeed('rm /etc/reeve/encryption.json /etc/reeve/keyring; systemctl restart reeve');
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
@@ -210,7 +213,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => succeed('reeve members').includes('role=db'));
     configure({ ...CONFIG, nope: 1 });
     expect(host.run('systemctl reload reeve').code).not.toBe(0);
-    expect(succeed('journalctl -u reeve')).toContain("unknown key 'nope'");
+    await until(() => succeed('journalctl -u reeve').includes("unknown key 'nope'"));
     configure({ ...CONFIG, tags: { role: 'db' } });
     expect(succeed('reeve members')).toContain('role=db');
   });
@@ -236,12 +239,17 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   });
 
   it('is back after a crash before its peers call it failed', async () => {
+    expect(succeed('systemctl show -P RestartUSec reeve').trim()).toBe('100ms');
+    const failures = (): number => succeed('journalctl -u peer').split('EventMemberFailed: one').length;
+    const before = failures();
+    // Only the restarted agent has this tag. Once the peer sees it, the crash can no longer lead to a failure.
+    configure({ ...CONFIG, tags: { role: 'restarted' } });
     // Not by its number: that is 0 where it does not run, which would kill the whole process group of these tests.
     succeed('systemctl kill --kill-who=main -s KILL reeve');
     await until(() => succeed('systemctl show -P NRestarts reeve').trim() === '1' && state() === 'active');
-    await sleep(2_000);
-    expect(seen().text).toMatch(/^one .* alive/m);
-    expect(succeed('journalctl -u peer')).not.toContain('EventMemberFailed: one');
+    await until(() => /^one .* alive +role=restarted/m.test(seen().text));
+    succeed('journalctl --sync');
+    expect(failures()).toBe(before);
   });
 
   it('works on while its program is replaced, and runs the new one after a restart', () => {
@@ -257,7 +265,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed('reeve leave');
     await until(() => state() === 'inactive');
     expect(succeed('systemctl show -P Result reeve').trim()).toBe('success');
-    expect(seen().text).toMatch(/^one .* left/m);
+    await until(() => /^one .* left/m.test(seen().text));
     expect(host.run('reeve members').text).toContain("start an agent with 'systemctl start reeve'");
   });
 
@@ -268,13 +276,16 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => host.run('ss -ltn').text.includes('127.0.0.1:7373'));
     succeed('systemctl start reeve');
     expect(succeed('reeve members')).toMatch(/^one .* alive/m);
-    expect(succeed('journalctl -u reeve -p err')).toContain(`User ${NOBODY} listens on the RPC port`);
+    await until(() =>
+      succeed('journalctl -u reeve -p err').includes(`User ${NOBODY} listens on the RPC port`),
+    );
     host.run('reeve keys -install c2VzYW1lc2VzYW1lc2VzYQ==');
     expect(succeed('cat /tmp/heard')).toBe('');
   });
 
-  it('leaves the cluster when it is stopped', () => {
+  it('leaves the cluster when it is stopped', async () => {
+    await until(() => /^one .* alive/m.test(seen().text));
     succeed('systemctl stop reeve');
-    expect(seen().text).toMatch(/^one .* left/m);
+    await until(() => /^one .* left/m.test(seen().text));
   });
 });

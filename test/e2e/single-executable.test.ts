@@ -69,9 +69,11 @@ describe('the program as one file', () => {
   });
 
   it('is the same when it is built again on a busy host, and so are the packages', () => {
-    const busy = Array.from({ length: 4 }, () => spawn(process.execPath, ['-e', 'for (;;);']));
+    // The build competes with the busy loops at a low priority, so that agents of other tests keep their deadlines.
+    const node = ['-n', '5', process.execPath];
+    const busy = Array.from({ length: 4 }, () => spawn('nice', [...node, '-e', 'for (;;);']));
     try {
-      execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs')], { stdio: 'pipe' });
+      execFileSync('nice', [...node, join(ROOT, 'scripts/build.mjs')], { stdio: 'pipe' });
     } finally {
       for (const child of busy) child.kill('SIGKILL');
     }
@@ -79,7 +81,7 @@ describe('the program as one file', () => {
     execFileSync('npm', ['run', 'package', '--', '--quick', `--out=${again}`], { cwd: ROOT, stdio: 'pipe' });
     const sums = (out: string): string => readFileSync(join(out, 'SHA256SUMS'), 'utf8');
     expect(sums(again)).toBe(sums(release));
-  }, 240_000);
+  }, 400_000);
 
   it('has the recipes, and rehearses a cluster', () => {
     expect(run('reeve', 'recipe', 'list')).toMatch(/^hosts /m);

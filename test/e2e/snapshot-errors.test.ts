@@ -116,14 +116,10 @@ describe.skipIf(NO_MOUNTS !== undefined)(
         async () => (await snapshotInfo(second))?.['behind'] === '1',
       );
       rmSync(space.seen(join(disk, 'filler')));
-      const freedAt = performance.now();
       await waitFor(
         'the recovery',
         () => second.logs().includes('Finished compaction, successfully recovered from error state'),
         RETRY_LIMIT_MS,
-      );
-      process.stdout.write(
-        `snapshot whole ${Math.round(performance.now() - freedAt)} ms after the disk had room\n`,
       );
       expect((await snapshotInfo(second))?.['behind']).toBe('0');
       await sendEvents(second, 1);

@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Syslog } from '../../src/log/syslog.ts';
 import { folderOfFile } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 /** The real `logger`, and a socket that stands for the syslog daemon's; perl can listen on one, Node.js cannot. */
 
@@ -25,17 +26,20 @@ describeWithLogger('syslog through the real logger (skipped without logger or pe
     const isRoot = process.getuid?.() === 0;
     writeFileSync(command, `#!/bin/sh\nexec ${isRoot ? prefix : ''} logger "$@"\n`, { mode: 0o755 });
     const daemon = spawn('perl', ['-MSocket', '-e', LISTEN, socket]);
+    onTestFinished(() => void daemon.kill());
     let heard = '';
     daemon.stdout.setEncoding('utf8').on('data', (text: string) => {
       heard += text;
     });
-    await vi.waitFor(() => expect(existsSync(socket)).toBe(true), 5_000);
+    await until(() => existsSync(socket), 'the socket does not exist');
     const syslog = new Syslog({ facility: 'daemon', socket, command, onError: () => undefined });
     syslog.write('INFO', 'serf: EventMemberJoin: a 127.0.0.1');
     syslog.write('ERR', `agent: ${'x'.repeat(3_000)}`);
     await syslog.close();
-    await vi.waitFor(() => expect(heard).toContain('xxx'), 5_000);
-    daemon.kill();
+    await until(
+      () => heard.split('\n').length > 2,
+      () => `two lines, but received: ${heard}`,
+    );
     const [first = '', second = ''] = heard.split('\n');
     expect(first).toMatch(
       new RegExp(

@@ -1,5 +1,5 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -24,9 +24,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     folder = mkdtempSync(join(tmpdir(), 'reeve-why-'));
     network = await namespaceNetwork(HOSTS);
     for (const host of HOSTS) start(host);
-    await until(() => agent('web1', 'members').match(/alive/g)?.length, HOSTS.length);
-    // Each keeps connections to its neighbours by then, which tell of a killed process.
-    await until(() => agent('db1', 'members').match(/alive/g)?.length, HOSTS.length);
+    for (const host of HOSTS) await until(() => agent(host, 'members').match(/alive/g)?.length, HOSTS.length);
   }, 120_000);
 
   afterAll(async () => {
@@ -85,15 +83,19 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
   it('knows after kill -9 what it knew before', async () => {
     const read = (): HistoryPage =>
       JSON.parse(agent('web1', 'history', '-limit=0', '-json') || '{"entries":[]}');
-    const before = read().entries.find(({ type, node }) => type === 'failed' && node === 'db1');
-    expect(before).toBeDefined();
+    const failure = () => read().entries.find(({ type, node }) => type === 'failed' && node === 'db1');
+    await until(() => failure() !== undefined, true);
+    const before = failure();
+    await until(
+      () => readFileSync(join(folder, 'web1/history.jsonl'), 'utf8'),
+      /^(?=.*"type":"failed").*"node":"db1"/m,
+    );
     await kill('web1');
     start('web1');
-    await until(() => read().entries.at(0) !== undefined, true);
-    const { entries } = read();
-    expect(entries).toContainEqual(before);
-    const starts = entries.filter(({ type }) => type === 'start');
-    expect(starts.at(-1)?.text).toMatch(/^the last run ended without a word after /);
+    const starts = () => read().entries.filter(({ type }) => type === 'start');
+    await until(() => starts().length, 2);
+    expect(read().entries).toContainEqual(before);
+    expect(starts().at(-1)?.text).toMatch(/^the last run ended without a word after /);
   }, 60_000);
 });
 

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient } from '../../src/rpc/client/client.ts';
+import { until } from './until.ts';
 
 /** An agent that rewrites a hosts file again and again, is killed at random moments, and is started again. */
 
@@ -16,6 +17,7 @@ const LINES = 300;
 const HEAD = '127.0.0.1 localhost\n# caf\xe9 is theirs\n';
 const TAIL = '\n203.0.113.9 printer\n# theirs too, without an end';
 const MODE = 0o640;
+const CHECK_INTERVAL_MS = 1;
 const START_WITHIN_MS = 30_000;
 
 export interface ChurnOptions {
@@ -104,16 +106,12 @@ class Churn {
       ? ['unshare', '--mount', 'sh', '-c', mount, 'sh', process.execPath, ...words]
       : [process.execPath, ...words];
     this.#agent = spawn(program, args, { stdio: 'ignore' });
-    const giveUpAt = performance.now() + START_WITHIN_MS;
-    for (;;) {
-      try {
-        this.#client = await RpcClient.connect({ address: { path: join(this.directory, 's') } });
-        return;
-      } catch (error) {
-        if (performance.now() > giveUpAt) throw error;
-        await sleep(20);
-      }
-    }
+    const socket = { path: join(this.directory, 's') };
+    const connected = async (): Promise<boolean> => {
+      this.#client = await RpcClient.connect({ address: socket }).catch(() => undefined);
+      return this.#client !== undefined;
+    };
+    await until(connected, 'the agent does not accept connections', START_WITHIN_MS);
   }
 
   /** The next version, known to the agent and not yet written. */
@@ -136,9 +134,10 @@ class Churn {
     }
   }
 
-  /** Kills the agent after a random while, and looks at what it left. */
-  async kill(withinMs: number): Promise<void> {
-    await sleep(Math.random() * withinMs);
+  /** Kills the agent at a random point of a render that takes `renderMs`, and checks the file. */
+  async kill(renderMs: number): Promise<void> {
+    const killDelayMs = Math.random() * renderMs;
+    await sleep(killDelayMs);
     const gone = new Promise((resolve) => this.#agent?.once('exit', resolve));
     this.#agent?.kill('SIGKILL');
     await gone;
@@ -154,11 +153,9 @@ class Churn {
 
   /** Waits for the start's own render, which mends what a kill left. */
   async repaired(): Promise<void> {
-    for (let wait = 0; wait < START_WITHIN_MS; wait += 20) {
-      const [renderer] = (await this.#client?.renderers()) ?? [];
-      if (renderer !== undefined && renderer.attempts.length > 0) break;
-      await sleep(20);
-    }
+    const rendered = async (): Promise<boolean> =>
+      ((await this.#client?.renderers())?.[0]?.attempts.length ?? 0) > 0;
+    await until(rendered, 'the agent has not rendered since its start', START_WITHIN_MS);
     this.check(`after start ${this.kills}`);
   }
 
@@ -167,7 +164,7 @@ class Churn {
     while (this.#watching) {
       this.checks += 1;
       if (!this.#options.inPlace) this.check('while it ran');
-      await sleep(1);
+      await sleep(CHECK_INTERVAL_MS);
     }
   }
 
@@ -180,15 +177,10 @@ class Churn {
 
   /** The last start has mended what there was to mend, and reloaded what is in force. */
   async end(): Promise<void> {
-    const giveUpAt = performance.now() + START_WITHIN_MS;
     const reloaded = join(this.directory, 'reloaded');
-    while (!existsSync(reloaded) || !readFileSync(reloaded).equals(readFileSync(this.target))) {
-      if (performance.now() > giveUpAt) {
-        this.problems.push('what was reloaded last is not what the file holds');
-        break;
-      }
-      await sleep(50);
-    }
+    const isReloaded = (): boolean =>
+      existsSync(reloaded) && readFileSync(reloaded).equals(readFileSync(this.target));
+    await until(isReloaded, 'the last reloaded version differs from the file', START_WITHIN_MS);
     this.check('in the end');
     this.#watching = false;
     const gone = new Promise((resolve) => this.#agent?.once('exit', resolve));
@@ -198,6 +190,7 @@ class Churn {
   }
 
   remove(): void {
+    this.#watching = false;
     this.#agent?.kill('SIGKILL');
     rmSync(this.directory, { recursive: true, force: true });
   }
