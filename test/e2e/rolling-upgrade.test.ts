@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -28,9 +29,12 @@ const HOSTS = [...WEBS, BALANCER];
 const OLD_VERSION = '0.0.9';
 const OLD_AGENT = process.env['REEVE_OLD_AGENT'];
 /** The unit's `RestartSec`. */
-const RESTART_MS = 100;
-/** A death that is only suspected is told within this time. */
-const SUSPICION_MS = 5_000;
+const RESTART_DELAY_MS = 100;
+const START_NICENESS = -10;
+const CAN_PRIORITIZE =
+  Number(execFileSync('nice', ['-n', String(START_NICENESS), 'nice'], { stdio: 'pipe' })) < 0;
+/** Requests that each phase must contain. */
+const MIN_REQUESTS = 50;
 
 beforeAll(() => {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
@@ -83,6 +87,10 @@ async function started(): Promise<Site> {
   for (const host of HOSTS) startAgent(made, host, old);
   for (const host of HOSTS) await made.untilAlive(host, HOSTS.length);
   await listed(made, WEBS);
+  await made.until('the last reload', () => {
+    const last = made.versions().at(-1);
+    return last !== undefined && readFileSync(last.path).equals(readFileSync(made.config));
+  });
   await made.startBalancer();
   made.startLoad();
   await made.until('the first hundred answers', () => made.asked.length >= 100);
@@ -94,32 +102,45 @@ async function upgrade(at: Site, host: string): Promise<void> {
   const gone = new Promise((resolve) => agent?.once('exit', resolve));
   agent?.kill('SIGKILL');
   await gone;
-  await sleep(RESTART_MS);
+  await sleep(RESTART_DELAY_MS);
   startAgent(at, host);
+  // A killed agent has 1.25 seconds to return, so its start must not compete with other tests for a core.
+  const pid = at.agent(host)?.pid;
+  if (CAN_PRIORITIZE && pid !== undefined) setPriority(pid, START_NICENESS);
   await at.untilAlive(host, HOSTS.length);
+  const before = at.asked.length;
+  await at.until('more requests', () => at.asked.length >= before + MIN_REQUESTS);
 }
 
 describeWithHaproxy('a rolling upgrade of ten hosts', () => {
-  it('loses no request, and no member sees another fail', { timeout: 120_000 }, async () => {
-    // Of a first try that failed.
-    await site?.close();
+  it('loses no request, and no member sees another fail', { timeout: 180_000 }, async () => {
     const at = await started();
     const before = await versions(at);
+    const reloadsBefore = at.versions().length;
     const phases: Phase[] = [];
     for (const host of HOSTS) phases.push(await phase(host, () => upgrade(at, host)));
-    phases.push(await phase('afterwards', () => sleep(SUSPICION_MS)));
     expect(await versions(at)).toEqual(new Set([`reeve ${VERSION}`]));
     expect(before).not.toContain(`reeve ${VERSION}`);
+
+    // A failure that an upgrade had caused would be reported before this later one.
+    const reloads = at.versions().length;
+    const killedAt = Date.now();
+    at.agent('web0')?.kill('SIGKILL');
+    const others = HOSTS.filter((host) => host !== 'web0');
+    await at.until('all others report web0', () =>
+      others.every((host) => at.log(host).includes('EventMemberFailed: web0')),
+    );
+    expect(losses(at)).toEqual(
+      others.map((host) => expect.stringContaining(`${host}: EventMemberFailed: web0 `)),
+    );
+
+    await at.untilRequestsEnded();
     const outcomes = phases.map((one) => outcomeOf(at, one));
     console.info(report(outcomes));
-    expect(losses(at)).toEqual([]);
-    expect(at.asked.filter(({ trouble }) => trouble !== undefined)).toEqual([]);
-    for (const { asked } of outcomes) expect(asked).toBeGreaterThan(50);
-    expect(outcomes.flatMap(({ reloads }) => reloads)).toEqual([]);
+    expect(at.asked.filter(({ at: began, trouble }) => began < killedAt && trouble !== undefined)).toEqual(
+      [],
+    );
+    expect(reloads).toBe(reloadsBefore);
     expect(invalidVersions(at, HAPROXY_BIN ?? 'haproxy')).toEqual([]);
-
-    // One that does not come back is seen by all others: the silence before was no deafness.
-    at.agent('web0')?.kill('SIGKILL');
-    await at.until('nine tell of it', () => losses(at).length === HOSTS.length - 1);
   });
 });

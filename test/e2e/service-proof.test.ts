@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { MaintRecord } from '../../src/api/maintenance.ts';
 import { describeWithHaproxy, HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
@@ -26,6 +26,8 @@ const WEBS = ['web0', 'web1', 'web2', 'web3'];
 const SERF_HOST = 'web3';
 /** So many answers by others in a row, in a second, and nothing is sent to a host any more. */
 const QUIET_ANSWERS = 100;
+/** Requests that each phase must contain. */
+const MIN_REQUESTS = 50;
 
 const without = (host: string): string[] => WEBS.filter((web) => web !== host);
 
@@ -93,49 +95,70 @@ async function restarted(at: Site, host: string, signal: NodeJS.Signals): Promis
   await at.until(`${host} answers again`, () => at.rpc(host, (client) => client.members()).then(() => true));
 }
 
+/** Waits until the balancer has rendered its file from the current state of a host whose check passes. */
+async function rendered(at: Site, host: string): Promise<void> {
+  const marker = randomUUID();
+  await at.rpc(host, (client) => client.updateTags(new Map([['marker', marker]])));
+  await at.until(
+    `the balancer sees the new tag of ${host}`,
+    async () => (await tagOf(at, host, 'marker')) === marker,
+  );
+  await at.until(`the check of ${host} passes`, async () => (await tagOf(at, host, 'health')) === 'passing');
+  await at.rpc(BALANCER, (client) => client.runRenderer('haproxy'));
+}
+
+/** A phase that continues until the client has sent enough requests to notice a loss. */
+function loadedPhase(at: Site, name: string, event: () => Promise<void>): Promise<Phase> {
+  return phase(name, async () => {
+    await event();
+    const before = at.asked.length;
+    await at.until('more requests', () => at.asked.length >= before + MIN_REQUESTS);
+  });
+}
+
 async function story(at: Site): Promise<Phase[]> {
   return [
-    await phase('a check fails, then its service is killed', async () => {
+    await loadedPhase(at, 'a check fails, then its service is killed', async () => {
       writeFileSync(sick(at, 'web0'), '');
       await listed(at, without('web0'));
       expect(await tagOf(at, 'web0', 'health')).toBe('failing');
       await drained(at, 'web0');
       at.stopWeb('web0');
     }),
-    await phase('it works again', async () => {
+    await loadedPhase(at, 'it works again', async () => {
       await at.startWeb('web0');
       rmSync(sick(at, 'web0'));
       await listed(at, WEBS);
     }),
-    await phase('maint on, then its service is killed', async () => {
+    await loadedPhase(at, 'maint on, then its service is killed', async () => {
       expect(await maintain(at, 'web1', true)).toMatchObject({ on: true, notes: [] });
       await listed(at, without('web1'));
       await drained(at, 'web1');
       at.stopWeb('web1');
     }),
-    await phase('kill -9 of its agent, which comes back', async () => {
+    await loadedPhase(at, 'kill -9 of its agent, which comes back', async () => {
       await restarted(at, 'web1', 'SIGKILL');
       await at.until(
         'it is in maintenance',
         async () => (await tagOf(at, 'web1', 'maint')) === 'new disk (anna)',
       );
-      await sleep(3_000);
+      await rendered(at, 'web1');
       expect(at.servers()).not.toContain('web1');
     }),
-    await phase('maint off', async () => {
+    await loadedPhase(at, 'maint off', async () => {
       await at.startWeb('web1');
       await maintain(at, 'web1', false);
       await listed(at, WEBS);
     }),
-    await phase('upgrade of a web server’s agent', async () => {
+    await loadedPhase(at, 'upgrade of a web server’s agent', async () => {
       await restarted(at, 'web2', 'SIGTERM');
-      await sleep(2_000);
+      await rendered(at, 'web2');
       await listed(at, WEBS);
     }),
-    await phase('upgrade of the balancer’s agent', async () => {
+    await loadedPhase(at, 'upgrade of the balancer’s agent', async () => {
       await restarted(at, BALANCER, 'SIGTERM');
       await at.untilAlive(BALANCER, WEBS.length + 1);
-      await sleep(2_000);
+      await rendered(at, 'web0');
       await listed(at, WEBS);
     }),
   ];
@@ -143,17 +166,14 @@ async function story(at: Site): Promise<Phase[]> {
 
 describeWithHaproxy('hosts that are taken out of service and back', () => {
   it('lose no request', { timeout: 170_000 }, async () => {
-    // Of a first try that failed.
-    await site?.close();
     const at = await started();
     const phases = await story(at);
-    await sleep(2_500);
+    await at.untilRequestsEnded();
     const outcomes = phases.map((one) => outcomeOf(at, one));
     console.info(report(outcomes));
     expect(
       outcomes.flatMap(({ name, failures }) => failures.map(({ trouble }) => `${name}: ${trouble}`)),
     ).toEqual([]);
-    for (const { asked } of outcomes) expect(asked).toBeGreaterThan(50);
     expect([...(outcomes[2]?.answering ?? [])]).not.toContain('web1');
     expect(at.asked.some(({ by }) => by === SERF_HOST)).toBe(true);
     expect(invalidVersions(at, HAPROXY_BIN ?? 'haproxy')).toEqual([]);
