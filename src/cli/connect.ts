@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
-import { RPC_ERRORS, type RpcAddress } from '../rpc/protocol.ts';
+import type { RpcAddress } from '../rpc/protocol.ts';
 import type { Environment } from '../system/programs.ts';
 import { type AgentClient, failure } from './command.ts';
 import { hasServiceUnit } from './commands/systemd-unit.ts';
@@ -45,7 +45,7 @@ export async function connectToAgent(address: string, authKey: string, caller: C
           : {}),
       });
     } catch (error) {
-      if (!isUnreachable(error)) throw connectFailure(error, refusalStep(error));
+      if (!isUnreachable(error)) throw connectFailure(error, await refusalStep(error));
       last = error;
     }
   }
@@ -100,7 +100,9 @@ function nextStep(address: string, env: Environment): string {
 }
 
 /** What to do about an agent that answered and refused. */
-function refusalStep(error: unknown): string {
+async function refusalStep(error: unknown): Promise<string> {
+  // A static import would build the API's schemas at the start of every command, including those that need no agent.
+  const { RPC_ERRORS } = await import('../rpc/protocol.ts');
   return messageOf(error) === RPC_ERRORS.invalidToken
     ? "; compare it with rpc_auth in the agent's configuration"
     : '';

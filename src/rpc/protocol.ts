@@ -1,4 +1,4 @@
-import { mapRpcOperations } from '../api/operations.ts';
+import { mapRpcOperations, OPERATION_LIST } from '../api/operations.ts';
 import { hostPort } from '../base/address.ts';
 import type { MemberEvent, QueryEvent, UserEvent } from '../events/event.ts';
 
@@ -59,6 +59,19 @@ export const COMMANDS = {
 } as const satisfies Record<string, CommandShape>;
 
 export type CommandName = keyof typeof COMMANDS;
+
+/** Commands for which a client waits `longTimeoutMs`. */
+export const LONG_COMMANDS: ReadonlySet<string> = new Set([
+  'join',
+  'leave',
+  'force-leave',
+  'tags',
+  'install-key',
+  'use-key',
+  'remove-key',
+  'list-keys',
+  ...OPERATION_LIST.flatMap(([name, { isSlow }]) => (isSlow ? [name] : [])),
+]);
 
 /** True for a command this protocol has; safe for names such as `constructor`. */
 export function isCommand(name: string): name is CommandName {

@@ -1,11 +1,5 @@
 import type { Socket } from 'node:net';
-import {
-  OPERATION_LIST,
-  OPERATIONS,
-  type ReplyOf,
-  type RequestOf,
-  type RpcOperationName,
-} from '../../api/operations.ts';
+import { OPERATIONS, type ReplyOf, type RequestOf, type RpcOperationName } from '../../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../api/renderers.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { KeyReport, KeyRequest } from '../../base/requests.ts';
@@ -15,6 +9,7 @@ import { Subscription } from '../../events/subscription.ts';
 import {
   COMMANDS,
   type CommandName,
+  LONG_COMMANDS,
   type MemberFilter,
   RPC_VERSION,
   type RpcAddress,
@@ -67,18 +62,6 @@ export interface ConnectOptions {
   /** Aborting gives up connecting, later closes the client. */
   readonly signal?: AbortSignal;
 }
-
-const LONG_COMMANDS: ReadonlySet<string> = new Set([
-  'join',
-  'leave',
-  'force-leave',
-  'tags',
-  'install-key',
-  'use-key',
-  'remove-key',
-  'list-keys',
-  ...OPERATION_LIST.flatMap(([name, { isSlow }]) => (isSlow ? [name] : [])),
-]);
 
 /**
  * A connection to an agent, ours or Serf's. Calls reject with a CodedError: `ERR_RPC_REMOTE` with the agent's own text,
