@@ -116,7 +116,7 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
   ui.detail('');
   log.open();
   void run.processHost.manager?.ready((text) => log.write('WARN', 'agent', text), run.until);
-  run.processHost.tidy?.(() => agent.cluster.peerHealth().live, run.until);
+  run.processHost.startIdleGc?.(() => agent.cluster.peerHealth().live, run.until);
   startDiscovery(agent, run);
   return await superviseAgent(agent, signals, run);
 }

@@ -24,7 +24,7 @@ export interface ProcessHost {
   /** Resolves after the time, or at once on the abort; never keeps the process alive. */
   readonly sleep: (ms: number, until?: AbortSignal) => Promise<void>;
   /** Gives memory back after busy times, until the abort; absent where others live in the process. */
-  readonly tidy?: ((members: () => number, until: AbortSignal) => void) | undefined;
+  readonly startIdleGc?: ((members: () => number, until: AbortSignal) => void) | undefined;
   /** Reads the files of the page that the HTTP server shows, by their paths; absent for none. */
   readonly page?: (() => ReadonlyMap<string, Uint8Array>) | undefined;
   /** systemd, where it waits to hear that the agent is up; absent outside of a service. */
@@ -51,7 +51,7 @@ export function currentProcess(page?: ProcessHost['page']): ProcessHost {
     now: () => new Date(),
     signals: processSignals,
     sleep: (ms, signal) => sleep(ms, { signal, ref: false }),
-    tidy: collectWhenQuiet,
+    startIdleGc: collectWhenQuiet,
     manager: ServiceManager.take(process.env),
   };
 }

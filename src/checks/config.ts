@@ -186,10 +186,10 @@ function invalid(text: string): CodedError {
 function checkCheck(block: Block): string | undefined {
   const check = stated(CHECK_FIELDS, block);
   const { http, tcp, unit, tag } = check;
-  const ways = ['http', 'tcp', 'unit', 'run', 'command'].filter((field) => block.has(field));
-  if (ways.length !== 1)
-    return `give one of http, tcp, unit, run and command${ways.length === 0 ? '' : `, not ${ways.join(' and ')}`}`;
-  const [way = ''] = ways;
+  const kinds = ['http', 'tcp', 'unit', 'run', 'command'].filter((field) => block.has(field));
+  if (kinds.length !== 1)
+    return `give one of http, tcp, unit, run and command${kinds.length === 0 ? '' : `, not ${kinds.join(' and ')}`}`;
+  const [way = ''] = kinds;
   const isProgram = Object.hasOwn(PROGRAM_FIELDS, way);
   const idle = [...block.keys()].find((field) => Object.hasOwn(PROGRAM_FIELDS, field) && !isProgram);
   if (idle !== undefined) return `'${idle}' is for checks with 'run' or 'command'`;

@@ -42,8 +42,8 @@ export function needed(
 ): number {
   if (verdict === undefined) return 1;
   if (rank(result) > rank(verdict)) return rule.failures;
-  const relapses = now - failedAt < FLAP_WINDOW_MS ? Math.max(0, falls - 1) : 0;
-  return rule.passes * 2 ** Math.min(relapses, MAX_DOUBLINGS);
+  const repeatedFailures = now - failedAt < FLAP_WINDOW_MS ? Math.max(0, falls - 1) : 0;
+  return rule.passes * 2 ** Math.min(repeatedFailures, MAX_DOUBLINGS);
 }
 
 /** The standing after one more result. The first one decides alone. */
@@ -54,9 +54,9 @@ export function after(before: CheckStatus, result: Verdict, now: Millis, rule: R
   if (result === verdict) return { verdict, against: 0, towards: undefined, falls, failedAt };
   const isWorse = verdict === undefined || rank(result) > rank(verdict);
   const { towards: last } = before;
-  const goesOn = last !== undefined && verdict !== undefined && rank(last) > rank(verdict) === isWorse;
-  const against = goesOn ? before.against + 1 : 1;
-  const towards = goesOn ? nearer(last, result, isWorse) : result;
+  const isStillWorse = last !== undefined && verdict !== undefined && rank(last) > rank(verdict) === isWorse;
+  const against = isStillWorse ? before.against + 1 : 1;
+  const towards = isStillWorse ? nearer(last, result, isWorse) : result;
   if (against < needed(before, result, now, rule)) return { verdict, against, towards, falls, failedAt };
   const isFall = towards === 'failing';
   return { verdict: towards, against: 0, towards: undefined, falls: isFall ? falls + 1 : falls, failedAt };

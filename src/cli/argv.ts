@@ -86,8 +86,8 @@ function valueFor(name: string, value: string, flag: Flag | undefined): string {
   };
   switch (flag?.type) {
     case 'boolean': {
-      const truth = parseBool(value);
-      if (truth !== undefined) return String(truth);
+      const flag = parseBool(value);
+      if (flag !== undefined) return String(flag);
       const what = `invalid boolean value ${JSON.stringify(value)} for -${name}: parse error`;
       throw usageError(`${what}; give true or false after an equals sign, or nothing`);
     }

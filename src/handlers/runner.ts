@@ -105,8 +105,8 @@ export class HandlerRunner {
   replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): void {
     if (this.#stopped !== undefined) return;
     const kept = new Set(this.#units);
-    const byFingerprint = takerBy(kept, ({ spec }) => spec.fingerprint);
-    const byName = takerBy(kept, ({ spec }) => spec.name);
+    const byFingerprint = indexedRemover(kept, ({ spec }) => spec.fingerprint);
+    const byName = indexedRemover(kept, ({ spec }) => spec.name);
     const scripts = handlers.map(
       (spec) => byFingerprint(scriptFingerprint(spec)) ?? scriptUnit(spec, this.#parts),
     );
@@ -210,7 +210,7 @@ function endAll(units: readonly HandlerUnit[], graceMs: number): void {
 }
 
 /** Returns a function that removes and returns the first matching unit with a key. The index keeps a reload linear. */
-function takerBy(units: Set<HandlerUnit>, keyOf: (unit: HandlerUnit) => string) {
+function indexedRemover(units: Set<HandlerUnit>, keyOf: (unit: HandlerUnit) => string) {
   const index = new Map<string, Set<HandlerUnit>>();
   for (const unit of units)
     index.set(keyOf(unit), (index.get(keyOf(unit)) ?? new Set<HandlerUnit>()).add(unit));

@@ -65,8 +65,8 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   const incompatible = incompatiblePeers(cluster);
   if (incompatible.length > 0) return [...found, ...incompatible];
   // Failed members from the snapshot are listed before any peer has answered.
-  const hasMetNobody = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
-  const isAlone = hasMetNobody && !hasNoJoinTargets(cluster, settings());
+  const hasNoPeerContact = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
+  const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, settings());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
   const next =

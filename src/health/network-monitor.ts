@@ -68,8 +68,8 @@ export class NetworkMonitor {
   /** Looks, or mostly not while all seems well: to ask the system would be a twentieth of all that a quiet agent does. */
   poll(): void {
     const { heardAt = Number.NEGATIVE_INFINITY } = this.#host.cluster.peerHealth();
-    const seemsWell = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
-    this.#skipped = seemsWell && this.#skipped < SKIPPED_POLLS ? this.#skipped + 1 : 0;
+    const seemsHealthy = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
+    this.#skipped = seemsHealthy && this.#skipped < SKIPPED_POLLS ? this.#skipped + 1 : 0;
     if (this.#skipped === 0) this.check();
   }
 

@@ -22,7 +22,7 @@ type Parts = {
 type Host = Pick<FeatureHost, 'cluster' | 'history' | 'settings' | 'now'>;
 
 /** What ports answer just now. */
-type Answers = Pick<WhyFacts, 'port' | 'rivalPort'>;
+type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
 
 /**
  * As `explainMember`, once a member that is gone and a second node of its name have been looked at: what was seen at the time may
@@ -51,7 +51,7 @@ function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
  * Explains the status of a member, or of a name that is none; what keeps this node alone, and which files still have a member that
  * is gone.
  */
-export function explainMember(host: Host, parts: Parts, node: string, answers: Answers = {}): Explanation {
+export function explainMember(host: Host, parts: Parts, node: string, answers: PortProbes = {}): Explanation {
   const found = explainStatus(host, parts.network, node, answers);
   const incompatible = incompatiblePeers(host.cluster);
   const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
@@ -79,7 +79,7 @@ function explainStatus(
   { cluster, history, settings, now }: Host,
   network: Parts['network'],
   node: string,
-  answers: Answers,
+  answers: PortProbes,
 ): Explanation {
   const hasCoordinates = !settings().config.values.disable_coordinates;
   const own = hasCoordinates ? cluster.coordinate() : undefined;

@@ -51,7 +51,7 @@ export class Governor {
   #self = '';
   #appliedSelf = '';
   #hasContent = false;
-  #outOfService: Pick<Selection, 'failing' | 'resting'> = { failing: 0, resting: new Set() };
+  #outOfService: Pick<Selection, 'failing' | 'inMaintenance'> = { failing: 0, inMaintenance: new Set() };
   #isSettled = false;
   #urgent: ActionReason | undefined = 'start';
   #isAskedFor = false;
@@ -292,7 +292,7 @@ export class Governor {
   #removedBy(view: View): readonly string[] {
     const present = new Set(view.members.map(({ name }) => name));
     const before = this.#applied?.map(({ name }) => name) ?? this.#former;
-    return before.filter((name) => !present.has(name) && !this.#outOfService.resting.has(name));
+    return before.filter((name) => !present.has(name) && !this.#outOfService.inMaintenance.has(name));
   }
 
   #release(): void {

@@ -83,11 +83,13 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
   // In a partition members fail one by one. Suspicion is faster than that, and silence is immediate.
   require_quorum: ({ requireQuorum }, { cluster: { alive, suspected, silent, largest } }) => {
     const needed = Math.ceil(requireQuorum * largest - 1e-9);
-    const sure = silent ? Math.min(1, alive) : alive - suspected;
-    if (sure >= needed) return undefined;
+    const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
+    if (confirmedAlive >= needed) return undefined;
     const suspectNote =
-      sure === alive ? '' : `, ${alive - sure} more are ${silent ? 'not heard' : 'suspected'}`;
-    return `${sure} of the ${largest} members lately seen are alive${suspectNote}, ${needed} are needed`;
+      confirmedAlive === alive
+        ? ''
+        : `, ${alive - confirmedAlive} more are ${silent ? 'not heard' : 'suspected'}`;
+    return `${confirmedAlive} of the ${largest} members lately seen are alive${suspectNote}, ${needed} are needed`;
   },
   hold_when_isolated: ({ holdWhenIsolated }, { cluster, nobodyToJoin }) => {
     const { alive, suspected, failed, silent, largest } = cluster;

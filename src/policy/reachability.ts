@@ -57,8 +57,11 @@ export class ReachabilitySweep {
     }
     const absent = [...this.#targets].flatMap(([name, one]) => (isAbsent(one) ? [name] : []));
     const others = order.slice(MAX_PINGED_MEMBERS);
-    const alike = others.slice(0, Math.round((others.length * absent.length) / Math.max(1, names.size)));
-    this.#absent = new Set([...absent, ...alike]);
+    const presumedAbsent = others.slice(
+      0,
+      Math.round((others.length * absent.length) / Math.max(1, names.size)),
+    );
+    this.#absent = new Set([...absent, ...presumedAbsent]);
     for (const [name, one] of this.#targets) {
       one.missed += 1;
       this.#ping(name, () => {

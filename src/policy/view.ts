@@ -87,7 +87,7 @@ export interface Selection extends Pick<View, 'members' | 'leftOut'> {
   /** How many are left out because their checks fail. */
   readonly failing: number;
   /** Who is left out because of a maintenance. */
-  readonly resting: ReadonlySet<string>;
+  readonly inMaintenance: ReadonlySet<string>;
 }
 
 /** The members of `all` that the filter lists, and those it left out; `self` is this node's name. */
@@ -106,7 +106,7 @@ export function select(all: readonly MemberInfo[], filter: ViewFilter, self: str
     else leftOut.push({ name: member.name, why });
   }
   members.sort(byName);
-  return { members, leftOut, failing, resting };
+  return { members, leftOut, failing, inMaintenance: resting };
 }
 
 function outOfServiceText(why: ReturnType<typeof outOfService>, { tags }: MemberInfo): string | undefined {

@@ -90,9 +90,9 @@ async function move(
     const now = await askDuties(client);
     const found = now.duties.filter((one) => one.name === name);
     owners = found[0]?.owners ?? [];
-    const mine = owners.findIndex((one) => one.node === member);
+    const ownIndex = owners.findIndex((one) => one.node === member);
     const isOwned = member !== node || found[0]?.here?.phase === 'owning';
-    if (mine >= 0 && owners.length <= Math.max(1, duty.owners.length) && isOwned) {
+    if (ownIndex >= 0 && owners.length <= Math.max(1, duty.owners.length) && isOwned) {
       return { node: now.node, duties: found };
     }
     await sleep(POLL_INTERVAL_MS, { signal });

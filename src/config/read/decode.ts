@@ -20,7 +20,7 @@ import {
   entriesOf,
   goKind,
   isAbsent,
-  MAX_MISTAKES,
+  MAX_ERRORS,
 } from './value.ts';
 
 /** What a syntax error most often comes from. */
@@ -193,7 +193,7 @@ class FileReader {
   }
 
   #hasCapacity(): boolean {
-    return this.#diagnostics.length < MAX_MISTAKES;
+    return this.#diagnostics.length < MAX_ERRORS;
   }
 
   #refused(

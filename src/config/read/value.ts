@@ -30,7 +30,7 @@ export interface DecodeError {
 }
 
 /** Errors that are reported for one file. Decoding stops there, because an error costs far more than a value. */
-export const MAX_MISTAKES = 50;
+export const MAX_ERRORS = 50;
 
 function decodeError(at: number, text: string): DecodeError {
   return { code: 'ERR_CONFIG_DECODE', at, text };
@@ -147,7 +147,7 @@ function decodeMap(
 /** Inside a list or an object of texts `null` is an empty one, as in Go. */
 function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
   if (node.kind === 'string') return node.value;
-  if (node.kind !== 'null' && errors.length < MAX_MISTAKES)
+  if (node.kind !== 'null' && errors.length < MAX_ERRORS)
     errors.push(wrongType(where, 'string', 'a text', node));
   return '';
 }
@@ -163,7 +163,7 @@ export function* decodeBlocks(
   if (entries === undefined) return undefined;
   const blocks = new Map<string, Block>();
   for (const { at, key, value } of entries) {
-    if (errors.length >= MAX_MISTAKES) break;
+    if (errors.length >= MAX_ERRORS) break;
     const name = `${where}.${key}`;
     if (!NAME.test(key)) errors.push(decodeError(at, badName(name, noun)));
     const before = errors.length;
@@ -191,7 +191,7 @@ function decodeBlock(
   if (entries === undefined) return undefined;
   const block = new Map<string, BlockValue>();
   for (const entry of entries) {
-    if (errors.length >= MAX_MISTAKES) break;
+    if (errors.length >= MAX_ERRORS) break;
     const name = entry.key.toLowerCase();
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
     if (field === undefined) {

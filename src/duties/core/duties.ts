@@ -146,10 +146,10 @@ export class Duties {
 
   /** Where somebody is missing, many may be. Whoever needs a quorum must know that before others act. */
   #sweep(now: Millis, { self, members, suspects, reachability }: ClusterView): ReadonlySet<string> {
-    const isSomebodyMissing = suspects.size > 0 || this.#absent.size > 0;
+    const isAnyMemberMissing = suspects.size > 0 || this.#absent.size > 0;
     const failedAt = [...this.#failed.values()].at(-1) ?? Number.NEGATIVE_INFINITY;
     const isNeeded = ({ needsQuorum, rule }: Duty): boolean =>
-      needsQuorum && (isSomebodyMissing || now - failedAt <= SWEEP_GRACES * rule.graceMs);
+      needsQuorum && (isAnyMemberMissing || now - failedAt <= SWEEP_GRACES * rule.graceMs);
     return this.all.some(isNeeded) ? reachability.sweep(now, self, members) : new Set();
   }
 

@@ -139,16 +139,16 @@ export class Duty {
     }
     if (settledAt === undefined) return;
     const ownership = ownershipOf(this.#rule, cluster, this.#epoch, this.#skippedCandidates(cluster.now));
-    const restedAt = confidence.isAlone ? settledAt : settledAt + graceMs;
+    const graceEndsAt = confidence.isAlone ? settledAt : settledAt + graceMs;
     this.#isNear = ownership.wanted.includes(cluster.self) || ownership.next === cluster.self;
     this.#vacantSince = this.#hasVacancy(ownership)
-      ? (this.#vacantSince ?? Math.max(cluster.now, restedAt))
+      ? (this.#vacantSince ?? Math.max(cluster.now, graceEndsAt))
       : undefined;
     const against = this.#against(cluster, ownership);
     if (this.#phase === 'free') {
       if (!this.#hasVacancy(ownership)) this.#why = `${ownership.others.join(', ')} had it last`;
       else if (against !== undefined) this.#why = against;
-      else if (cluster.now < restedAt) this.#why = 'it waits until the cluster is known';
+      else if (cluster.now < graceEndsAt) this.#why = 'it waits until the cluster is known';
       else if (this.#notified === 'lost') this.#claim(cluster, ownership, 'it had no owner');
       return;
     }
@@ -180,8 +180,8 @@ export class Duty {
     const { quorum, count } = this.#rule;
     if (!isFit) return `${self} is in maintenance, or its checks fail`;
     if (!hasQuorum(quorum, cluster)) {
-      const sure = cluster.silent ? Math.min(1, cluster.alive) : cluster.alive - cluster.suspected;
-      return `${sure} of the ${plural(cluster.largest, 'member')} lately seen are there: too few`;
+      const confirmedAlive = cluster.silent ? Math.min(1, cluster.alive) : cluster.alive - cluster.suspected;
+      return `${confirmedAlive} of the ${plural(cluster.largest, 'member')} lately seen are there: too few`;
     }
     if (above.length >= count) return `${above[0]} owns it with a higher epoch`;
     return wanted.includes(self) ? undefined : `${wanted.join(', ')} should do it`;

@@ -125,7 +125,7 @@ function fitFor(duty: string, members: readonly MemberInfo[]): readonly Candidat
 
 /** Whether enough of the cluster is there. In a partition members fail one by one; suspicion is faster, and silence at once. */
 export function hasQuorum(share: number, { alive, suspected, silent, largest }: ClusterSize): boolean {
-  const sure = silent ? Math.min(1, alive) : alive - suspected;
+  const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
   // The tiny addition undoes the rounding of binary fractions.
-  return share === 0 || sure > share * largest + 1e-9;
+  return share === 0 || confirmedAlive > share * largest + 1e-9;
 }

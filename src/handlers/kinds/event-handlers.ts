@@ -107,7 +107,7 @@ async function start(
     timeoutMs: limits.timeoutMs,
     termGraceMs: limits.termGraceMs,
     onSlow: () => context.log('WARN', `Script '${command}' slow, execution exceeding 1s`),
-    tell: ({ output, tookMs }) => {
+    logOutput: ({ output, tookMs }) => {
       context.metrics?.sample(`agent.invoke.${command}`, tookMs);
       context.log('DEBUG', `Event '${event.type}' script output: ${asBuffer(output).toString('utf8')}`);
     },

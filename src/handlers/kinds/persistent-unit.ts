@@ -242,13 +242,14 @@ export class PersistentUnit implements HandlerUnit {
   #watch(): void {
     const { inFlight, queued, counts } = this.#feed;
     const { delivered } = counts;
-    const owes = this.#process !== undefined && (inFlight > 0 || (queued > 0 && !this.#takesInput));
-    if (owes && this.#watchdog !== undefined && delivered === this.#deliveredBefore) return;
+    const hasPendingWork = this.#process !== undefined && (inFlight > 0 || (queued > 0 && !this.#takesInput));
+    if (hasPendingWork && this.#watchdog !== undefined && delivered === this.#deliveredBefore) return;
     clearTimeout(this.#watchdog);
     this.#watchdog = undefined;
     this.#deliveredBefore = delivered;
     const { timeoutMs } = this.spec;
-    if (owes && timeoutMs > 0) this.#watchdog = startTimer(() => this.#killHung(), timeoutMs).unref();
+    if (hasPendingWork && timeoutMs > 0)
+      this.#watchdog = startTimer(() => this.#killHung(), timeoutMs).unref();
   }
 
   #killHung(): void {

@@ -47,7 +47,7 @@ const JOINED_OUTPUT = 'exec "$@" 2>&1';
 export class ChannelPool {
   readonly #onFallback: (reason: string) => void;
   readonly #pipes = new PipePool();
-  #toldFallback = false;
+  #hasLoggedFallback = false;
 
   /** @param onFallback called once, when the first run has to use sockets */
   constructor(onFallback: (reason: string) => void) {
@@ -64,8 +64,8 @@ export class ChannelPool {
       return pipeChannels(this.#pipes, inputPipe, openInput(inputPipe, input), outputPipes);
     } catch (error) {
       for (const pipe of taken) discard(pipe);
-      if (!this.#toldFallback) this.#onFallback(messageOf(error));
-      this.#toldFallback = true;
+      if (!this.#hasLoggedFallback) this.#onFallback(messageOf(error));
+      this.#hasLoggedFallback = true;
       return socketChannels(input);
     }
   }

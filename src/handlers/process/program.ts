@@ -6,7 +6,7 @@ import { type HandlerRun, plainOutcome, type RunOutcome, SUCCESS } from '../cont
 import { type HandlerEnvironment, supervisedEnvironment } from '../input/environment.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { UnitParts } from '../unit.ts';
-import { OUTPUT_LIMIT, ScriptProcess, type ScriptResult } from './script.ts';
+import { MAX_OUTPUT_BYTES, ScriptProcess, type ScriptResult } from './script.ts';
 import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 
 /** One run of a handler's program. */
@@ -26,7 +26,7 @@ export interface ProgramOptions {
   readonly termGraceMs: number;
   readonly onSlow?: (() => void) | undefined;
   /** Tells the log what it printed. */
-  readonly tell: (result: ScriptResult) => void;
+  readonly logOutput: (result: ScriptResult) => void;
   /** Gets stdout of a run that succeeded and printed something. */
   readonly answer: (output: Uint8Array) => void;
 }
@@ -53,10 +53,10 @@ function report(options: ProgramOptions, result: ScriptResult): RunOutcome {
   const { who, failed, command, timeoutMs, parts } = options;
   const { output, outputBytes, errors } = result;
   const { context } = parts;
-  if (outputBytes > OUTPUT_LIMIT) {
-    context.log('WARN', `${who} generated ${outputBytes} bytes of output, truncated to ${OUTPUT_LIMIT}`);
+  if (outputBytes > MAX_OUTPUT_BYTES) {
+    context.log('WARN', `${who} generated ${outputBytes} bytes of output, truncated to ${MAX_OUTPUT_BYTES}`);
   }
-  options.tell(result);
+  options.logOutput(result);
   if (result.outputHeld) {
     context.log('INFO', `${who} has exited; what it left running prints for nobody now`);
   }
@@ -78,8 +78,8 @@ export function outcomeOf({ output, errors }: ScriptResult, failure: string | un
 function failureText({ why, exit }: ScriptResult, timeoutMs: number, command: string): string | undefined {
   if (why === 'timeout') return `ended after its timeout of ${timeoutMs / 1000}s`;
   if (why === 'stopped') return 'ended because the agent stops';
-  const mistake = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
-  return mistake === undefined ? exitText(exit) : `${exitText(exit)}; ${mistake}`;
+  const diagnosis = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
+  return diagnosis === undefined ? exitText(exit) : `${exitText(exit)}; ${diagnosis}`;
 }
 
 /** The longest excerpt of an error output that goes into the log. */
@@ -117,7 +117,7 @@ export function runSupervised(
     input,
     timeoutMs: spec.timeoutMs,
     termGraceMs: spec.stopGraceMs,
-    tell: ({ output, errors }) => {
+    logOutput: ({ output, errors }) => {
       for (const [name, bytes] of Object.entries({ stdout: output, stderr: errors })) {
         const text = asBuffer(bytes).toString('utf8');
         if (text !== '') parts.context.log('DEBUG', `${who} ${name}: ${text}`);

@@ -8,7 +8,7 @@ import type { Channels, StartedProgram } from './channels.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 /** Bytes of output kept, the last ones: an answer to a query is at most a packet (agent.md 14.2). */
-export const OUTPUT_LIMIT = 8192;
+export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
 /** Node.js reports the exit of a process a moment after it is gone. */
 const EXIT_WAIT_MS = 1_000;
@@ -103,7 +103,7 @@ export class ScriptProcess {
   }
 
   #follow(output: Readable, onOutput?: (bytes: Uint8Array) => void): OutputTail {
-    const tail = new OutputTail(OUTPUT_LIMIT);
+    const tail = new OutputTail(MAX_OUTPUT_BYTES);
     this.#unclosed += 1;
     output.on('data', (bytes: Uint8Array) => {
       tail.push(bytes);

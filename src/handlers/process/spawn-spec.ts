@@ -81,7 +81,7 @@ function asUser({ uid, gid }: HandlerUser): readonly string[] {
 /** Why a program could not be started. The system says ENOENT also when it is the directory that is missing. */
 export function launchFailure({ file, directory, environment }: SpawnSpec, error: unknown): string {
   if (directory !== undefined && !existsSync(directory)) return `directory '${directory}' does not exist`;
-  const mistake = diagnoseScript(file, { directory, path: environment['PATH'] });
-  if (mistake !== undefined) return mistake;
+  const diagnosis = diagnoseScript(file, { directory, path: environment['PATH'] });
+  if (diagnosis !== undefined) return diagnosis;
   return codeOf(error) === 'ENOENT' ? `program '${file}' not found` : messageOf(error);
 }

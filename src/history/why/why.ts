@@ -14,8 +14,10 @@ export function explain(facts: WhyFacts): Explanation {
   const { node, members, history, problems } = facts;
   const member = members.find(({ name }) => name === node);
   // The filter also matches what this member reported about others.
-  const story = history.entries({ node: (name) => name === node }).filter((entry) => entry.node === node);
-  const found = withConflict({ ...facts, member, memberHistory: story });
+  const nodeEntries = history
+    .entries({ node: (name) => name === node })
+    .filter((entry) => entry.node === node);
+  const found = withConflict({ ...facts, member, memberHistory: nodeEntries });
   const [problem, ...others] = problems;
   if (problem === undefined) return found;
   return {

@@ -5,7 +5,7 @@ import { startTimer } from '../../system/timers.ts';
 export const SLOW_CLIENT_BYTES = 1024 * 1024;
 
 /** Above this much unread output a client is disconnected. Only records that cannot be dropped lead to this. */
-export const STUCK_CLIENT_BYTES = 16 * 1024 * 1024;
+export const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
 /** So many bytes of a burst are written together. */
 const GATHERED_BYTES = 64 * 1024;
@@ -57,7 +57,7 @@ export class ClientOutput {
 
   #write(pieces: readonly Uint8Array[]): void {
     if (!this.#socket.writable) return;
-    if (this.#socket.writableLength > STUCK_CLIENT_BYTES) {
+    if (this.#socket.writableLength > MAX_UNREAD_BYTES) {
       this.#onStuck();
       return;
     }

@@ -183,7 +183,7 @@ export class Session {
     const reply = await this.#run(command, seq, body);
     this.#idleSince = this.#options.now();
     this.#answer(seq, reply.error ?? '', reply.body);
-    await reply.afterwards?.();
+    await reply.afterReply?.();
     return true;
   }
 

@@ -197,10 +197,10 @@ export function membersSummary(members: readonly MemberInfo[], paint: Palette): 
     return count === 0 ? [] : [statusPaint(status, paint)(`${count} ${status}`)];
   });
   const total = plural(members.length, 'member');
-  const resting = members.filter(
+  const inMaintenance = members.filter(
     (one) => one.status === 'alive' && outOfService(one) === 'maintenance',
   ).length;
-  const service = resting === 0 ? '' : paint.yellow(` (${resting} of them in maintenance)`);
+  const service = inMaintenance === 0 ? '' : paint.yellow(` (${inMaintenance} of them in maintenance)`);
   const [alive = '', ...others] = counts;
   return counts.length === 0 ? total : `${total}: ${[alive + service, ...others].join(', ')}`;
 }

@@ -165,9 +165,9 @@ async function* bounded(
   timeoutMs: number,
   interrupted: AbortSignal,
 ): AsyncGenerator<ClientQueryRecord> {
-  const longestMs = timeoutMs === 0 ? MAX_DEFAULT_MS : Math.max(timeoutMs, 0) + GRACE_MS;
+  const maxWaitMs = timeoutMs === 0 ? MAX_DEFAULT_MS : Math.max(timeoutMs, 0) + GRACE_MS;
   const late = new AbortController();
-  const timer = startTimer(() => late.abort(), longestMs);
+  const timer = startTimer(() => late.abort(), maxWaitMs);
   try {
     yield* untilAborted(records, AbortSignal.any([interrupted, late.signal]));
   } catch (error) {
@@ -176,6 +176,6 @@ async function* bounded(
     clearTimeout(timer);
   }
   if (late.signal.aborted && !interrupted.aborted) {
-    throw failure(`${PREFIX}: the agent did not end the query within ${longestMs / 1000} s; look at its log`);
+    throw failure(`${PREFIX}: the agent did not end the query within ${maxWaitMs / 1000} s; look at its log`);
   }
 }

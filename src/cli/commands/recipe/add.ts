@@ -110,7 +110,7 @@ export const command = defineCommand({
       plan,
       choice,
       written,
-      missing: missingThings(plan, isSandboxed, context),
+      missing: missingRequirements(plan, isSandboxed, context),
       isSandboxed,
       sandbox: withDropIn || !isUnits(directory) ? undefined : dropIn?.line,
       next: nextStep(context.program, directory, withDropIn ? dropIn : undefined),
@@ -205,7 +205,11 @@ function systemdWord(word: string): string {
 }
 
 /** Programs that the renderer's check and reload start, and the directory of the file, or the file itself. */
-function missingThings(plan: InstallPlan, isSandboxed: boolean, { env }: CommandContext): readonly string[] {
+function missingRequirements(
+  plan: InstallPlan,
+  isSandboxed: boolean,
+  { env }: CommandContext,
+): readonly string[] {
   const { recipe, fragment, name, directory, target } = plan;
   const folder = dirname(target);
   const places = target === '' || existsSync(folder) ? [] : [`the directory ${folder} does not exist`];

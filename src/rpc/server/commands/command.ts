@@ -26,7 +26,7 @@ export interface Reply {
   readonly error?: string;
   readonly body?: WireValue;
   /** Runs once the answer is written, so that no record can precede it. */
-  readonly afterwards?: () => void | Promise<void>;
+  readonly afterReply?: () => void | Promise<void>;
 }
 
 /** One RPC command. A WireError thrown while reading the body ends the connection; any other error is the answer. */

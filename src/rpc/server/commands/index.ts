@@ -34,7 +34,7 @@ const leave: Command = {
     if (error === RPC_ERRORS.leaveInProgress) return { error };
     return {
       error,
-      afterwards: async () => {
+      afterReply: async () => {
         await flushed();
         backend.afterLeave();
       },

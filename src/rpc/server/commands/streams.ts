@@ -25,7 +25,7 @@ export const stream: Command = {
     if ('invalid' in filters) throw refusal(RPC_ERRORS.invalidFilter);
     if (streams.has(seq)) throw refusal(RPC_ERRORS.streamExists);
     if (streams.isFull) throw tooManyStreams();
-    return { afterwards: () => streams.startEvents(seq, filters) };
+    return { afterReply: () => streams.startEvents(seq, filters) };
   },
 };
 
@@ -36,7 +36,7 @@ export const monitor: Command = {
     const level = parseLogLevel(text);
     if (level === undefined) throw refusal(`${RPC_ERRORS.unknownLogLevel}${text.toUpperCase()}`);
     if (streams.hasMonitor) throw refusal(RPC_ERRORS.monitorExists);
-    return { afterwards: () => streams.startMonitor(seq, level) };
+    return { afterReply: () => streams.startMonitor(seq, level) };
   },
 };
 
@@ -62,7 +62,7 @@ export const query: Command = {
     if (name.startsWith(INTERNAL_QUERY_PREFIX) && !isPing) throw refusal(RPC_ERRORS.internalQuery);
     if (streams.isFull) throw tooManyStreams();
     const records = backend.query(request);
-    return { afterwards: () => streams.startQuery(seq, records, request.until !== 'deadline') };
+    return { afterReply: () => streams.startQuery(seq, records, request.until !== 'deadline') };
   },
 };
 

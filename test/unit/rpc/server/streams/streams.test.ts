@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import type { QueryReply } from '../../../../../src/base/requests.ts';
 import type { ClusterEvent, QueryEvent, UserEvent } from '../../../../../src/events/event.ts';
-import { SLOW_CLIENT_BYTES, STUCK_CLIENT_BYTES } from '../../../../../src/rpc/server/output.ts';
+import { MAX_UNREAD_BYTES, SLOW_CLIENT_BYTES } from '../../../../../src/rpc/server/output.ts';
 import { passesLevel } from '../../../../../src/rpc/server/streams/monitor.ts';
 import { PendingQueries } from '../../../../../src/rpc/server/streams/pending.ts';
 import { MAX_STREAMS } from '../../../../../src/rpc/server/streams/table.ts';
@@ -189,7 +189,7 @@ describe('slow clients', () => {
     expect(backend.calls.length).toBeLessThan(requests);
     client.socket.resume();
     expect(await client.read(2 * requests)).toHaveLength(2 * requests);
-    expect(SLOW_CLIENT_BYTES).toBeLessThan(STUCK_CLIENT_BYTES);
+    expect(SLOW_CLIENT_BYTES).toBeLessThan(MAX_UNREAD_BYTES);
   });
 
   it('a client that leaves query records unread beyond the limit is cut off', async () => {
