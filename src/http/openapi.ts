@@ -1,4 +1,4 @@
-import { toJsonSchemaDefs } from '@valibot/to-json-schema';
+import { type JsonSchema, toJsonSchemaDefs } from '@valibot/to-json-schema';
 import type { GenericSchema } from 'valibot';
 import { DUTY_LIST, DUTY_RECORD } from '../api/duties.ts';
 import { HEALTH_RECORD, MEMBER_LIST_RECORD, MEMBER_RECORD } from '../api/health.ts';
@@ -45,9 +45,16 @@ function jsonSchemas(): Record<string, object> {
   return toJsonSchemaDefs(NAMED as Record<string, s.Schema> as Record<string, GenericSchema>, {
     target: 'draft-2020-12',
     overrideRef: ({ referenceId }) => pointer(referenceId),
-    overrideSchema: ({ jsonSchema }) =>
-      jsonSchema.properties && { ...jsonSchema, additionalProperties: false },
+    overrideSchema: ({ jsonSchema }) => releasedForm(jsonSchema),
   });
+}
+
+/** Released documents close every object, and write a nullable value with `oneOf` or `enum` instead of `anyOf`. */
+function releasedForm(schema: JsonSchema): JsonSchema {
+  if (schema.properties !== undefined) return { ...schema, additionalProperties: false };
+  const [value, nothing] = schema.anyOf ?? [];
+  if (typeof value !== 'object' || typeof nothing !== 'object' || nothing.type !== 'null') return schema;
+  return value.enum === undefined ? { oneOf: [nothing, value] } : { enum: [...value.enum, null] };
 }
 
 const refused = (description: string) => ({

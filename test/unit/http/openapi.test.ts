@@ -50,6 +50,15 @@ describe('the description of the server', () => {
     }
   });
 
+  it('writes nullable fields as released documents do', () => {
+    expect(OPENAPI.components.schemas['Check']).toMatchObject({
+      properties: {
+        verdict: { enum: ['passing', 'warning', 'failing', null] },
+        since: { oneOf: [{ type: 'null' }, { type: 'string', format: 'date-time' }] },
+      },
+    });
+  });
+
   it('is a page itself', async () => {
     await using rigged = await rig();
     expect(JSON.parse((await rigged.get('/v1/openapi.json')).text)).toEqual(
