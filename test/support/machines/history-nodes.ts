@@ -31,9 +31,8 @@ export function addHistoryNode(
   const now = (): Date => new Date(EPOCH.getTime() + world.now);
   const values = { state_dir: '', history_size: 10_000, history_age: 1e10 };
   const recorder = new HistoryRecorder({
-    settings: { nodeName: name, config: { values } } as unknown as ConstructorParameters<
-      typeof HistoryRecorder
-    >[0]['settings'],
+    nodeName: name,
+    values,
     now,
     warn: (text) => {
       throw new Error(text);
