@@ -1,5 +1,5 @@
 /** This release, equal to package.json's; a constant, so that nobody reads a file for it and bundling cannot lose it. */
-export const VERSION = '0.1.0';
+export const VERSION = '0.2.0';
 
 /** What this program is called where agents of several kinds are listed. */
 export const PROGRAM = 'reeve';
