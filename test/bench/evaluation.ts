@@ -7,7 +7,7 @@ import { doAll } from './evaluation/pool.ts';
 import { publish } from './evaluation/report/publish.ts';
 import { Store } from './evaluation/store.ts';
 
-/** Runs the experiments of the literature in virtual time and writes their tables and curves into docs/performance.md. */
+/** Runs the published experiments in virtual time and writes the results to docs/evaluation/experiments.md. */
 
 const USAGE = `npm run bench -- evaluation               everything, from the start, on two processors
 npm run bench -- evaluation --resume      only what docs/evaluation/results.ndjson does not have yet
@@ -47,7 +47,6 @@ await doAll(missing, processes, limitMs, (one) => {
   finished += 1;
   process.stderr.write(`${finished}/${jobs.length}  ${one.cpuSeconds.toFixed(1)} s  ${keyOf(one.job)}\n`);
 });
-const page =
-  values.quick || values.out !== undefined ? `${folder}/performance.md` : `${root}docs/performance.md`;
+const page = `${folder}/experiments.md`;
 publish({ plan, store, folder, page });
 process.stdout.write(`${page}\n`);

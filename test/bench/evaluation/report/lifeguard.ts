@@ -68,7 +68,7 @@ export function lifeguardSection(plan: Plan, store: Store): Section {
     '### False failure events, summed over the grid',
     '',
     falsePositives(cells),
-    '![False failure events at healthy members, by how many members stop, for each arm](evaluation/lifeguard-false-positives.svg)',
+    '![False failure events at healthy members, by how many members stop, for each arm](lifeguard-false-positives.svg)',
     '',
     stoppedWhole(plan, store),
     '### True failures',

@@ -30,7 +30,7 @@ has them; a round is a gossip interval. Here the formula with Serf's defaults (f
 in clusters of the lan profile, ${LOSSY_MEMBERS} members where datagrams are lost (streams lose nothing). The formula is a cautious estimate: it
 counts half of the fan-out and whole rounds from standing still, and does not know that every member gossips several times.`,
     '',
-    '![Share of members that have an event, measured and by formula](evaluation/serf-convergence.svg)',
+    '![Share of members that have an event, measured and by formula](serf-convergence.svg)',
     '',
     table([...lossless, ...lossy]),
   ];

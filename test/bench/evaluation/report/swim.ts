@@ -59,11 +59,11 @@ gossip to ${gossipNodes} members each ${gossipIntervalMs} ms, push/pull on as co
     `- **Dissemination.** A user event from a random member, by gossip alone: it grows with log N. Each member sends a broadcast at most
   ${retransmitMult} · ⌈log10(N+1)⌉ times; SWIM's bound for piggybacked ones is 3 · ⌈log(N+1)⌉.`,
     '',
-    '![Protocol periods to the first detection, by cluster size](evaluation/swim-detection.svg)',
+    '![Protocol periods to the first detection, by cluster size](swim-detection.svg)',
     '',
-    '![Datagrams per member and second, by cluster size](evaluation/swim-load.svg)',
+    '![Datagrams per member and second, by cluster size](swim-load.svg)',
     '',
-    '![Seconds until members have an event, by cluster size](evaluation/swim-dissemination.svg)',
+    '![Seconds until members have an event, by cluster size](swim-dissemination.svg)',
     '',
     table(sizes),
   ];
