@@ -144,7 +144,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   it.runIf(spawnSync('jq', ['--version']).status === 0)(
     'tells news from what the agent finds at its start, as docs/handlers.md shows',
     async () => {
-      succeed(blocksBelow('docs/handlers.md', '## News alone').join(''));
+      succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
       await until(() => succeed('reeve handlers').includes('news'));
       const news = (): string => host.run('journalctl -t news -o cat').text;
       succeed('ip address add 10.88.0.4/24 dev eth0');
