@@ -1,8 +1,8 @@
 import type { Millis } from '../base/machine.ts';
 
 /**
- * Lifeguard's local health score: 0 is healthy, each sign of our own slowness adds one and stretches our probe
- * interval, so that a slow node accuses others less (memberlist.md 4.3).
+ * Lifeguard's local health score. 0 is healthy. Each sign that this node is slow adds one and stretches its probe
+ * interval, so that a slow node raises fewer false suspicions (memberlist.md 4.3).
  */
 export class Awareness {
   readonly #limit: number;

@@ -74,8 +74,8 @@ export const PROFILES = {
 } as const satisfies Readonly<Record<ProfileName, SwimProfile>>;
 
 /**
- * Lifeguard's three extensions of SWIM (arXiv 1707.00788, IV); with all of them off the machine is plain SWIM. Every agent
- * runs all three and no configuration key leads here: experiments in a world take parts away to see what each is worth.
+ * Lifeguard's three extensions of SWIM (arXiv 1707.00788, IV). With all of them off, the protocol is plain SWIM. Every
+ * agent runs all three, and they are not configurable; simulations disable them to measure their effect.
  */
 export interface LifeguardParts {
   /**
@@ -88,23 +88,23 @@ export interface LifeguardParts {
    * gossiped on, shorten it. Off: the timeout is the shortest one from the start, and confirmations are ignored.
    */
   readonly dynamicSuspicion: boolean;
-  /** Buddy System: who probes a suspected member tells it so. Off: it learns of the suspicion by gossip alone. */
+  /** Buddy System: a probe of a suspected member carries the suspicion. Off: the member learns of it only by gossip. */
   readonly buddySystem: boolean;
 }
 
 /**
- * What we do beyond memberlist to be right about deaths. A node with all of it off treats claims as memberlist does:
- * simulated clusters hold such nodes in Serf's place. Every agent runs it, and no configuration key leads here.
+ * reeve's extensions of memberlist's failure detection. With all of them off, a node treats claims as memberlist does;
+ * simulations use such nodes in place of Serf agents. Every agent runs them, and they are not configurable.
  */
 export interface DeathParts {
   /**
-   * Whoever is accused is asked before it is declared dead, and the word of a node that was cut off, ourselves included,
-   * is no fact (memberlist.md 4.10).
+   * A suspected member is pinged before it is declared dead, and claims from a node that was partitioned, including
+   * this one, are verified (memberlist.md 4.10).
    */
   readonly asksBack: boolean;
   /**
-   * Neighbours hold connections whose end tells that a process is gone, and others are asked about who is silent, so that
-   * a death is known before a suspicion ends (memberlist.md 4.11).
+   * Fast failure checks: neighbours hold connections that close when a process exits, and relays probe a silent member,
+   * so that a failure is detected before its suspicion times out (memberlist.md 4.11).
    */
   readonly inquests: boolean;
 }
@@ -115,10 +115,10 @@ export interface Cidr {
   readonly bits: number;
 }
 
-/** Everything the gossip layer is told once, at construction. */
+/** The configuration of the gossip layer, fixed at construction. */
 export interface SwimConfig extends SwimProfile {
   readonly name: string;
-  /** The address we announce: 4 or 16 raw bytes, the same form for ever (memberlist.md 9 #4). */
+  /** The advertised address: 4 or 16 raw bytes, in a form that never changes (memberlist.md 9 #4). */
   readonly addr: Uint8Array;
   /** The port we announce. */
   readonly port: number;
@@ -128,7 +128,9 @@ export interface SwimConfig extends SwimProfile {
   readonly protocolVersion: number;
   /** Versions of the layer above: min, max, current. */
   readonly delegateVersion: readonly [min: number, max: number, current: number];
-  /** The release others are told, which also tells them that we are no agent of Serf's; absent, we look like one. */
+  /**
+   * The advertised release, which also marks this node as a reeve agent. Without it, the node looks like a Serf agent.
+   */
   readonly release: Release | undefined;
   readonly disableTcpPings: boolean;
   readonly enableCompression: boolean;
@@ -145,21 +147,21 @@ export interface SwimConfig extends SwimProfile {
   readonly cidrsAllowed: readonly Cidr[];
   /** Age after which a dead name may move to a new address; 0 for never. */
   readonly deadNodeReclaimTimeMs: number;
-  /** Members remembered. One bad peer can announce any number of them, and each takes memory. */
+  /** Bounds the memory that a bad peer can consume by announcing members. */
   readonly membersLimit: number;
   readonly lifeguard: LifeguardParts;
   readonly deaths: DeathParts;
   /**
-   * What is new leaves at once, to our successors on the rings; off, it waits for the next round, as in memberlist. Every
-   * agent has it on and no configuration key leads here: experiments in a world turn it off to see what it is worth.
+   * Eager push: new broadcasts go immediately to the successors on the rings. Off: they wait for the next gossip round,
+   * as in memberlist. It is always on in an agent; simulations disable it to measure its effect.
    */
   readonly newsAtOnce: boolean;
 }
 
 /**
- * Settings that do not depend on the profile, as memberlist and Serf set them. One differs: in Serf the
- * name of a dead member never moves to another address (0). A machine that comes back with a new address is then refused
- * until everybody has forgotten it.
+ * Settings that do not depend on the profile, as memberlist and Serf set them, with one exception. In Serf, a dead
+ * member's name never moves to another address, so a host that returns with a new address is refused until every member
+ * has forgotten it.
  */
 export const SWIM_DEFAULTS = {
   protocolVersion: 2,
@@ -224,7 +226,7 @@ export function plainConfig(config: SwimConfig): SwimConfig {
   };
 }
 
-/** True when news leaves at once: it does where there is gossip at all. */
+/** True if eager push is enabled and gossip is not turned off. */
 export function usesEagerPush({ newsAtOnce, gossipIntervalMs, gossipNodes }: SwimConfig): boolean {
   return newsAtOnce && gossipIntervalMs > 0 && gossipNodes > 0;
 }

@@ -29,11 +29,11 @@ export interface SwimContext {
   /** Claims about members that wait to be gossiped. */
   readonly queue: BroadcastQueue;
   readonly awareness: Awareness;
-  /** Who stands behind us. */
+  /** This node's successors for eager push. */
   readonly rings: Rings;
 }
 
-/** A new node's context: it knows nobody and nothing waits. */
+/** Creates the context of a node with no members and empty queues. */
 export function createContext(options: SwimOptions): SwimContext {
   const { random, effects, delegate, trace, onFinding } = options;
   const config = plainConfig(options.config);

@@ -10,7 +10,7 @@ import type { Death, Findings, SwimFinding } from './findings.ts';
 /** memberlist's view of a member's health (memberlist.md 3.10). */
 export type SwimStatus = 'alive' | 'suspect' | 'dead' | 'left';
 
-/** What a member says of itself; replaced as a whole, never changed in place. */
+/** What a member advertises about itself. It is replaced as a whole, never changed in place. */
 export interface MemberFacts {
   readonly name: string;
   /** Raw IP exactly as gossiped: 4 or 16 bytes, compared byte by byte (memberlist.md 9 #4). */
@@ -33,7 +33,9 @@ export interface SwimMember {
   readonly since: Millis;
 }
 
-/** What SWIM tells the layer above. `left` and `failed` differ in who declared the death: itself or somebody else. */
+/**
+ * A notification from SWIM to the Serf layer. A member has `left` if it declared its own death, and otherwise `failed`.
+ */
 export type SwimNotice =
   | { readonly type: 'joined' | 'updated'; readonly member: SwimMember }
   | { readonly type: 'left' | 'failed'; readonly member: SwimMember; readonly death: Death }
@@ -65,7 +67,7 @@ export interface JoinTarget {
 /** How an operation ended. */
 export type SwimOutcome =
   | { readonly type: 'joined'; readonly contacted: number; readonly failures: readonly JoinFailure[] }
-  /** A leave or update broadcast that every retransmission was spent on, or that nobody needed to hear. */
+  /** A leave or update broadcast completed all its retransmissions, or there was no peer to send it to. */
   | { readonly type: 'sent' }
   | { readonly type: 'timeout' }
   /** A message over a stream that could not be written; `text` is a whole sentence. */
@@ -74,32 +76,32 @@ export type SwimOutcome =
 /** Where a peer's state comes from. */
 export interface StateSource {
   readonly address: Address;
-  /** We asked there for it. What comes unasked may come from anybody. */
+  /** This node requested the state. Unsolicited state may come from any host. */
   readonly isAsked: boolean;
 }
 
-/** Everything Serf is, as seen by SWIM. Called synchronously, never re-entered. */
+/** The Serf layer as SWIM sees it. It is called synchronously and never re-entered. */
 export interface SwimDelegate {
   /** Our metadata, at most `limit` bytes. */
   meta(limit: number): Uint8Array;
   /**
-   * A user message that came from an address; `payload` is borrowed. Where the same bytes would only be an echo from now on, it
-   * returns the broadcast that counts them.
+   * Handles a user message; `payload` is borrowed. If further copies of these bytes would be mere echoes, returns the
+   * broadcast that counts them.
    */
   receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined;
-  /** The messages for which `receive` returned these have come again. */
+  /** Reports that the messages for which `receive` returned these broadcasts have arrived again. */
   echoed(broadcasts: readonly Broadcast[]): void;
   /** False when `contribute` would add nothing to a datagram of any size. */
   hasBroadcasts(): boolean;
-  /** True while a broadcast waits that has a deadline, or for whose end somebody waits: no round is left out then. */
+  /** True while a queued broadcast has a deadline or an operation waits for it. No gossip round is skipped then. */
   hasUrgentBroadcasts(): boolean;
   /** Adds user messages (already framed by the packer) to a datagram with room left. */
   contribute(packer: Packer): void;
-  /** What new user messages would take of datagrams, in bytes; 0 when there are none. */
+  /** The datagram bytes that new user messages need; 0 if there are none. */
   newBytes(): number;
   /** Adds new user messages to a datagram that goes to `copies` members. */
   contributeEager(packer: Packer, copies: number): void;
-  /** New user messages wait no longer for that: rounds have them. */
+  /** Hands all new user messages to periodic gossip. */
   settleEager(): void;
   localState(joining: boolean): Uint8Array;
   /** `state` is borrowed. `left` names the members that the peer's SWIM table lists as left, tombstones included. */
@@ -119,7 +121,6 @@ export interface SwimDelegate {
   settled(now: Millis, operation: OperationId, outcome: SwimOutcome): void;
 }
 
-/** What the gossip layer is made of. */
 export interface SwimOptions {
   readonly config: SwimConfig;
   readonly random: Random;

@@ -1,12 +1,12 @@
 import type { Millis } from '../base/machine.ts';
 
-/** What a node finds out about the health of members, for whoever explains its verdicts. */
+/** Observations about the health of members, recorded so that `reeve why` can explain failures. */
 
 /** What was tried when a member did not answer. */
 export interface Unanswered {
   /** False when this host could not send the ping. */
   readonly sent: boolean;
-  /** Other members that were asked to ping it, and how many of them said that they got no answer either. */
+  /** The number of relays that were asked to ping the member, and how many of them sent a nack. */
   readonly asked: number;
   readonly unreached: number;
   /** What came of a TCP connection to the same port, if one was tried: a host that refuses it is up. */
@@ -16,13 +16,13 @@ export interface Unanswered {
 /** How it became known that a member is gone. */
 export interface Death {
   /**
-   * `timeout`: it was suspected and did not object in time. `process-gone`: its host refuses connections. `told`: another member
-   * says so. `silent`: another member said so, and it gave us no answer.
+   * `timeout`: the member did not refute a suspicion in time. `process-gone`: its host refuses connections. `told`:
+   * another member reported the failure. `silent`: another member reported it, and the member did not answer this node.
    */
   readonly proof: 'timeout' | 'process-gone' | 'silent' | 'told';
-  /** Who found it out. */
+  /** The member that detected the failure. */
   readonly by: string;
-  /** Of the suspicion that went before it here, if there was one: who else accused it, and how long it lasted. */
+  /** If a local suspicion preceded the failure: how many members confirmed it, and how long it lasted. */
   readonly confirmations?: number;
   readonly tookMs?: Millis;
 }
@@ -32,17 +32,17 @@ export type SwimFinding =
       readonly type: 'suspect' | 'confirm';
       readonly node: string;
       readonly by: string;
-      /** Of our own accusations; without it, another member's list had it as suspected or failed. */
+      /** Set if this node raised the suspicion. Otherwise another member reported the member as suspect or failed. */
       readonly unanswered?: Unanswered | undefined;
     }
-  /** A suspected member said that it lives. */
+  /** A suspected member refuted the suspicion. */
   | { readonly type: 'refute'; readonly node: string }
-  /** This process did not run for so long: the host is busy, or one of both was paused. */
+  /** This process did not run for this long: the host is overloaded, or the process or host was paused. */
   | { readonly type: 'stalled'; readonly lateMs: Millis }
-  /** A member is held for dead, and its datagrams still come. */
+  /** A member is considered dead, but its datagrams still arrive. */
   | { readonly type: 'speaks'; readonly node: string }
-  /** We are said to be suspected or dead, and object. */
+  /** This node was reported as suspect or dead, and refutes the claim. */
   | { readonly type: 'accused'; readonly by: string };
 
-/** Told of findings as they happen; must return at once and never call back. Absent, they cost nothing. */
+/** Receives findings as they occur. It must return immediately and must not call back into the protocol. */
 export type Findings<F> = (finding: F) => void;

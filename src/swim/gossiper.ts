@@ -6,12 +6,12 @@ import type { SwimContext } from './context.ts';
 import { receivesGossip } from './members/table.ts';
 import type { Sender } from './sender.ts';
 
-/** Hurried rounds come after this share of an interval: what left at once has arrived by then. */
+/** Expedited rounds run after this share of an interval, by which time eagerly pushed messages have arrived. */
 const EXPEDITED_SHARE = 0.25;
 
 /**
- * Decides when to gossip and with whom; the sender decides what to say (memberlist.md 3.10, 4.1, 4.8). Rounds come at a
- * fixed interval. Rounds with nothing to send are left out, so that a quiet node sleeps.
+ * Decides when to gossip and with which members; the sender chooses the content (memberlist.md 3.10, 4.1, 4.8). Rounds
+ * run at a fixed interval. Rounds with nothing to send are skipped, so that an idle node sleeps.
  */
 export class Gossiper {
   readonly #context: SwimContext;
@@ -24,8 +24,8 @@ export class Gossiper {
   /** The share of an interval between two rounds. */
   #intervalShare = 1;
   /**
-   * The first round that is held once something waits: the next one, or the one after it where news has left at once. Until
-   * then pings and their answers take some of it along, which saves datagrams.
+   * The first round to run after a message is queued: the next one, or with eager push the one after it. Until then,
+   * pings and acks piggyback some of the messages, which saves datagrams.
    */
   readonly #firstRound: number;
 
@@ -52,7 +52,7 @@ export class Gossiper {
     this.#wakeAt(this.#lastRoundAt + beats * gossipIntervalMs);
   }
 
-  /** Somebody waits until what is queued has been sent often enough: rounds follow each other soon until nothing waits. */
+  /** Shortens the gossip interval until the queue is empty, because an operation is waiting for its broadcast. */
   expedite(now: Millis): void {
     if (this.#lastRoundAt === undefined) return;
     this.#intervalShare = EXPEDITED_SHARE;
@@ -76,7 +76,7 @@ export class Gossiper {
       return;
     }
     this.#wakeAt(now + this.#intervalShare * config.gossipIntervalMs);
-    // Pings and acks repeat a trickle of events for nothing.
+    // At a low event rate, pings and acks piggyback the retransmissions at no cost.
     if (this.#eagerPush.isLowTraffic(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));
     for (const target of targets) {

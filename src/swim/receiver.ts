@@ -49,7 +49,7 @@ export class Receiver {
   /** Messages of the current datagram that are handled after the urgent ones (memberlist.md 4.9). */
   readonly #alives: Uint8Array[] = [];
   readonly #others: Uint8Array[] = [];
-  /** What the sender of the current datagram has to know of those it accuses, by their names: no more than it said itself. */
+  /** Replies to out-of-date suspicions in the current datagram, by member name; at most one per suspicion received. */
   readonly #answers = new Map<string, Uint8Array>();
   readonly #dedup = new DatagramDedup();
   /** The user events of the datagram that is being read. */
@@ -111,7 +111,7 @@ export class Receiver {
     this.#answers.clear();
   }
 
-  /** Messages that somebody waits for are handled at once, the others after the whole datagram was read. */
+  /** Handles pings and acks immediately, and defers other messages until the whole datagram has been read. */
   #sort(now: Millis, from: Address, part: Uint8Array): void {
     const type = part[0];
     if (type === MessageType.alive) this.#put(this.#alives, part);

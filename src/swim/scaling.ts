@@ -1,7 +1,7 @@
 import { log2, log10 } from '../base/math.ts';
 import { type SwimConfig, usesEagerPush } from './config.ts';
 
-/** Transmissions that are never spent at once. */
+/** Transmissions that are reserved for periodic gossip. */
 const KEPT_FOR_ROUNDS = 2;
 
 /** Times and limits as functions of the cluster's size N, which counts self, dead and left entries. */
@@ -12,8 +12,8 @@ export function retransmitLimit(mult: number, n: number): number {
 }
 
 /**
- * How often we send a broadcast, of which `eagerFanout` leave at once. One less than memberlist does, where that leaves
- * some for the rounds: they have fewer members to reach.
+ * How often this node sends a broadcast, including the `eagerFanout` immediate copies. It is one less than in
+ * memberlist if that leaves some for periodic gossip, which has fewer members left to reach.
  */
 export function transmitLimit(config: SwimConfig, n: number): number {
   const limit = retransmitLimit(config.retransmitMult, n);
@@ -21,9 +21,9 @@ export function transmitLimit(config: SwimConfig, n: number): number {
 }
 
 /**
- * To how many members news leaves at once; the rest of the transmissions are kept for rounds, as repair. Where a single
- * round would tell everybody, everybody is told at once, even if that is more than memberlist's limit: with the local
- * profile, which sends everything twice, a third member would be missed until its next push/pull.
+ * The number of members that receive a broadcast immediately; the remaining transmissions repair loss. If one gossip
+ * round would reach all members, all receive it immediately, even beyond memberlist's limit. Otherwise the local
+ * profile, which sends everything twice, would miss a third member until its next push/pull.
  */
 export function eagerFanout(config: SwimConfig, n: number): number {
   const limit = transmitLimit(config, n);

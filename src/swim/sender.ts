@@ -59,7 +59,7 @@ export class Sender {
     this.send(to, encodeCompound(messages), peerMax);
   }
 
-  /** Sends as many of the messages as one datagram takes, and returns those: nobody gets many for one of its own. */
+  /** Sends and returns the messages that fit in one datagram, so that one request never triggers several replies. */
   sendWhatFits(to: Address, messages: Iterable<Uint8Array>): readonly Uint8Array[] {
     const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     for (const message of messages) if (message.length <= packer.freeForMessage) packer.addMessage(message);
@@ -81,15 +81,16 @@ export class Sender {
     return queue.size > 0 || delegate.hasBroadcasts();
   }
 
-  /** What is new takes so many bytes of datagrams; 0 when nothing is. */
+  /** The datagram bytes that new broadcasts need; 0 if there are none. */
   get newBytes(): number {
     const { queue, delegate } = this.#context;
     return queue.newBytes + delegate.newBytes();
   }
 
   /**
-   * One datagram of news, packed and sealed once for all who get it. `skipPeer` has it already, and counts as told; it gets a
-   * copy all the same where no round will bring it one, for agents of Serf hear their own messages back.
+   * Sends one eager datagram, packed and sealed once for all targets. `skipPeer` already has the messages and counts as
+   * a recipient. It still gets a copy if no gossip round will follow, because Serf agents expect their own messages
+   * back.
    */
   sendEager(now: Millis, targets: readonly MemberRecord[], skipPeer: Address | undefined): void {
     const { config, members, queue, delegate, envelope, random } = this.#context;

@@ -212,7 +212,7 @@ export class Swim implements Machine {
     this.#gossiper.afterInput(now);
   }
 
-  /** Holds the next round of gossip soon, since somebody waits for the end of what is queued now. */
+  /** Runs the next gossip round early, because an operation is waiting for a queued broadcast. */
   expedite(now: Millis): void {
     if (this.#running) this.#gossiper.expedite(now);
   }
@@ -227,26 +227,28 @@ export class Swim implements Machine {
     this.#joins.start(now, operation, targets);
   }
 
-  /** Tells the others that we go; settles as `sent` or `timeout` (0: never). We keep answering until `shutdown`. */
+  /**
+   * Broadcasts this node's leave; settles as `sent` or `timeout` (0: never). The node keeps answering until `shutdown`.
+   */
   leave(now: Millis, operation: OperationId, timeoutMs: Millis): void {
     const others = this.#membership.hasOthers();
     this.#membership.leave(now, () => this.#flushes.flushed(operation));
     this.#flushes.expect(now, operation, timeoutMs, others);
   }
 
-  /** Announces our metadata anew; settles as `sent` or `timeout` (0: never). */
+  /** Broadcasts this node's current metadata; settles as `sent` or `timeout` (0: never). */
   update(now: Millis, operation: OperationId, timeoutMs: Millis): void {
     const others = this.#membership.hasOthers();
     this.#membership.announce(now, this.#ownFacts(), () => this.#flushes.flushed(operation));
     this.#flushes.expect(now, operation, timeoutMs, others);
   }
 
-  /** Pings whoever has that name there, outside of the probes; `answered` is called at most once. */
+  /** Pings the named member at an address, outside the probe cycle; `answered` is called at most once. */
   contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void {
     if (this.#running) this.#contacts.ping(now, to, name, answered);
   }
 
-  /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that within a probe timeout. */
+  /** Connects without sending data; `answered` is called if the host accepts or refuses within a probe timeout. */
   probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void {
     const role = tcpProbeRole((then, answer) => {
       if (answer !== 'none') answered(then);
@@ -259,7 +261,7 @@ export class Swim implements Machine {
     this.#tombstones.addTombstone(now, name, lastKnown, keepMs);
   }
 
-  /** Sends one user message as one datagram; nothing tells whether it arrives. */
+  /** Sends one user message as one unacknowledged datagram. */
   sendUser(to: Address, payload: Uint8Array, peer?: string): void {
     const known = peer === undefined ? undefined : this.#context.members.get(peer);
     this.#sender.send(to, frameUser(payload), known === undefined ? undefined : protocolMax(known.facts.vsn));
@@ -273,7 +275,7 @@ export class Swim implements Machine {
     this.#streams.open(to, role, now + this.#context.config.tcpTimeoutMs);
   }
 
-  /** Stops at once without telling the others; later inputs are ignored. */
+  /** Stops immediately without notifying peers; later inputs are ignored. */
   shutdown(now: Millis): void {
     if (!this.#running) return;
     this.#running = false;

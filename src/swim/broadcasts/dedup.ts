@@ -1,25 +1,25 @@
 import { copyBytes, equalBytes } from '../../base/bytes.ts';
 import type { Broadcast } from './queue.ts';
 
-/** Datagrams remembered: a second of a fast stream. */
+/** About one second of a fast event stream. */
 const DATAGRAMS = 16;
-/** No peer packs more. */
+/** No peer sends larger datagrams. */
 const MAX_DATAGRAM_BYTES = 1_500;
 
 /**
- * The last datagrams that held nothing but user events. In a stream each member passes a full one on as it came, so it comes
- * once along every ring. One that is found here need not be taken apart again.
+ * Caches the latest datagrams that contained only user events. During an event stream each member forwards full
+ * datagrams unchanged, so the same bytes arrive once per ring. A cached datagram need not be parsed again.
  */
 export class DatagramDedup {
   /** The newest first. */
   readonly #known: { readonly bytes: Uint8Array; readonly events: readonly Broadcast[] }[] = [];
 
-  /** Our broadcasts of what this very datagram holds; undefined for one that is new, or long ago. */
+  /** Returns the queued broadcasts for the events in a cached datagram, or undefined on a cache miss. */
   find(datagram: Uint8Array): readonly Broadcast[] | undefined {
     return this.#known.find(({ bytes }) => equalBytes(bytes, datagram))?.events;
   }
 
-  /** Remembers a datagram, as it is after decryption, with all that it holds. */
+  /** Caches a decrypted datagram together with the broadcasts for its events. */
   keep(datagram: Uint8Array, events: readonly Broadcast[]): void {
     if (datagram.length > MAX_DATAGRAM_BYTES) return;
     if (this.#known.unshift({ bytes: copyBytes(datagram), events }) > DATAGRAMS) this.#known.pop();

@@ -8,45 +8,44 @@ import { eagerFanout, transmitLimit } from '../scaling.ts';
 import type { Sender } from '../sender.ts';
 import { SendBudget } from './send-budget.ts';
 
-/** So full a datagram waits for no company. */
+/** A datagram that is this full is sent without waiting for more messages. */
 const FULL_SHARE = 0.9;
 /** Full datagrams sent to each successor with one input. */
 const MAX_AT_ONCE = 4;
 
 /**
- * Sends what is new at once to our successors on the rings. While much is new it waits for company, so that datagrams
- * fill up. What was lost the rounds repair.
+ * Sends new broadcasts immediately to this node's successors on the rings. Under load it batches them to fill
+ * datagrams. Periodic gossip repairs any loss.
  */
 export class EagerPush {
   readonly #context: SwimContext;
   readonly #sender: Sender;
   readonly #wake: DeadlineSlot;
   readonly #budget: SendBudget;
-  /** The end of the pause after the last datagram that had room to spare. */
+  /** The end of the send delay that follows the last partly filled datagram. */
   #lowTrafficUntil: Millis = Number.NEGATIVE_INFINITY;
-  /** Bytes of news when they began to wait; 0 while none do. */
+  /** The size of the new broadcasts when batching began; 0 while none are waiting. */
   #waitedBytes = 0;
 
   constructor(context: SwimContext, sender: Sender) {
     this.#context = context;
     this.#sender = sender;
     this.#budget = new SendBudget(context.config);
-    // What waits is sent when the input ends.
+    // Waking is enough: `afterInput` sends the waiting broadcasts.
     this.#wake = context.deadlines.slot(() => undefined);
   }
 
   /**
-   * To be called after whatever may have queued a broadcast.
-   *
-   * @param source who sent the datagram that did it; it needs no copy
+   * Call this after anything that may have queued a broadcast.
+   * @param source the sender of the datagram that caused the broadcast; it needs no copy
    */
   afterInput(now: Millis, source?: Address): void {
     if (this.#sender.newBytes === 0) return;
     const hasWaited = this.#waitedBytes > 0;
     if (hasWaited && this.#sender.newBytes > this.#waitedBytes) this.#budget.gathered();
     const { availableAt } = this.#budget;
-    // While many members come or go, nobody's rings are whole: such news is safer with random members. What we say of
-    // ourselves keeps its place before what we say later.
+    // While many members join or leave, the rings are inconsistent, so random gossip is more reliable. A message about
+    // this node stays queued, so that it precedes this node's later messages.
     if (availableAt > now) this.#context.queue.settleEager(this.#context.config.name);
     const bytes = this.#sender.newBytes;
     if (bytes === 0) return;
@@ -65,7 +64,7 @@ export class EagerPush {
     this.#wake.cancel();
     this.#budget.spend(now, targets.length, this.#isFull(bytes));
     if (!this.#isFull(bytes)) this.#lowTrafficUntil = now + this.#budget.pauseMs(targets.length);
-    // What waited came from others too.
+    // A batch also contains messages from other peers, so no peer is skipped.
     const skipPeer = hasWaited ? undefined : source;
     this.#sender.sendEager(now, targets, skipPeer);
     for (let sent = 1; sent < MAX_AT_ONCE && this.#isFull(this.#sender.newBytes); sent += 1)
@@ -74,7 +73,7 @@ export class EagerPush {
     if (this.#waitedBytes > 0) this.#wake.set(now + 1);
   }
 
-  /** News has taken this gossip interval's datagrams, and was too little to fill them. */
+  /** True if eager push has used this gossip interval's datagrams without filling them. */
   isLowTraffic(now: Millis): boolean {
     return now <= this.#lowTrafficUntil;
   }
@@ -84,9 +83,9 @@ export class EagerPush {
   }
 
   /**
-   * Our successors, and others at random where rings lead to the same ones. Few copies would all go to those who pass news on
-   * at once, and the rounds, with what is left, miss an agent of Serf once in ten times. So it may have the rest, and one more
-   * where none is left.
+   * Returns the successors, plus random members if several rings lead to the same successor. With a small fanout, all
+   * copies would go to reeve agents, and the remaining periodic gossip would miss a Serf agent one time in ten. A Serf
+   * agent may therefore take the unused copies, or one extra copy if none is left.
    */
   #targets(now: Millis): MemberRecord[] {
     const { config, members, rings } = this.#context;

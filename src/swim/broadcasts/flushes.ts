@@ -6,7 +6,7 @@ import type { SwimDelegate } from '../delegate.ts';
 export class Flushes {
   readonly #deadlines: Deadlines;
   readonly #delegate: SwimDelegate;
-  /** Their broadcast left the queue; they settle once the input that did it has been handled. */
+  /** Operations whose broadcast has left the queue. They settle after the current input has been handled. */
   readonly #flushed: OperationId[] = [];
   #count = 0;
 
@@ -21,7 +21,10 @@ export class Flushes {
     this.#count += 1;
   }
 
-  /** Waits for that, `timeoutMs` at most (0: for ever), and not at all when nobody is there to hear the broadcast. */
+  /**
+   * Waits up to `timeoutMs` (0: indefinitely) for the broadcast to leave the queue. Does not wait if there are no
+   * peers.
+   */
   expect(now: Millis, operation: OperationId, timeoutMs: Millis, others: boolean): void {
     const at = timeoutMs === 0 ? Number.POSITIVE_INFINITY : now + timeoutMs;
     this.#deadlines.set(`flush:${operation}`, at, (due) => {

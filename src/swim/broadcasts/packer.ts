@@ -23,7 +23,7 @@ export class Packer {
     return this.#parts;
   }
 
-  /** Messages it still takes, however small. */
+  /** The number of messages that may still be added, regardless of their size. */
   get partsLeft(): number {
     return this.#capacity;
   }
@@ -49,7 +49,7 @@ export class Packer {
   }
 }
 
-/** A user message as it stands in a datagram: its type byte, then the payload to the end. */
+/** Frames a user message for a datagram: the type byte, followed by the payload. */
 export function frameUser(payload: Uint8Array): Uint8Array {
   const framed = new Uint8Array(payload.length + USER_OVERHEAD);
   framed[0] = MessageType.user;

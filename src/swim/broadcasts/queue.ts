@@ -1,7 +1,7 @@
 import type { Packer } from './packer.ts';
 import { BroadcastTier, type Ranked } from './tier.ts';
 
-/** Messages that may wait to be gossiped. Beyond it those sent most often are dropped; push/pulls make up for them. */
+/** Beyond this limit, the most often transmitted messages are dropped; push/pull repairs the loss. */
 export const MAX_BROADCASTS = 16_384;
 
 /** A message waiting to be gossiped. */
@@ -10,10 +10,10 @@ export interface Broadcast extends Ranked {
   readonly name: string | undefined;
   readonly finished: (() => void) | undefined;
   transmits: number;
-  /** How often others have sent it to us since; whoever queued it counts. */
+  /** How often peers have sent this message to this node since it was queued. The caller of `enqueue` counts. */
   echoes: number;
   gone: boolean;
-  /** Waits for its first sending, apart from the others. */
+  /** The message is in the eager queue and has not been sent yet. */
   isNew: boolean;
 }
 
@@ -21,22 +21,23 @@ export interface Broadcast extends Ranked {
 const SWEEP_SLACK = 64;
 
 /**
- * Who has heard a message from so many others ceases to repeat it: two came along the rings, the others are repair that has
- * reached us already. Where messages are lost, fewer are heard, and more is repeated.
+ * A message that was received this many times is no longer retransmitted: two copies came along the rings, and the rest
+ * show that repair gossip has already reached this node. Under loss, fewer copies arrive and more messages are
+ * retransmitted.
  */
 const ENOUGH_ECHOES = 4;
-/** The same while more waits than rounds carry: what is repeated then keeps others from hearing what is new. */
+/** The lower echo threshold during a backlog, when retransmissions would delay new messages. */
 const ENOUGH_ECHOES_IN_BACKLOG = 2;
-/** So many messages are a crowd: more small events than a ping and an ack take along. */
+/** A queue of this length is a backlog: it holds more small events than a ping and an ack can carry. */
 const BACKLOG_THRESHOLD = 64;
 
-/** Bytes a message takes in a datagram besides its own, at most. */
+/** The maximum framing overhead of one message in a datagram. */
 const FRAME_BYTES = 3;
 
 /**
  * memberlist's transmit-limited queue (memberlist.md 4.7): fewest transmissions first, then longest, then newest.
- * Entries live in tiers by transmit count. A superseded entry is only marked, in O(1), and swept later. Where news leaves
- * at once, new entries wait for that in a line of their own, and rounds know only what has left.
+ * Entries are kept in tiers by transmit count. A superseded entry is marked in O(1) and swept later. With eager push,
+ * new entries wait in a separate queue, and periodic gossip sees them only after their first transmission.
  */
 export class BroadcastQueue {
   /** tiers[t] holds entries sent t times. */
@@ -60,12 +61,12 @@ export class BroadcastQueue {
     return this.#size;
   }
 
-  /** New entries, and those of them that were superseded. */
+  /** The number of new entries, including superseded ones. */
   get newCount(): number {
     return this.#eager.length;
   }
 
-  /** What new entries would take of datagrams; 0 when there are none. */
+  /** The datagram bytes that the new entries need; 0 if there are none. */
   get newBytes(): number {
     return this.#newBytes;
   }
@@ -122,7 +123,7 @@ export class BroadcastQueue {
     this.#keep(taken, limit);
   }
 
-  /** New messages wait no longer: the rounds have them. The one named `except` goes on waiting. */
+  /** Hands all new messages to periodic gossip, except the one named `except`. */
   settleEager(except?: string): void {
     for (const entry of this.#eager.splice(0)) {
       if (entry.gone) continue;
@@ -162,12 +163,12 @@ export class BroadcastQueue {
     this.#keep(again, limit);
   }
 
-  /** Repeats a message no more that has left at once. Any other one stays. */
+  /** Stops retransmitting a message if it was sent by eager push. */
   withdraw(entry: Broadcast): void {
     if (this.#holdsEager && !entry.gone && entry.transmits > 0) this.#retire(entry);
   }
 
-  /** Drops the least deserving entries (most sent, shortest, oldest) until `keep` remain; returns how many went. */
+  /** Drops the lowest-priority entries (most sent, shortest, oldest) until `keep` remain. Returns the number dropped. */
   prune(keep: number): number {
     const before = this.#size;
     const drop = (entry: Broadcast): void => {
@@ -188,13 +189,16 @@ export class BroadcastQueue {
     return before - this.#size;
   }
 
-  /** Heard so often, a message need not be repeated. Where no news leaves at once nobody counts on that. */
+  /** The number of echoes after which a message is no longer retransmitted. It applies only with eager push. */
   get #enoughEchoes(): number {
     if (!this.#holdsEager) return Number.POSITIVE_INFINITY;
     return this.#size > BACKLOG_THRESHOLD ? ENOUGH_ECHOES_IN_BACKLOG : ENOUGH_ECHOES;
   }
 
-  /** The oldest new entries that fit together, in order. One that no datagram takes is left to the rounds. */
+  /**
+   * Takes the oldest new entries that fit together, in order. An entry that fits no datagram is left to periodic
+   * gossip.
+   */
   #takeEager(packer: Packer, kind: 'message' | 'user'): Broadcast[] {
     const taken: Broadcast[] = [];
     let free = kind === 'user' ? packer.freeForUser : packer.freeForMessage;

@@ -2,29 +2,31 @@ import type { Millis } from '../../base/machine.ts';
 import type { SwimConfig } from '../config.ts';
 import { phaseOf } from '../members/rings.ts';
 
-/** Datagrams of news that may follow each other without a pause. */
+/** The number of eager datagrams that may be sent back to back. */
 const BURST = 5;
-/** A stream takes this share of the datagrams that rounds would; the rest pays for its first burst and its last repair. */
+/**
+ * A stream uses this share of the datagrams that periodic gossip would; the rest covers its first burst and last
+ * repair.
+ */
 const STREAM_SHARE = 0.9;
 /** The longest pause in a stream, in gossip intervals, however many agents of Serf are among the successors. */
 const MAX_PAUSE_INTERVALS = 2;
-/** So many datagrams after a member last gathered news, it only passes on: the source of the stream sets the pace. */
+/** This many datagrams after a member last batched messages, it only forwards, and the stream's source sets the pace. */
 const GATHERING = 5;
 
 type SendBudgetConfig = Pick<SwimConfig, 'name' | 'gossipIntervalMs' | 'gossipNodes'>;
 
 /**
- * Says when the next datagram of news may leave (memberlist.md 4.12). Each costs credit, which is counted in milliseconds and
- * comes back as they pass.
- *
- * In a stream all members run out of it at the same moment. If all had the same, they would send in step from then on, and news
- * would take a whole pause for each hop. So a member that gathers news has the less, the further along the first ring it
- * stands: each sends just after the one before it, and news goes round in one pause.
+ * A token bucket that decides when the next eager datagram may be sent (memberlist.md 4.12). The budget is counted in
+ * milliseconds and refills in real time. During a stream all members exhaust it at the same moment. With equal budgets
+ * they would then send in lockstep, and each hop would take a whole send interval. A batching member's budget therefore
+ * shrinks with its position on the first ring: each member sends just after its predecessor, and a message circles the
+ * ring in one interval.
  */
 export class SendBudget {
   readonly #config: SendBudgetConfig;
   readonly #phase: number;
-  /** When the credit is, or was, whole again. */
+  /** When the bucket is, or was, full again. */
   #fullAt: Millis = Number.NEGATIVE_INFINITY;
   #sinceGathered = GATHERING;
 
@@ -33,25 +35,28 @@ export class SendBudget {
     this.#phase = phaseOf(config.name);
   }
 
-  /** From when on some credit is left. */
+  /** The earliest time at which some budget is available. */
   get availableAt(): Millis {
     return this.#fullAt - (this.#gathers ? BURST - this.#phase : BURST) * this.#config.gossipIntervalMs;
   }
 
-  /** The time between two datagrams of a stream: a little more than rounds take for so many copies. */
+  /**
+   * The interval between two datagrams of a stream: slightly longer than periodic gossip takes for `copies` datagrams.
+   */
   pauseMs(copies: number): Millis {
     const { gossipIntervalMs, gossipNodes } = this.#config;
     return gossipIntervalMs * Math.min(copies / gossipNodes / STREAM_SHARE, MAX_PAUSE_INTERVALS);
   }
 
-  /** More news has come while some waits. */
+  /** Records that another message was added to a waiting batch. */
   gathered(): void {
     this.#sinceGathered = 0;
   }
 
   /**
-   * A datagram leaves. Until credit runs short it costs no more than one round. A full one needs no credit: it takes the place
-   * of the next where that is soon. Otherwise it is free, so that the member keeps its turn, or the pace of the source.
+   * Charges for one datagram. Until the budget runs low, a datagram costs at most one gossip round. A full datagram
+   * needs no budget: it replaces the next one if that is due soon. Otherwise it is free, so that the member keeps its
+   * phase or the pace of the source.
    */
   spend(now: Millis, copies: number, isFull: boolean): void {
     const { gossipIntervalMs } = this.#config;

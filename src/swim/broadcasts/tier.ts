@@ -1,8 +1,8 @@
-/** What decides when an entry of a tier is sent: the longest first, of the same length the newest. */
+/** The sort key within a tier: the longest entry is sent first, and among equal lengths the newest. */
 export interface Ranked {
   /** Bytes of the message. */
   readonly length: number;
-  /** Newer entries have higher ones. */
+  /** Newer entries have higher IDs. */
   readonly id: number;
 }
 
@@ -16,7 +16,7 @@ const IDLE_RUNS = 32;
 export class BroadcastTier<T extends Ranked> {
   /** One for each length, shortest first; some may be empty. */
   #runs: Run<T>[] = [];
-  /** `takeNext` still has to look at the runs below this index. */
+  /** `takeNext` has not yet searched the runs below this index. */
   #cursor = 0;
   #size = 0;
 
@@ -32,7 +32,7 @@ export class BroadcastTier<T extends Ranked> {
     else this.#addRun(entry);
   }
 
-  /** `takeNext` begins with the best again. */
+  /** Makes `takeNext` start again at the highest-priority entry. */
   restart(): void {
     this.#cursor = this.#runs.length;
   }
@@ -42,7 +42,7 @@ export class BroadcastTier<T extends Ranked> {
     const runs = this.#runs;
     let at = this.#size === 0 ? -1 : this.#cursor - 1;
     while (at >= 0 && (runs[at] as Run<T>).isEmpty) at -= 1;
-    // A datagram fills up with the longest: they need no search.
+    // A datagram is filled with the longest entries first, which need no search.
     if (at >= 0 && (runs[at] as Run<T>).length > available) {
       at = firstLonger(runs, available) - 1;
       while (at >= 0 && (runs[at] as Run<T>).isEmpty) at -= 1;

@@ -10,10 +10,10 @@ import { pushPullScale } from '../scaling.ts';
 import type { ExchangeFailure, OpenExchange } from './joins.ts';
 import { encodeState, type RemoteMember, type RemoteState, STATE_NUMBERS } from './state-codec.ts';
 
-/** Counts exchanges that told us of other members; an application that acts on the whole view waits for the first. */
+/** Counts exchanges that listed other members. An application that acts on the whole view waits for the first. */
 export const EXCHANGES = 'push-pull-completed';
 
-/** Whoever joins us contacts the other places it knows at the same time, and can tell of them by then. */
+/** A joining node contacts its other seeds at the same time, and knows their members after this delay. */
 const JOINER_HEAD_START_MS = 500;
 
 /** Anti-entropy: at intervals, a push/pull with one random member (memberlist.md 2.2, 4.1). */
@@ -42,8 +42,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Somebody joined us. A joiner mostly knows only itself, so that a node which met nobody before still cannot tell how big
-   * the cluster is: it asks soon, not when its turn comes.
+   * Called when a node joins this one. A joiner usually knows only itself, so a node with no earlier peers still does
+   * not know the cluster's size and schedules an early push/pull.
    */
   joined(now: Millis): void {
     const { config, counters, deadlines } = this.#context;
@@ -74,7 +74,9 @@ export class AntiEntropy {
     this.#stream = this.#openExchange(now, { address, label: name, name });
   }
 
-  /** The exchange on a stream ended; nothing happens when it was not ours. The next wait counts from here. */
+  /**
+   * Called when an exchange ends; ignores exchanges that anti-entropy did not start. The next interval counts from now.
+   */
   exchanged(now: Millis, stream: StreamId, failure: ExchangeFailure | undefined): void {
     if (stream !== this.#stream) return;
     this.#stream = undefined;
@@ -90,7 +92,7 @@ export class AntiEntropy {
     this.#arm(now);
   }
 
-  /** What memberlist measures at intervals. */
+  /** Emits the gauges that memberlist emits periodically. */
   #measure(metrics: Metrics): void {
     const { members, queue, awareness } = this.#context;
     metrics.sample('memberlist.queue.broadcasts', queue.size);
@@ -145,8 +147,9 @@ export class StateExchange {
     const hadNoPeers = !membership.hasOthers();
     for (const member of remote.members) this.#mergeMember(now, member);
     if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
-    // One member is new to everybody: it joins. Several are known elsewhere, where nobody would pass them on along the rings.
-    // That we are back, though, nobody knows, and it must not arrive after what we do next, such as leave again.
+    // A single new member is a joiner and is new to all peers. Several new members are already known elsewhere, so
+    // peers would not forward them along the rings. This node's own return is still pushed eagerly: no peer knows of
+    // it, and it must arrive before later messages such as another leave.
     if (queue.newCount > 1) queue.settleEager(config.name);
     const left = remote.members
       .filter(({ state }) => state === STATE_NUMBERS.left)
@@ -186,8 +189,8 @@ interface Range {
 }
 
 /**
- * Checks that everybody, remote and local, of every state, speaks a version everybody alive understands
- * (memberlist.md 3.7). Returns why not, in memberlist's words.
+ * Checks that every remote and local member, in any state, speaks a version that all live members understand
+ * (memberlist.md 3.7). Otherwise returns memberlist's error text.
  */
 function incompatibility(remote: readonly RemoteMember[], members: MemberView): string | undefined {
   const protocol: Range = { low: 0, high: 255, lowest: 255, highest: 0 };
@@ -227,7 +230,7 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
   return undefined;
 }
 
-/** A version in use: the byte at `index`, or 0 where a member never said. */
+/** Returns the version byte at `index`, or 0 if the member did not advertise it. */
 function versionInUse(vsn: Uint8Array, index: number): number {
   return vsn.length >= VERSION_BYTES ? (vsn[index] as number) : 0;
 }

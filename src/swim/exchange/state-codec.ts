@@ -16,7 +16,7 @@ export const STATE_NUMBERS = { alive: 0, suspect: 1, dead: 2, left: 3 } as const
 export interface RemoteMember {
   readonly facts: MemberFacts;
   readonly incarnation: number;
-  /** One of STATE_NUMBERS, or what a peer made up. */
+  /** One of STATE_NUMBERS, or an invalid value from a peer. */
   readonly state: number;
 }
 
@@ -27,7 +27,7 @@ export interface RemoteState {
   readonly userState: Uint8Array;
 }
 
-/** The push/pull message that says everything in the table. */
+/** Encodes the whole member table as a push/pull message. */
 export function encodeState(join: boolean, members: MemberView, userState: Uint8Array): Uint8Array {
   const nodes: PushPullNode[] = [];
   members.each((facts, incarnation, status) => {

@@ -29,7 +29,7 @@ const EXPECTED: Readonly<Record<StreamSide, readonly number[]>> = {
   dialling: [MessageType.pushPull, MessageType.ack, MessageType.error],
 };
 
-/** What a stream that ended too early had yet to bring. */
+/** The part of a message that the decoder is waiting for. */
 export type StreamPhase = 'label' | 'type' | 'encrypted' | 'compressed' | 'message' | 'done';
 
 /**
@@ -45,7 +45,7 @@ export class StreamDecoder {
   readonly #config: EnvelopeConfig;
   readonly #side: StreamSide;
   #bytes: Uint8Array = NO_BYTES;
-  /** The bytes are the caller's, as many a message comes whole. */
+  /** The buffer still belongs to the caller. Most messages arrive in one chunk and need no copy. */
   #isBorrowed = false;
   #length = 0;
   #phase: StreamPhase;
@@ -55,7 +55,7 @@ export class StreamDecoder {
   #extent: MessageExtent | undefined;
   #message: Uint8Array | undefined;
 
-  /** @param config read anew with each step, so a key installed meanwhile counts */
+  /** @param config read again at each step, so that a newly installed key takes effect */
   constructor(config: EnvelopeConfig, side: StreamSide) {
     this.#config = config;
     this.#side = side;
@@ -89,7 +89,7 @@ export class StreamDecoder {
     this.#isBorrowed = false;
   }
 
-  /** The message, type byte first, once; the memory is the caller's. Its fields may still be nonsense. */
+  /** Returns the complete message once, type byte first. The caller owns the memory. Its fields are not validated. */
   take(): Uint8Array | undefined {
     const message = this.#message;
     this.#message = undefined;
@@ -226,7 +226,7 @@ export class StreamDecoder {
   }
 }
 
-/** Finds the end of a plain message: one map, for a push/pull its nodes, then bytes whose number the map told. */
+/** Finds the end of a plain message: one map, the nodes of a push/pull, and then as many bytes as the map announced. */
 class MessageExtent {
   readonly #type: number;
   readonly #start: number;

@@ -24,11 +24,11 @@ import { decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
 /** What the streams of a node are used for, seen from either end. */
 
-/** Who hears of what comes in by streams. */
+/** Callbacks for inbound streams. */
 export interface Inbound {
-  /** Somebody joined us. */
+  /** A node has joined this one. */
   joined(now: Millis): void;
-  /** A member has pinged us. True when the stream is kept, for what its end will tell. */
+  /** A member has pinged this node. Returns true if the stream is kept as a liveness connection. */
   pinged(now: Millis, stream: StreamHandle, member: string): boolean;
 }
 
@@ -56,7 +56,7 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
       replyWithError(stream, `push/pull merge refused: ${problem}`);
       return;
     }
-    // A caller that knows only itself has told us nothing about the cluster.
+    // A peer that knows only itself provides no information about the cluster.
     if (remote.members.length > 1) {
       members.markReceived(now);
       counters.add(EXCHANGES);
@@ -141,11 +141,11 @@ export function previewRole(
   };
 }
 
-/** A ping over a stream: what became of it. */
+/** Callbacks for the outcome of a TCP ping. */
 export interface StreamPing {
-  /** The right node answered the right question. The stream is open still. */
+  /** The expected node acknowledged the expected sequence number. The stream is still open. */
   answered(now: Millis, stream: StreamHandle): void;
-  /** No answer will come; `isRefused` when the host lets nobody in at that port. */
+  /** No ack will arrive. `isRefused` is true if the host refused the connection. */
   failed?(now: Millis, isRefused: boolean, error?: StreamError): void;
 }
 
@@ -174,7 +174,7 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
   };
 }
 
-/** A user message over a stream; nothing answers it, so written is all that is known (memberlist.md 2.4). */
+/** Sends a user message over a stream. It is not acknowledged, so success only means written (memberlist.md 2.4). */
 export function messageRole(
   context: SwimContext,
   payload: Uint8Array,
@@ -196,7 +196,7 @@ export function messageRole(
   };
 }
 
-/** Only finds out what a port does with a connection. */
+/** Tests whether a port accepts, refuses or ignores a connection. */
 export function tcpProbeRole(
   done: (now: Millis, answer: 'accepted' | 'refused' | 'none') => void,
 ): StreamRole {

@@ -5,11 +5,11 @@ import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { SwimContext } from '../context.ts';
 import { StreamDecoder } from './stream-decoder.ts';
 
-/** Inbound streams open at one time; one more costs the oldest its place. */
+/** One more inbound stream evicts the oldest. */
 const MAX_INBOUND = 256;
-/** Requests whose body is under way at one time; memberlist closes the 128th push/pull without a word. */
+/** Requests that are being received at one time; memberlist silently closes the 128th push/pull. */
 const MAX_UNFINISHED_REQUESTS = 127;
-/** An unfinished request this old gives way to a new one: whoever stalls must not keep others out. */
+/** An unfinished request this old is evicted by a new one, so that stalled peers cannot block others. */
 const STALLED_MS = 1_000;
 /** Bytes all unfinished messages may hold together; two whole states of the largest allowed size and their overhead. */
 const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
@@ -21,7 +21,7 @@ export interface StreamError {
   readonly opened: boolean;
   /** For garbage: what was wrong with the bytes. */
   readonly error?: WireError;
-  /** For garbage on the accepting side: the peer is to be told. */
+  /** For garbage on the accepting side: the peer should receive an error reply. */
   readonly answer?: boolean;
 }
 
@@ -35,8 +35,8 @@ export interface StreamHandle {
   /** Replaces the instant at which the stream is given up. */
   expectBy(at: Millis): void;
   /**
-   * All is said, and the connection stays for what its end will tell. `ended` is called when the peer ends it, or says more:
-   * nobody waits for that, and it must not take room from others for as long as the connection lasts.
+   * Keeps the connection open after the exchange, only to detect that the peer closes it. `ended` is also called if the
+   * peer sends more data, because unexpected data must not occupy buffer space for the life of the connection.
    */
   hold(ended: (now: Millis) => void): void;
 }
@@ -54,7 +54,7 @@ interface Entry {
   readonly decoder: StreamDecoder;
   readonly inbound: boolean;
   opened: boolean;
-  /** All is said: only its end tells something more. */
+  /** The exchange is complete; the stream stays open only to detect that the peer has closed it. */
   isHeld: boolean;
   buffered: number;
 }
@@ -79,7 +79,7 @@ export class Streams {
     return { what: 'inbound streams', size: this.#inbound, limit: MAX_INBOUND };
   }
 
-  /** Starts connecting; `role` hears of it until it closes the stream or it breaks. */
+  /** Starts connecting. `role` receives the stream's events until it closes the stream or the stream breaks. */
   open(peer: Address, role: StreamRole, giveUpAt: Millis): StreamId {
     const id = this.#context.effects.openStream(peer);
     this.#add(id, peer, role, false, giveUpAt);
@@ -88,7 +88,7 @@ export class Streams {
     return id;
   }
 
-  /** Closes a stream of ours without a word to its role. */
+  /** Closes an outbound stream without notifying its role. */
   abandon(id: StreamId): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) this.#close(entry);
@@ -135,7 +135,7 @@ export class Streams {
   #accept(now: Millis, id: StreamId, from: Address): void {
     const { counters, config } = this.#context;
     if (this.#inbound >= MAX_INBOUND) {
-      // The oldest has had the longest time to say what it wants; an honest exchange takes milliseconds.
+      // The oldest stream has had the most time to send its request; a normal exchange takes milliseconds.
       counters.add('drop:stream-limit');
       this.#closeOldestInbound();
     }

@@ -8,8 +8,8 @@ import { isInvalidVersion, VERSION_BYTES } from './versions.ts';
 export const MAX_NAME_LENGTH = 1024;
 
 /**
- * Why an alive claim is not even judged, as a counter's name: rows 2–5 and 7a of memberlist.md 3.2, and names and
- * addresses nobody could use. Versions of fewer than six bytes are always refused, as they crash older peers.
+ * Returns the counter name for rejecting an alive claim before evaluation: rows 2–5 and 7a of memberlist.md 3.2, and
+ * unusable names and addresses. Versions shorter than six bytes are always refused, because they crash older peers.
  */
 export function refusalOf(claim: AliveClaim, context: SwimContext): string | undefined {
   const { members, delegate, config } = context;

@@ -15,12 +15,12 @@ export interface AliveClaim {
   readonly bootstrap: boolean;
 }
 
-/** A suspect or dead claim; `from` is the accuser. */
+/** A suspect or dead claim; `from` is the suspecting node. */
 export interface FailureClaim {
   readonly name: string;
   readonly incarnation: number;
   readonly from: string;
-  /** How we found it out, where we did. */
+  /** The failed probe, if this node raised the claim. */
   readonly unanswered?: Unanswered;
   readonly death?: Death;
 }
@@ -31,8 +31,8 @@ type FactFields = Pick<MemberFacts, 'addr' | 'port' | 'meta' | 'vsn'>;
 type PortConfig = Pick<SwimConfig, 'bindPort' | 'protocolVersion'>;
 
 /**
- * What was last heard of each member. Peers repeat it for ever, and a simulated cluster has many nodes that are told: all
- * of them hold the same object. Nothing but memory and time depends on it, so it may be emptied whenever it is full.
+ * The latest facts of each member. Peers repeat them indefinitely, and all nodes of a simulated cluster can share one
+ * object. This is only a cache, so it may be cleared whenever it is full.
  */
 const lastFacts = new Map<string, MemberFacts>();
 const MAX_SHARED = 65_536;
@@ -58,10 +58,10 @@ export function factsOf(message: FactFields, name: string, config: PortConfig): 
   return facts;
 }
 
-/** Versions and tags, of which most members have the same few; each at a place that follows from its bytes. */
+/** A direct-mapped cache of version and tag bytes, which most members share. */
 const common = new Array<Uint8Array | undefined>(256).fill(undefined);
 
-/** The same bytes, in one copy for many members: the object around them takes several times what they do. */
+/** Returns a shared copy of these bytes, because the array object takes several times more memory than its contents. */
 function intern(bytes: Uint8Array): Uint8Array {
   if (bytes.length > MAX_SHARED_META) return bytes;
   const place = slotOf(bytes) & (common.length - 1);
@@ -71,18 +71,18 @@ function intern(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** An alive claim and the bytes that said so. */
+/** An alive claim and its encoding. */
 interface Decoded {
   readonly body: Uint8Array;
   readonly claim: AliveClaim;
 }
 
 /**
- * Alive claims that were decoded, each at a place that follows from its first bytes; a new one takes the place of an old one.
- * Gossip brings the same few again and again, and finding one is several times faster than decoding it.
+ * A direct-mapped cache of decoded alive claims. Gossip repeats the same few claims, and a lookup is several times
+ * faster than decoding.
  */
 const decoded = new Array<Decoded | undefined>(4_096).fill(undefined);
-/** In these stand the address and the incarnation, which differ most. */
+/** The first bytes contain the address and the incarnation, which vary the most. */
 const HASHED_BYTES = 32;
 const MAX_DECODED_BYTES = 1_024;
 
@@ -114,7 +114,7 @@ function isSame(a: FactFields, b: FactFields): boolean {
   return equalBytes(a.meta, b.meta) && equalBytes(a.vsn, b.vsn);
 }
 
-/** What we say of ourselves, with this metadata. */
+/** Builds the facts that this node advertises. */
 export function ownFacts(config: SwimConfig, meta: Uint8Array): MemberFacts {
   const { name, addr, port } = config;
   const ip = ipText(addr);

@@ -4,18 +4,18 @@ import type { SwimContext } from '../context.ts';
 import type { Death } from '../findings.ts';
 import type { FailureClaim } from './claims.ts';
 
-/** For so long after its return a member may still spread what it believed while it was cut off. */
+/** For this long after its return, a member may still spread claims that it formed while partitioned. */
 const DISTRUST_MS = 120_000;
-/** The health score that one failed probe costs whom no relay answers (memberlist.md 4.3). */
+/** The health score after one failed probe to which no relay responded (memberlist.md 4.3). */
 const ALONE_SCORE = 3;
-/** Fewer missing members than this say nothing about us: in a small cluster one or two hosts are soon half of it. */
+/** Fewer missing members do not indicate that this node is isolated: in a small cluster, two hosts may be half of it. */
 export const MANY_MISSING = 8;
-/** Members that came back and are remembered; the one that was missed first gives way. */
+/** Beyond this limit, the member that went missing first is evicted. */
 const MAX_RETURNED_MEMBERS = 1_024;
 
 /**
- * Whose word about a death counts. A node that was cut off holds everybody else for dead, and says so as soon as it is
- * heard again. Healthy members would then believe it of each other until each of them has objected.
+ * Decides which failure claims to trust. A partitioned node considers all others dead and gossips that when it
+ * reconnects. Healthy members would otherwise report each other as failed until each had refuted the claim.
  */
 export class Credibility {
   readonly #context: SwimContext;
@@ -27,9 +27,9 @@ export class Credibility {
   }
 
   /**
-   * True when it is likely that we are the one that is cut off: others do not answer us in numbers, or are missing in
-   * numbers. Then nobody is told of the deaths that we see. Whoever is on our side has heard of the suspicions and sees the
-   * deaths by itself, and who is on the other side must not hear of them when we are back.
+   * True if this node is probably the partitioned one, because many members are unresponsive or missing. It then does
+   * not broadcast deaths. Members on its side have received the suspicions and detect the deaths themselves, and
+   * members on the other side must not receive them after the partition heals.
    */
   get isCutOff(): boolean {
     const { config, members, awareness } = this.#context;
@@ -40,8 +40,9 @@ export class Credibility {
   }
 
   /**
-   * True when others are only told that we suspect a member, not that it is dead: while we are cut off, and where we are
-   * unwell and nobody has confirmed our verdict. Behind a link that loses most, even the suspicion may have reached nobody.
+   * True if only a suspicion is broadcast instead of a death: while this node is partitioned, or while it is unhealthy
+   * and no peer has confirmed the suspicion. Behind a very lossy link, even the suspicion may not have reached any
+   * peer.
    */
   withholds({ from }: FailureClaim, { confirmations = 0 }: Death): boolean {
     const { config, awareness } = this.#context;
@@ -49,14 +50,14 @@ export class Credibility {
     return this.isCutOff || (config.deaths.asksBack && isAlone);
   }
 
-  /** A member is suspected, or held for dead. */
+  /** Records that a member is suspected or considered dead. */
   missed(now: Millis, name: string): void {
     keepNewest(this.#missedAt, name, now, MAX_RETURNED_MEMBERS);
   }
 
   /**
-   * True when a claim comes from somebody who is suspected or dead itself, or was so lately; and of every claim while we are
-   * cut off, since it may be about our own side.
+   * True if a claim comes from a member that is, or recently was, suspect or dead. Also true for every claim while this
+   * node is partitioned, because the claim may concern its own side.
    */
   isUnreliable(now: Millis, { from }: FailureClaim): boolean {
     const { config, members } = this.#context;

@@ -2,23 +2,23 @@ import type { Address, Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
 
-/** Members listened for; the one that died first gives way. */
+/** Beyond this limit, the member that died first is evicted. */
 const MAX_DEAD_SENDERS = 1_024;
-/** Datagrams that were under way when a member died, or that announce its return, say nothing. */
+/** Datagrams in this period are ignored: they were in flight when the member died, or they announce its return. */
 const GRACE_MS = 3_000;
-/** How often the same member is told of. */
+/** The minimum interval between two reports about the same member. */
 const REPEAT_MS = 60_000;
 
 interface DeadSender {
   readonly name: string;
-  /** When it first spoke after its death. */
+  /** When its first datagram arrived after its death. */
   since: Millis;
   reportedAt: Millis;
 }
 
 /**
- * Notices members that are held for dead and still send: they cannot hear us, or do not hear that they are accused. Kept only for
- * whoever explains our verdicts.
+ * Detects members that are considered dead but still send datagrams, which means that they do not receive this node's
+ * packets or the suspicion. It serves only to explain failures.
  */
 export class DeadSenders {
   readonly #context: SwimContext;
@@ -29,14 +29,12 @@ export class DeadSenders {
     this.#context = context;
   }
 
-  /** A member is held for dead. */
   died(name: string, address: Address): void {
     if (this.#context.onFinding === undefined) return;
     const sender = { name, since: Number.NaN, reportedAt: Number.NEGATIVE_INFINITY };
     keepNewest(this.#dead, keyOf(address), sender, MAX_DEAD_SENDERS);
   }
 
-  /** A datagram has come. */
   received(now: Millis, from: Address): void {
     if (this.#dead.size === 0) return;
     const key = keyOf(from);

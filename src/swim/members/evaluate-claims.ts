@@ -10,16 +10,16 @@ export type Verdict =
   | { readonly type: 'ignore'; readonly why: 'stale' | 'unknown' | 'already-known' | 'leaving' | 'echo' }
   /** Two addresses claim one name; the first keeps it. */
   | { readonly type: 'conflict' }
-  /** One more accuser of a member already suspected. */
+  /** Another node confirms an existing suspicion. */
   | { readonly type: 'confirm' }
   /** A false claim about ourselves: answer with an incarnation above `above`. */
   | { readonly type: 'refute'; readonly above: number }
   | { readonly type: 'adopt'; readonly status: SwimStatus };
 
-/** Who judges. */
+/** The node that evaluates the claim. */
 export interface LocalNode {
   readonly name: string;
-  /** We have begun to leave: we no longer contradict what is said of us. */
+  /** The node has begun to leave and no longer refutes claims about itself. */
   readonly leaving: boolean;
   /** Age after which a dead name may move to another address; 0 for never. */
   readonly reclaimMs: Millis;

@@ -1,11 +1,11 @@
 /**
- * The order of incarnations. They count up from 1 in 32 bits, and whoever is accused answers with one more. By plain comparison
- * a single forged message with the last number there is would silence a member for good, since nothing comes after it. So the
- * first numbers come after the last ones, as on a clock.
+ * The order of incarnations. They count up from 1 in 32 bits, and a suspected member refutes with the next number. With
+ * a plain comparison, one forged message with the maximum value could never be refuted. The comparison therefore wraps
+ * around: the lowest values follow the highest.
  */
 
 const MODULUS = 2 ** 32;
-/** So many at either end of the count. No member comes near the last ones by counting. */
+/** The size of the wraparound zone at each end of the range. No member reaches the upper zone by counting. */
 const EDGE = 2 ** 16;
 
 /** Whether `a` was declared after `b`. */
@@ -19,7 +19,7 @@ export function laterOf(a: number, b: number): number {
   return isLater(a, b) ? a : b;
 }
 
-/** The one that follows; never 0, which means nothing was declared yet. */
+/** Returns the next incarnation, skipping 0, which means that none was declared. */
 export function nextIncarnation(incarnation: number): number {
   return (incarnation + 1) % MODULUS || 1;
 }

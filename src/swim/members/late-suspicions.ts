@@ -4,12 +4,13 @@ import { encodeAlive, encodeSuspect } from '../messages/messages.ts';
 import type { FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
 
-/** Accusations that were confirmed, and are remembered. */
+/** The number of confirmed suspicions that are remembered. */
 const MAX_CONFIRMED = 4_096;
 
 /**
- * What somebody has to know who suspects a member later than others: gossip has not brought it there. If the member has refuted
- * it, that is the answer. If it is dead here, our own suspicion shortens the accuser's, where nobody else would confirm it.
+ * Replies to a node whose suspicion is out of date because gossip missed it. If the member has refuted the suspicion,
+ * the reply is the refutation. If the member is dead here, the reply is a confirmation, which shortens a suspicion that
+ * no other node would confirm.
  */
 export class LateSuspicionReplies {
   readonly #context: SwimContext;
@@ -19,7 +20,7 @@ export class LateSuspicionReplies {
     this.#context = context;
   }
 
-  /** The answer for `sender`, who may only pass on what another has said. */
+  /** Returns the reply for `sender`, which may only be forwarding another node's claim. */
   to(sender: Address, { name, incarnation, from }: FailureClaim): Uint8Array | undefined {
     const { config, members } = this.#context;
     const known = members.get(name);
@@ -29,7 +30,7 @@ export class LateSuspicionReplies {
       return encodeAlive({ ...known.facts, node: name, incarnation: known.incarnation });
     }
     if (known.status !== 'dead' || members.get(from) === undefined) return undefined;
-    // Once to each: a sender that has come to know of the death would confirm our answer, and we its answer, for ever.
+    // Reply once per sender. Two nodes that both know of the death would otherwise confirm each other indefinitely.
     const claim = `${sender.ip} ${sender.port} ${incarnation} ${name}`;
     if (this.#confirmed.has(claim)) return undefined;
     if (this.#confirmed.size >= MAX_CONFIRMED) this.#confirmed.clear();

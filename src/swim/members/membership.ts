@@ -22,8 +22,8 @@ import type { Tombstones } from './tombstones.ts';
 import { isReeve, isSameVersion } from './versions.ts';
 
 /**
- * Carries verdicts out: table, broadcast, suspicion, health score, notice. It knows no rule of precedence;
- * those are in judge.ts.
+ * Applies verdicts to the table, broadcasts, suspicions, health score and notifications. The precedence rules are in
+ * evaluate-claims.ts.
  */
 export class Membership {
   readonly #context: SwimContext;
@@ -51,7 +51,7 @@ export class Membership {
     this.#suspicions = new Suspicions(context, questions, (now, claim) => this.dead(now, claim));
   }
 
-  /** True while nobody is told of the deaths that we see. */
+  /** True while this node withholds the deaths that it detects. */
   get isCutOff(): boolean {
     return this.#credibility.isCutOff;
   }
@@ -65,7 +65,7 @@ export class Membership {
     return this.#context.members.get(this.#context.config.name);
   }
 
-  /** True when somebody besides us is alive or suspect. */
+  /** True if any other member is alive or suspect. */
   hasOthers(): boolean {
     const self = this.self;
     const own = self !== undefined && isLive(self) ? 1 : 0;
@@ -78,7 +78,7 @@ export class Membership {
     this.alive(now, { facts, incarnation, bootstrap: true }, finished);
   }
 
-  /** Tells those whom we have just met of ourselves: what we said before nobody heard, and the rounds may miss one of few. */
+  /** Announces this node to new peers. Its earlier announcements had no audience, and random gossip may miss a peer. */
   introduce(): void {
     const { self } = this;
     if (self !== undefined && isLive(self)) this.#broadcastAlive(self.facts, self.incarnation);
@@ -99,7 +99,7 @@ export class Membership {
   alive(now: Millis, claim: AliveClaim, finished?: () => void): void {
     const { facts } = claim;
     const { config, members, counters, trace } = this.#context;
-    // Most gossip repeats what is known of a live member. It is stale, whoever is admitted by now.
+    // Most gossip repeats known facts about a live member. Such a claim is stale regardless of the admission rules.
     if (members.hasFacts(facts, claim.incarnation) && facts.name !== config.name) return;
     const refusal = refusalOf(claim, this.#context);
     if (refusal !== undefined) {
@@ -165,7 +165,7 @@ export class Membership {
     }
   }
 
-  /** What an accuser has to know, unless we are about to go. */
+  /** Returns the reply to an out-of-date suspicion, unless this node is leaving. */
   answerTo(sender: Address, claim: FailureClaim): Uint8Array | undefined {
     const isOwn = claim.name === this.#context.config.name;
     return isOwn && this.#leaving ? undefined : this.#lateReplies.to(sender, claim);
@@ -193,7 +193,8 @@ export class Membership {
     const suspicion = this.#suspicions.forget(claim.name, now);
     const death: Death = { proof: 'told', by: claim.from, ...suspicion, ...claim.death };
     counters.metrics?.count('memberlist.msg.dead', 1);
-    // A leave with an incarnation that we never heard of may be of an earlier life, and no gossip goes to who has left.
+    // A leave with an unknown incarnation may stem from an earlier run of the member, and left members receive no
+    // gossip.
     if (verdict.status === 'left' && claim.incarnation !== known.incarnation)
       this.#suspicionRepeater.notify(now, { facts: known.facts, incarnation: claim.incarnation });
     known.incarnation = claim.incarnation;
@@ -205,7 +206,7 @@ export class Membership {
     }
     if (verdict.status === 'dead' && this.#credibility.withholds(claim, death)) {
       counters.add('deaths:withheld');
-      // We accuse it no more by probing it, and the others on our side need accusers.
+      // This node no longer probes the member, but the others on its side of the partition need confirmations.
       this.#broadcastSuspect({ ...claim, from: this.#context.config.name });
     } else this.#broadcast(encodeDead({ ...claim, node: claim.name }), claim.name, finished);
     delegate.notice(now, { type: verdict.status === 'left' ? 'left' : 'failed', member: known, death });
@@ -266,7 +267,10 @@ export class Membership {
     this.#broadcast(encodeSuspect({ incarnation, node: name, from }), name);
   }
 
-  /** Queues a message about a member in place of any older one. One that fits no datagram would wait for ever. */
+  /**
+   * Queues a message about a member in place of any older one. A message that fits no datagram would never leave the
+   * queue.
+   */
   #broadcast(message: Uint8Array, name: string, finished?: () => void): void {
     const { config, counters, queue } = this.#context;
     if (message.length > config.udpBufferSize) {
@@ -320,7 +324,9 @@ export class Membership {
   }
 }
 
-/** A member of ours that only Serf's agents told of so far has no release yet; the same claim may bring it later. */
+/**
+ * Serf agents drop the release bytes when they relay a reeve member, so a later copy of the same claim may supply them.
+ */
 function learnRelease(known: MemberRecord, { facts, incarnation }: AliveClaim): void {
   const { vsn, meta } = known.facts;
   if (incarnation !== known.incarnation || facts.vsn.length <= vsn.length) return;

@@ -1,29 +1,30 @@
 import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 
-/** Rings on which all live members stand. With three, news crosses 1,000 members in about seven steps. */
+/** The number of rings. With three, a broadcast reaches 1,000 members in about seven hops. */
 export const RINGS = 3;
 /** Gaps remembered of one ring; more than any transmit limit lets us fill. */
 const MAX_GAPS = 16;
 
-/** Added to a name's hash before it is mixed anew, so that each ring has an order of its own. */
+/** Added to a name's hash before it is mixed again, so that each ring has a different order. */
 const RING_STEP = 0x9e37_79b1;
 const RING_SIZE = 2 ** 32;
 
-/** Whoever lives: their names, and whether they pass news on at once. */
+/** Visits each live member with its name and whether it supports eager push. */
 export type EachLive = (visit: (name: string, passesOn: boolean) => void) => void;
 
-/** The way from us along one ring to the first member that passes news on at once. */
+/** The segment of one ring from this node to the first member that supports eager push. */
 interface Arc {
   readonly own: number;
-  /** That member, and how far it is; without one the arc is longer than any way. */
+  /** That member and its distance. Without such a member, the distance exceeds the ring's length. */
   end: string;
   length: number;
 }
 
 /**
- * Our successors on a few rings of all live members. Each ring orders the members by another fixed hash of their names,
- * alike at every node, so everybody is the successor of exactly one other on each ring. Agents of Serf pass news on only
- * when their clock ticks: to us they are gaps, and the successors go on behind them up to the first that does it at once.
+ * This node's successors on several rings of all live members. Each ring orders the members by a different fixed hash
+ * of their names, identical on every node, so each member is the successor of exactly one other on each ring. Serf
+ * agents forward messages only in periodic gossip. They count as gaps, and the successor list continues past them to
+ * the first member that supports eager push.
  */
 export class Rings {
   readonly #self: string;
@@ -39,8 +40,8 @@ export class Rings {
   }
 
   /**
-   * A member has begun or ceased to live, or to pass news on at once. Most are far away, or one gap among many, which changes
-   * nothing.
+   * Called when a member's liveness or support for eager push changes. Most changes lie outside the arcs and have no
+   * effect.
    */
   changed(name: string, passesOn: boolean): void {
     if (this.#isStale || name === this.#self) return;
@@ -54,8 +55,8 @@ export class Rings {
   }
 
   /**
-   * The names of our successors, each once. Those who pass news on at once come first; the gaps before them follow, ring
-   * by ring, so that the first so many hold as many different members as can be.
+   * The distinct names of the successors. Members that support eager push come first. The gaps follow ring by ring, so
+   * that any prefix contains as many different members as possible.
    */
   get successors(): readonly string[] {
     if (this.#isStale) this.#refresh();
@@ -109,18 +110,18 @@ export class Rings {
   }
 }
 
-/** Where a name stands on each ring, 0 to 2³² − 1: its hash, mixed with another number for each. */
+/** Returns a name's position on each ring, 0 to 2³² − 1. */
 export function positionsOf(name: string): readonly number[] {
   const hash = hashName(name, FNV_OFFSET);
   return Array.from({ length: RINGS }, (_, ring) => mix(hash + ring * RING_STEP));
 }
 
-/** How far along the first ring a name stands, from 0 to just below 1. */
+/** Returns a name's position on the first ring as a fraction in [0, 1). */
 export function phaseOf(name: string): number {
   return (positionsOf(name)[0] ?? 0) / RING_SIZE;
 }
 
-/** The finish of MurmurHash3 (public domain). */
+/** MurmurHash3's finalizer (public domain). */
 function mix(value: number): number {
   const first = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);
   const second = Math.imul(first ^ (first >>> 13), 0xc2b2_ae35);

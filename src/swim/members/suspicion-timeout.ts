@@ -2,7 +2,7 @@ import type { Millis } from '../../base/machine.ts';
 import { log, log10 } from '../../base/math.ts';
 import type { SwimProfile } from '../config.ts';
 
-/** Accusers that are told of by name. */
+/** The number of confirming nodes that are reported by name. */
 const MAX_NAMED_CONFIRMERS = 8;
 
 /** Limits of a suspicion timer. */
@@ -35,18 +35,18 @@ export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: numbe
 }
 
 /**
- * One member under suspicion: who accused it, and how long it has to object (memberlist.md 4.5; Lifeguard's
- * confirmation-shortened suspicion). It only computes; the owner holds the deadline.
+ * The suspicion of one member: which nodes confirmed it, and how long the member has to refute it (memberlist.md 4.5;
+ * Lifeguard's Local Health Aware Suspicion). The caller owns the timer.
  */
 export class Suspicion {
   readonly startedAt: Millis;
   readonly #bounds: SuspicionBounds;
   readonly #suspectingNodes: Set<string>;
   #confirmations = 0;
-  /** Those that were told of to whoever explains this, the first one included. */
+  /** The suspecting nodes already reported as findings, including the first. */
   readonly #confirmers: Set<string>;
 
-  /** @param accuser the first one, who counts as already heard */
+  /** @param suspectingNode the node that raised the suspicion; it does not count as a confirmation */
   constructor(now: Millis, suspectingNode: string, bounds: SuspicionBounds) {
     this.startedAt = now;
     this.#bounds = bounds;
@@ -64,12 +64,12 @@ export class Suspicion {
     return this.#confirmations;
   }
 
-  /** Others besides the first accuser, also those that shorten nothing. */
+  /** The number of suspecting nodes after the first, including those that no longer shorten the timeout. */
   get confirmers(): number {
     return Math.max(this.#confirmations, this.#confirmers.size - 1);
   }
 
-  /** True once for each of the first accusers, whether or not they shorten anything. */
+  /** True once for each of the first suspecting nodes, whether or not they shorten the timeout. */
   isNewConfirmer(from: string): boolean {
     if (this.#confirmers.size > MAX_NAMED_CONFIRMERS || this.#confirmers.has(from)) return false;
     this.#confirmers.add(from);
@@ -86,7 +86,7 @@ export class Suspicion {
     return this.startedAt + suspicionTimeoutMs(this.#bounds, this.#confirmations);
   }
 
-  /** Counts another accuser; false when it tells us nothing new. */
+  /** Counts a confirmation. Returns false if it has no effect. */
   confirm(from: string): boolean {
     if (this.#confirmations >= this.#bounds.wanted || this.#suspectingNodes.has(from)) return false;
     this.#suspectingNodes.add(from);

@@ -7,13 +7,13 @@ import { fixedSuspicion, Suspicion, suspicionBounds } from './suspicion-timeout.
 import type { MemberRecord } from './table.ts';
 
 /**
- * The suspicions under way. Each ends with a question to the suspected member, so that nobody is declared dead who would
- * answer. The question is part of the time that a suspicion lasts (memberlist.md 4.10).
+ * The active suspicions. Each ends with a direct ping of the suspected member, so that a responsive member is never
+ * declared dead. The ping is part of the suspicion timeout (memberlist.md 4.10).
  */
 export class Suspicions {
   readonly #context: SwimContext;
   readonly #suspectPings: SuspectPings;
-  /** Acts on a death that nobody contradicts. */
+  /** Declares a member dead after an unrefuted suspicion. */
   readonly #declare: (now: Millis, claim: FailureClaim) => void;
   readonly #byName = new Map<string, Suspicion>();
 
@@ -41,7 +41,7 @@ export class Suspicions {
     this.#arm(name, suspicion.expiresAt, now);
   }
 
-  /** One more accuser may shorten the suspicion; false when it tells nothing new. */
+  /** Records a confirmation, which may shorten the suspicion. Returns false if it has no effect. */
   confirm(now: Millis, { name, from }: FailureClaim): boolean {
     const suspicion = this.#byName.get(name);
     if (suspicion === undefined || !suspicion.confirm(from)) return false;
@@ -49,7 +49,7 @@ export class Suspicions {
     return true;
   }
 
-  /** Whether it lives is known: no clock runs any more, and no answer is awaited. Returns what the suspicion was. */
+  /** Cancels the timer and any pending ping, because the member's status is settled. Returns the suspicion's summary. */
   forget(name: string, now: Millis): Pick<Death, 'confirmations' | 'tookMs'> | undefined {
     const suspicion = this.#byName.get(name);
     this.#suspectPings.drop(name);
@@ -59,20 +59,23 @@ export class Suspicions {
     return { confirmations: suspicion.confirmers, tookMs: now - suspicion.startedAt };
   }
 
-  /** True once for each accuser of a suspected member, up to some. */
+  /** True once for each of the first nodes that suspect a member. */
   isNewConfirmer({ name, from }: FailureClaim): boolean {
     return this.#byName.get(name)?.isNewConfirmer(from) === true;
   }
 
-  /** Asks a member whether a claim is true; its silence declares it dead. False when too many are being asked. */
+  /**
+   * Pings a member to verify a claim, and declares it dead if it is silent. Returns false if too many pings are
+   * pending.
+   */
   pingSuspect(now: Millis, { facts }: MemberRecord, claim: FailureClaim): boolean {
     return this.#suspectPings.ask(now, facts, claim, (at, { name, incarnation, from }, isAnswered) => {
       const suspicion = this.#byName.get(name);
-      // It was told of the accusation and refutes it. Should the refutation not reach us, it is asked again.
+      // The ping carried the suspicion, so the member refutes it. If the refutation is lost, it is pinged again.
       if (isAnswered) {
         if (suspicion !== undefined) this.#arm(name, at + suspicion.minMs, at);
       } else if (suspicion !== undefined) this.#expired(at, name);
-      // Its silence is what we have seen ourselves, so that the others need not ask again.
+      // This node observed the silence itself, so its peers need not verify the claim again.
       else {
         const death = { proof: 'silent', by: from } as const;
         this.#declare(at, { name, incarnation, from: this.#context.config.name, death });

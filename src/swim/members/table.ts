@@ -39,7 +39,7 @@ export function isLive(member: SwimMember): boolean {
   return member.status === 'alive' || member.status === 'suspect';
 }
 
-/** Recently dead members still get gossip, so that a wrongly accused one learns of it. Members that left get none. */
+/** Recently dead members still get gossip, so that a live one can refute its death. Members that left get none. */
 export function receivesGossip(member: SwimMember, config: SwimConfig, now: Millis): boolean {
   if (member.facts.name === config.name) return false;
   if (member.status === 'dead') return now - member.since <= config.gossipToTheDeadTimeMs;
@@ -48,7 +48,7 @@ export function receivesGossip(member: SwimMember, config: SwimConfig, now: Mill
 
 /**
  * The member table: columns by row, an index by name, and the rows in probe order. Each probe cycle visits every record
- * once in an order shuffled anew, and purging happens only between cycles (memberlist.md 3.9, 4.1).
+ * once in a new random order, and purging happens only between cycles (memberlist.md 3.9, 4.1).
  */
 export class MemberTable implements MemberView {
   readonly #columns: Columns;
@@ -64,7 +64,7 @@ export class MemberTable implements MemberView {
   #addressNames = 0;
   readonly #lifeChanged: (facts: MemberFacts) => void;
 
-  /** @param lifeChanged told of every member that begins or ceases to live */
+  /** @param lifeChanged called for every member that becomes live or stops being live */
   constructor(random: Random, lifeChanged: (facts: MemberFacts) => void = () => undefined) {
     this.#random = random;
     this.#lifeChanged = lifeChanged;
@@ -141,7 +141,7 @@ export class MemberTable implements MemberView {
     }
   }
 
-  /** Adds an unknown member as dead since for ever, at a random place, so that new members are not probed last. */
+  /** Adds an unknown member as long dead, at a random position, so that new members are not probed last. */
   insert(facts: MemberFacts): MemberRecord {
     const columns = this.#columns;
     const count = columns.rows.size;
@@ -172,8 +172,8 @@ export class MemberTable implements MemberView {
   }
 
   /**
-   * Keeps the record of a member that is gone, as left, for `keepMs`. Claims of peers that still believe in it are then
-   * stale. If the member does live, it hears from us that it left, and refutes. A live member is not touched.
+   * Keeps a departed member's record, as left, for `keepMs`, so that alive claims from outdated peers are stale. If the
+   * member is alive, it learns from this node that it left, and refutes that. A live member is unaffected.
    */
   addTombstone(now: Millis, facts: MemberFacts, incarnation: number, keepMs: Millis): void {
     const record = this.get(facts.name) ?? this.insert(facts);

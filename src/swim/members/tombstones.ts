@@ -38,7 +38,7 @@ export class Tombstones {
     if (!members.hasTombstone(name, now)) keepNewest(this.#names, name, now + keepMs, MAX_TOMBSTONES);
   }
 
-  /** True for a claim that may be older than the tombstone of its member. It must not be judged. */
+  /** True if a claim may predate the member's tombstone. Such a claim must not be evaluated. */
   refuses(now: Millis, { facts, incarnation }: AliveClaim): boolean {
     const { members, counters } = this.#context;
     const { name } = facts;

@@ -3,13 +3,12 @@ import { PROGRAM } from '../../base/release.ts';
 import { SWIM_DEFAULTS, type SwimConfig } from '../config.ts';
 
 /**
- * Version bytes: protocol min, max, current, then the same of the delegate (memberlist.md 3.7). Ours are followed by three
- * more, the release of the agent. Serf's agents pass these on with what they gossip, and lose them in their push/pulls.
+ * Version bytes: protocol min, max and current, then the same for the delegate (memberlist.md 3.7). reeve appends three
+ * bytes for its release. Serf agents preserve these in gossip but drop them in push/pulls.
  */
 
 /** Bytes of a complete version field; a shorter one counts as absent. */
 export const VERSION_BYTES = 6;
-/** Bytes of ours. */
 const RELEASE_BYTES = 3;
 
 /** Oldest and newest memberlist protocol this code understands. */
@@ -17,8 +16,8 @@ const MIN_PROTOCOL = 1;
 const MAX_PROTOCOL = 5;
 
 /**
- * The protocol our agents say they speak. Any from 1 to 5 would do, since nobody acts on it, and all of Serf's say 2. This one
- * is understood by every memberlist there ever was, so nobody is refused for it.
+ * The protocol number that marks reeve agents. No memberlist release acts on this field, and all Serf agents send 2.
+ * Every memberlist release accepts 1, so no peer refuses a node because of it.
  */
 const OUR_PROTOCOL = 1;
 
@@ -38,32 +37,32 @@ export function knownVersions(vsn: Uint8Array): Uint8Array {
   return vsn.length > length ? vsn.slice(0, length) : vsn;
 }
 
-/** The highest protocol a member understands; 0 when it never said. */
+/** The highest protocol that a member understands; 0 if it did not advertise one. */
 export function protocolMax(vsn: Uint8Array): number {
   return vsn.length >= VERSION_BYTES ? (vsn[1] as number) : 0;
 }
 
-/**
- * True for an agent like this one, false for Serf's and for our first release. Known of every member from the moment it
- * is known itself, whoever told of it.
- */
+/** True for a reeve agent; false for Serf and for reeve's first release. The mark survives relaying by any agent. */
 export function isReeve(vsn: Uint8Array): boolean {
   return vsn.length >= VERSION_BYTES && vsn[2] === OUR_PROTOCOL;
 }
 
-/** The protocol a member speaks, for people and clients: the number our agents give is a mark, and they speak as Serf's do. */
+/** The protocol version to display. reeve's advertised number is only a mark; it speaks the same version as Serf. */
 export function protocolInUse(vsn: Uint8Array): number {
   return isReeve(vsn) ? SWIM_DEFAULTS.protocolVersion : (vsn[2] ?? 0);
 }
 
-/** What an agent of ours is, such as `reeve 0.2.0`; without the release where only Serf's agents told of it so far. */
+/**
+ * Describes a reeve agent, such as `reeve 0.2.0`. The release is omitted while only Serf agents have relayed the
+ * member.
+ */
 export function agentText(vsn: Uint8Array): string | undefined {
   if (!isReeve(vsn)) return undefined;
   const [major, minor, patch] = [vsn[VERSION_BYTES], vsn[VERSION_BYTES + 1], vsn[VERSION_BYTES + 2]];
   return patch === undefined ? PROGRAM : `${PROGRAM} ${major}.${minor}.${patch}`;
 }
 
-/** True when `claimed` says nothing else than `vsn`; a claim that came by way of Serf may lack the release. */
+/** True if `claimed` is consistent with `vsn`. A claim relayed by Serf may lack the release. */
 export function isSameVersion(claimed: Uint8Array, vsn: Uint8Array): boolean {
   return equalBytes(claimed, claimed.length === VERSION_BYTES ? vsn.subarray(0, VERSION_BYTES) : vsn);
 }

@@ -35,7 +35,7 @@ export const MAX_USER_BYTES = 20 * 1024 * 1024;
 /** "Are you there?" The sender's address is where the ack goes; empty and zero when the peer left it out. */
 export interface Ping {
   readonly seqNo: number;
-  /** Whom we mean; empty for anybody. */
+  /** The target's name; empty matches any node. */
   readonly node: string;
   readonly sourceAddr: Uint8Array;
   readonly sourcePort: number;

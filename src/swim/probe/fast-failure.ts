@@ -12,29 +12,30 @@ import { encodeDead, encodeIndirectPing, encodePing } from '../messages/messages
 import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
 
-/** Members looked into at one time; whoever is left out is found by probes. */
+/** Members beyond this limit are left to the regular probes. */
 const MAX_CONCURRENT_CHECKS = 32;
-/** An agent that is back within this time was never gone. */
+/** An agent that returns within this time is not reported as failed. */
 const GRACE_MS = 1_250;
 /** Relays answer after a probe timeout, and a busy host takes its time. */
 const GRACE_TIMEOUTS = 2.5;
 /**
- * Whoever says nothing at all is dead after this share of the shortest suspicion, less a part of a probe interval. Counted from the
- * loss of power that is 0.7 of Serf's time. A shorter one would report hosts that only move, or wait for their switch.
+ * A completely silent member is declared dead after this share of the minimum suspicion timeout, less part of a probe
+ * interval. Counted from a power loss, that is 0.7 of Serf's time. A shorter timeout would report hosts that are only
+ * migrating or waiting for their switch.
  */
 const SILENCE_SHARE = 0.7;
 const LESS_PROBES = 0.8;
-/** So many members that fall silent together rather miss a switch or a router, which is often back soon. */
+/** If this many members fall silent together, the likely cause is a switch or router, which often recovers soon. */
 const SILENT_TOGETHER = 3;
-/** How often a member is pinged in that time; one answer is enough. */
+/** The number of pings during a check; one ack is enough. */
 const TRIES = 12;
-/** With each ping so many others are asked to ping it too, while there is time for their answer. */
+/** The number of relays asked with each ping, while there is still time for their reply. */
 const RELAYS = 2;
 /** A relay answers after so many probe timeouts at the latest. */
 const ANSWER_TIMEOUTS = 1.25;
-/** So many relays have to say that they got no answer. Where fewer do, silence means little: the network loses too much. */
+/** With fewer nacks than this, the network is too lossy for silence to indicate a failure. */
 const REQUIRED_NACKS = 5;
-/** Where fewer of those we asked answer at all, we are cut off with a few others. */
+/** If a smaller share of the relays responds, this node is probably in a small partition. */
 const MIN_NACK_SHARE = 0.5;
 
 export interface FastFailureParts {
@@ -49,22 +50,20 @@ interface FailureCheck {
   readonly incarnation: number;
   readonly seq: number;
   readonly startedAt: Millis;
-  /** Its process is gone if its host refuses connections; else it is held for silent, and whoever accepts one lives. */
+  /** True if the check tests for an exited process (connections are refused); false if it tests a silent host. */
   readonly isGone: boolean;
   endsAt: Millis;
   everyMs: Millis;
-  /** Others who were asked, and the answers of those who could not reach the member either. */
+  /** The number of relays asked, and the nacks received from them. */
   asked: number;
   confirmations: number;
 }
 
 /**
- * Finds out whether a member is dead, sooner than suspicion does (memberlist.md 4.11).
- *
- * - **Gone**: a connection with its process has ended. A host refuses connections to a port where nobody listens. If it does
- *   so twice, a while apart, and in between the member answers neither us nor others, nobody needs to suspect it first.
- * - **Silent**: our probe has failed. If its host accepts no connection either, and others cannot reach the member, we need
- *   not wait for the end of its suspicion.
+ * Detects a failure before its suspicion times out (memberlist.md 4.11). There are two cases. Gone: a liveness
+ * connection has closed. If the host refuses two connections some time apart, and the member answers neither direct nor
+ * indirect pings in between, it is declared dead without a suspicion. Silent: a probe has failed. If the host accepts
+ * no connection and relays cannot reach the member either, the suspicion ends early.
  */
 export class FastFailureDetector {
   readonly #context: SwimContext;
@@ -101,7 +100,7 @@ export class FastFailureDetector {
     this.#askUntil(now, check, endsAt);
   }
 
-  /** An ack, straight or by a relay: the member lives. False when it is for no inquest. */
+  /** Handles a direct or relayed ack, which proves that the member is alive. Returns false if it matches no check. */
   ack(seq: number): boolean {
     const check = this.#find(seq);
     if (check !== undefined) this.#close(check);
@@ -114,7 +113,7 @@ export class FastFailureDetector {
     if (check !== undefined) check.confirmations += 1;
   }
 
-  /** So many are rather cut off than dead: then silence has all the time that a suspicion gives it. */
+  /** With many members missing, a partition is more likely than failures, so the full suspicion timeout applies. */
   get #areManyMissing(): boolean {
     const { suspect, dead } = this.#context.members.counts;
     return suspect >= SILENT_TOGETHER || suspect + dead >= MANY_MISSING;
@@ -125,7 +124,7 @@ export class FastFailureDetector {
     const member = members.get(name);
     const open = this.#open.get(name);
     if (member === undefined || !isLive(member) || open?.isGone === true) return undefined;
-    // The end of a connection tells more than silence, and sooner.
+    // A closed connection is stronger and faster evidence than silence.
     if (open !== undefined) {
       if (!isGone) return undefined;
       this.#close(open);
@@ -157,7 +156,10 @@ export class FastFailureDetector {
     return undefined;
   }
 
-  /** Connects to the member's port. Whoever accepts lives. For one that is gone only a refusal leads on. */
+  /**
+   * Connects to the member's port. An accepted connection proves it alive. A check for an exited process needs a
+   * refusal.
+   */
   #probeTcp(check: FailureCheck, until: Millis, refused: (now: Millis) => void): void {
     const role = tcpProbeRole((now, answer) => {
       if (this.#open.get(check.target.name) !== check) return;
@@ -173,7 +175,7 @@ export class FastFailureDetector {
     this.#ask(now, check);
   }
 
-  /** Pings the member, and has it pinged. */
+  /** Pings the member directly and through relays. */
   #ask(now: Millis, check: FailureCheck): void {
     const { config, members, deadlines } = this.#context;
     const { sender } = this.#parts;
@@ -204,7 +206,7 @@ export class FastFailureDetector {
     this.#close(check);
     const member = members.get(name);
     if (member === undefined || !isLive(member) || member.incarnation !== incarnation) return;
-    // Where there is nobody else to ask, a refusal is proof enough and silence is none.
+    // If there are no relays, a refused connection is sufficient proof, but silence is not.
     const isConfirmed = confirmations >= REQUIRED_NACKS || (isGone && asked === 0);
     const isUnreliable = this.#areManyMissing || confirmations < MIN_NACK_SHARE * asked;
     if (!isConfirmed || (!isGone && isUnreliable)) {
@@ -217,13 +219,13 @@ export class FastFailureDetector {
     trace?.note({ level: 'INFO', source: 'memberlist', message, text, fields: { node: name } });
     const { membership, sender } = this.#parts;
     const by = config.name;
-    // Silence is part of a suspicion, which knows how long it lasted.
+    // Silence belongs to a suspicion, which records the duration.
     const death = isGone
       ? ({ proof: 'process-gone', by, confirmations, tookMs: now - startedAt } as const)
       : ({ proof: 'timeout', by } as const);
     membership.dead(now, { name, incarnation, from: config.name, death });
     if (membership.isCutOff) return;
-    // Beside the rounds: each witness tells others than the next one does, so that hardly anybody is missed.
+    // In addition to gossip, each witness notifies its own successors, so that very few members miss the failure.
     for (const successor of rings.successors.slice(0, RINGS)) {
       const peer = members.get(successor)?.facts;
       if (peer !== undefined)

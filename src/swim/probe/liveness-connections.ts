@@ -5,11 +5,11 @@ import type { StreamPing } from '../exchange/stream-roles.ts';
 import type { StreamHandle } from '../exchange/streams.ts';
 import { isReeve } from '../members/versions.ts';
 
-/** Lines that we open; on average as many are opened to us. */
+/** On average, a node accepts as many liveness connections as it opens. */
 const OUTBOUND_CONNECTIONS = 2;
-/** A connection that ended sooner was none: its peer pinged us, or does not keep it. */
+/** A connection that closes sooner was an ordinary TCP ping, or its peer does not keep liveness connections. */
 const HELD_MS = 1_000;
-/** Before a line is tried again; doubles up to the second value. */
+/** The reconnect backoff, which doubles up to its maximum. */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 600_000;
 
@@ -17,7 +17,7 @@ export interface LivenessParts {
   /** Pings a member over a stream. */
   readonly open: (now: Millis, target: MemberFacts, ping: StreamPing) => StreamId;
   readonly abandon: (id: StreamId) => void;
-  /** The line of a member has ended: its process may be gone. */
+  /** A member's liveness connection has closed, so its process may have exited. */
   readonly ended: (now: Millis, name: string) => void;
 }
 
@@ -28,8 +28,8 @@ interface Connection {
 }
 
 /**
- * Idle connections between neighbours on the rings. The kernel closes them when a process dies, however it dies, so the
- * neighbours know it within milliseconds (memberlist.md 4.11). Only agents like ours keep them.
+ * Idle connections between neighbours on the rings. The kernel closes them when a process exits for any reason, so the
+ * neighbours notice within milliseconds (memberlist.md 4.11). Only reeve agents keep them.
  */
 export class LivenessConnections {
   readonly #context: SwimContext;
@@ -42,7 +42,7 @@ export class LivenessConnections {
     this.#parts = parts;
   }
 
-  /** Lets go of who is no neighbour any more, and opens one missing line. */
+  /** Closes connections to former neighbours, and opens one missing connection. */
   maintain(now: Millis): void {
     const { config, members, rings } = this.#context;
     if (!config.deaths.inquests) return;
@@ -64,18 +64,18 @@ export class LivenessConnections {
     if (missing !== undefined) this.#open(now, missing);
   }
 
-  /** A member has pinged us over a stream. True when the stream is kept: it may be its line to us. */
+  /** Handles a TCP ping from a member. Returns true if the stream is kept as a possible liveness connection. */
   pinged(now: Millis, stream: StreamHandle, name: string): boolean {
     const { config, members } = this.#context;
     const member = members.get(name);
     if (!config.deaths.inquests || member === undefined || !isReeve(member.facts.vsn)) return false;
-    // A second node of our name, or a liar: we would look into our own death.
+    // A duplicate or forged name would make this node run a failure check on itself.
     if (name === config.name) return false;
     this.#hold(now, stream, name);
     return true;
   }
 
-  /** A line begins; whoever holds it at the other end may die. */
+  /** Holds a connection open and reports when the peer closes it. */
   #hold(since: Millis, stream: StreamHandle, name: string, ended?: (now: Millis) => void): void {
     stream.hold((now) => {
       ended?.(now);

@@ -31,7 +31,7 @@ export class PingResponder {
 
   #answer(to: Address, seqNo: number): void {
     const { config, counters, delegate } = this.#context;
-    // A ping of ours, come back by another address of this host: our answer would prove that somebody else is there.
+    // This node's own ping arrived through another local address. An ack would falsely prove that a peer is there.
     if (to.port === config.port && to.ip === this.#ownIp) {
       counters.add('drop:own-ping');
       return;
@@ -164,7 +164,7 @@ export class AckTable {
 
 /** Unanswered pings remembered. One more replaces the oldest, whose answer is then ignored. */
 export const MAX_CONTACTS = 1_024;
-/** Whoever needs longer for an answer cannot be talked to. */
+/** A peer that takes longer to answer is treated as unreachable. */
 const CONTACT_MS = 10_000;
 
 /**

@@ -45,10 +45,10 @@ interface Probe {
   streamRefused: boolean;
 }
 
-/** How a member is known to live that does not answer our pings: others reach it, or only TCP does. */
+/** How a member that ignores direct UDP pings is still reached: through relays, or only over TCP. */
 export type Detour = 'others' | 'tcp';
 
-/** Where there are more, the way is broken between two sites, and nobody goes by single members. */
+/** More than this indicates a broken link between two sites, where tracking single members is of no use. */
 const MAX_FALLBACK_PATHS = 1_024;
 
 /**
@@ -56,7 +56,7 @@ const MAX_FALLBACK_PATHS = 1_024;
  * then suspicion (memberlist.md 4.1–4.3). One probe at a time; at most one missed turn is made up for.
  */
 export class Prober {
-  /** Members that do not answer our pings and are there, as of the last probe of each. */
+  /** Members that ignored the last direct ping but were reached another way. */
   readonly detours = new Map<string, Detour>();
   readonly #context: SwimContext;
   readonly #parts: ProberParts;
@@ -155,7 +155,7 @@ export class Prober {
     if (this.#probe?.seq === seq) this.#probe.streamContact = true;
   }
 
-  /** No answer over a stream. Where it was refused, the target's host is there, and nobody listens. */
+  /** The TCP ping failed. A refusal means that the host is up but no process listens. */
   streamFailed(seq: number, isRefused: boolean): void {
     if (this.#probe?.seq === seq) this.#probe.streamRefused = isRefused;
   }

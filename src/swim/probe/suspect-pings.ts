@@ -21,12 +21,11 @@ interface SuspectPing {
   tries: number;
 }
 
-/** What came of a question. */
+/** Receives the outcome of pinging a suspected member. */
 export type SuspectPingCallback = (now: Millis, claim: FailureClaim, isAnswered: boolean) => void;
 
 /**
- * Asks members whether they are dead. With the ping goes the accusation, so that the member refutes it at once and does
- * not have to wait until it hears of it by gossip.
+ * Pings suspected members. The ping carries the suspicion, so that the member can refute it without waiting for gossip.
  */
 export class SuspectPings {
   readonly #context: SwimContext;
@@ -44,7 +43,7 @@ export class SuspectPings {
     return { what: 'questions', size: this.#open.size, limit: MAX_QUESTIONS };
   }
 
-  /** Asks a member, unless it is being asked: then the first question counts. False when too many are asked. */
+  /** Pings a member unless a ping is already pending. Returns false if too many pings are pending. */
   ask(now: Millis, target: MemberFacts, claim: FailureClaim, over: SuspectPingCallback): boolean {
     if (this.#open.has(target.name)) return true;
     if (this.#open.size >= MAX_QUESTIONS) return false;
@@ -60,7 +59,7 @@ export class SuspectPings {
     if (this.#open.delete(name)) this.#context.deadlines.cancel(`question:${name}`);
   }
 
-  /** An ack; false when it answers no question. */
+  /** Handles an ack. Returns false if it matches no pending ping. */
   ack(now: Millis, seq: number): boolean {
     for (const [name, pending] of this.#open) {
       if (pending.seq !== seq) continue;

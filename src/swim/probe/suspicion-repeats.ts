@@ -10,16 +10,16 @@ import { encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import type { SuspectPings } from './suspect-pings.ts';
 
-/** How many of those that were cut off tell the same member, on average. */
+/** The average number of partitioned nodes that notify the same member. */
 const NOTIFIERS = 5;
 /** After so many probe intervals the gossip about a death has run out. */
 const SPREAD_PROBES = 2;
-/** With so many dead, and such a share of all members, gossip loses enough to miss somebody. */
+/** With this many deaths, and this share of all members, gossip loses enough messages to miss a live member. */
 const MANY_DEAD = 3;
 const DEAD_SHARE = 1 / 8;
-/** Leaves that are remembered; the one that was told of longest ago gives way. */
+/** Beyond this limit, the least recently reported leave is evicted. */
 const MAX_LEAVES = 1_024;
-/** So many members would tell one of its old leave, if all were ours and knew of it. */
+/** The number of members that would notify a member of its old leave, if all ran reeve and knew of the leave. */
 const LEAVE_NOTIFIERS = 32;
 
 interface Leave {
@@ -29,8 +29,8 @@ interface Leave {
 }
 
 /**
- * Says again that a member is gone, where somebody may have missed it: the member itself, which may well live, or others.
- * A reminder is always a suspicion, so that a member that lives has time to object (memberlist.md 4.10).
+ * Repeats that a member is gone if the member itself, or its peers, may have missed that. The repeat is always a
+ * suspicion, so that a live member has time to refute it (memberlist.md 4.10).
  */
 export class SuspicionRepeater {
   readonly #context: SwimContext;
@@ -40,7 +40,7 @@ export class SuspicionRepeater {
   readonly #sudden = new Set<string>();
   /** By name. They outlast the records of the table. */
   readonly #leaves = new Map<string, Leave>();
-  /** When all of the dead were told last. */
+  /** When all dead members were last notified. */
   #notifiedAt = Number.NEGATIVE_INFINITY;
 
   constructor(context: SwimContext, suspectPings: SuspectPings, sender: Sender) {
@@ -50,8 +50,8 @@ export class SuspicionRepeater {
   }
 
   /**
-   * Tells a member that it is gone for us. One that has started again counts its incarnations from 1, and if it joined
-   * through somebody who never knew it, nothing else tells it that everybody takes its claims for stale.
+   * Notifies a member that this node considers it gone. A restarted member counts its incarnations from 1. If it joined
+   * through a node that never knew it, it has no other way to learn that its peers ignore its claims as stale.
    */
   notify(now: Millis, { facts, incarnation }: Pick<SwimMember, 'facts' | 'incarnation'>): void {
     const { config } = this.#context;
@@ -59,7 +59,7 @@ export class SuspicionRepeater {
     this.#suspectPings.ask(now, facts, { name: facts.name, incarnation, from: config.name }, () => undefined);
   }
 
-  /** Somebody says that a member has left, whether we know it or not. */
+  /** Records a leave, even for an unknown member. */
   left({ name, incarnation }: FailureClaim): void {
     const { config } = this.#context;
     if (!config.deaths.asksBack || name === config.name || name.length > MAX_NAME_LENGTH) return;
@@ -69,8 +69,9 @@ export class SuspicionRepeater {
   }
 
   /**
-   * A member has joined. Serf 0.9.4 never forgets a leave: if the member has not counted past it, such an agent does not see it,
-   * and its next push/pull makes the member fail for everybody. So the member is told of that leave first.
+   * Called when a member joins. Serf 0.9.4 never forgets a leave: unless the member's incarnation exceeds it, such an
+   * agent ignores the member, and its next push/pull makes the member fail cluster-wide. The member is therefore
+   * notified of that leave first.
    */
   joined(now: Millis, { facts, incarnation }: AliveClaim): void {
     const { config, members, random } = this.#context;
@@ -83,15 +84,15 @@ export class SuspicionRepeater {
     this.notify(now, { facts, incarnation: leave.incarnation });
   }
 
-  /** True for an old leave whose refutation is on its way: an agent of Serf sends that with its next rounds only. */
+  /** True if the refutation of an old leave is still expected. A Serf agent sends it only in its next gossip rounds. */
   isBeingRefuted(now: Millis, { name, incarnation }: FailureClaim): boolean {
     const leave = this.#leaves.get(name);
     return leave !== undefined && now < leave.refutedBy && !isLater(incarnation, leave.incarnation);
   }
 
   /**
-   * One of the dead is back while we are cut off, so the others live too. A few of us tell each, so that all refute now and not
-   * when somebody finds them again.
+   * A dead member has returned while this node is partitioned, so the other dead members are probably alive too. A few
+   * nodes notify each of them, so that they refute now instead of at the next reconnect.
    */
   notifyDeadMembers(now: Millis, except: string): void {
     const { config, members, random } = this.#context;
@@ -104,8 +105,9 @@ export class SuspicionRepeater {
   }
 
   /**
-   * A death has come before its suspicion was confirmed: by one wave of gossip instead of four. Where many have died, much of that
-   * wave went to the dead, and whom it has missed would have to find out alone. So our successors are reminded.
+   * Called for a death that preceded the confirmation of its suspicion, and so spread in one wave of gossip instead of
+   * four. After many deaths, much of that wave goes to dead members, and a missed node would have to detect the death
+   * alone. The suspicion is therefore repeated to this node's successors.
    */
   diedSuddenly(now: Millis, name: string): void {
     const { config, deadlines } = this.#context;
@@ -117,7 +119,7 @@ export class SuspicionRepeater {
     this.#sudden.add(name);
   }
 
-  /** Everybody is the successor of three others: enough accusers for the shortest suspicion. */
+  /** Each member is the successor of three others, which gives enough confirmations for the minimum suspicion timeout. */
   #notifySuccessors(): void {
     const { config, members, rings } = this.#context;
     const names = [...this.#sudden];
