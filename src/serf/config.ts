@@ -44,7 +44,7 @@ export interface RememberedFailure extends PreviousNode {
   readonly isDormant: boolean;
 }
 
-/** Everything the Serf layer is told once (serf.md 19). Durations are milliseconds, sizes bytes. */
+/** The configuration of the Serf layer (serf.md 19). Durations are in milliseconds, sizes in bytes. */
 export interface SerfConfig {
   /** The gossip layer's own settings; name and advertised address are taken from here. */
   readonly swim: SwimConfig;
@@ -67,7 +67,10 @@ export interface SerfConfig {
   readonly tombstoneTimeoutMs: number;
   /** A failed member back within this time counts as a flap. */
   readonly flapTimeoutMs: number;
-  /** So long a flapping member has to stay before events tell that it is back. 0 is as in Serf; only simulations set it. */
+  /**
+   * How long a flapping member must stay alive before its join event is emitted. Only simulations set it to 0, as in
+   * Serf.
+   */
   readonly steadyMs: number;
   readonly queueCheckIntervalMs: number;
   readonly queueDepthWarning: number;
@@ -90,24 +93,27 @@ export interface SerfConfig {
   /** Events and queries with a smaller Lamport time are ignored; above 0 after a restart from a snapshot. */
   readonly eventMinTime: LamportTime;
   readonly queryMinTime: LamportTime;
-  /** Events from `eventMinTime` on were missed since an earlier run; otherwise all from before we meet others are old. */
+  /**
+   * True if events from `eventMinTime` on were missed since an earlier run. Otherwise events from before the join are
+   * old.
+   */
   readonly isReturning: boolean;
   /** Last times of an earlier run; each clock starts after its own. */
   readonly lastTimes: LastTimes;
-  /** Members of an earlier run, looked for at the start; the ones that had failed come last, in the order given. */
+  /** Members of an earlier run, contacted at startup. Those that had failed come last, in the given order. */
   readonly previousNodes: {
     readonly alive: readonly PreviousNode[];
     readonly failed: readonly PreviousNode[];
   };
   /** Members to list as failed again, the oldest failure first. */
   readonly rememberedFailures?: readonly RememberedFailure[];
-  /** Whether `record` is told what a later run needs. */
+  /** Whether snapshot lines are passed to `record`. */
   readonly recordSnapshot: boolean;
   /** Vetoes a merge or one alive message by returning a reason (serf.md 14). */
   readonly admit: ((members: readonly MemberInfo[], merging: boolean) => string | undefined) | undefined;
   /** Overrides the reap limit of one member; applied to failed and left ones alike. */
   readonly reconnectTimeoutOverride: ((member: MemberInfo, timeoutMs: number) => number) | undefined;
-  /** Called after a key query changed the keyring; a text says why its file could not be written. */
+  /** Called after a key query changed the keyring. Returns an error message if the keyring file could not be written. */
   readonly persistKeyring: ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
 }
 
@@ -167,7 +173,7 @@ export function serfConfigErrors(config: SerfConfig): readonly CodedError[] {
   }
   const name = config.validateNodeNames ? nodeNameError(swim.name) : undefined;
   if (name !== undefined) errors.push(new CodedError('ERR_NODE_NAME', name));
-  // Nobody takes such a member, and so it does not take itself.
+  // Peers refuse such a name, so this node refuses it too.
   if (swim.name.length > MAX_NAME_LENGTH) {
     const text = `Node name is ${swim.name.length} characters. No member takes one of more than ${MAX_NAME_LENGTH}`;
     errors.push(new CodedError('ERR_NODE_NAME', text));

@@ -17,13 +17,12 @@ import type { SerfConfig } from './config.ts';
 import type { SerfEffects } from './effects.ts';
 import type { Finding } from './findings.ts';
 
-/** What a Serf machine is made of. */
 export interface SerfOptions {
   readonly config: SerfConfig;
   readonly random: Random;
   readonly effects: SerfEffects;
   readonly trace?: Trace | undefined;
-  /** Told of measurements as they happen. */
+  /** Receives measurements as they occur. */
   readonly metrics?: Metrics | undefined;
   readonly onFinding?: Findings<Finding> | undefined;
   /** Makes the layer below; only tests give another one than SWIM itself. */
@@ -88,7 +87,7 @@ export class SerfContext {
     });
   }
 
-  /** Tells what happened: `message` is constant, `text` is the line as Serf prints it. */
+  /** Logs a line. `message` is constant, and `text` is the line as Serf prints it. */
   log(level: TraceLevel, message: string, text = message, fields: TraceRecord['fields'] = {}): void {
     this.trace?.note({ level, source: 'serf', message, text, fields });
   }
@@ -100,17 +99,17 @@ export interface SwimPort extends Machine {
   join(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void;
   leave(now: Millis, operation: OperationId, timeoutMs: number): void;
   update(now: Millis, operation: OperationId, timeoutMs: number): void;
-  /** Pings whoever has that name there, a member or not; `answered` is called at most once. */
+  /** Pings the named node at an address, even if it is not a member; `answered` is called at most once. */
   contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void;
-  /** Connects to a port and says nothing; `answered` is called if its host takes or refuses that. */
+  /** Connects without sending data; `answered` is called if the host accepts or refuses the connection. */
   probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void;
   /** Keeps peers from bringing back a pruned member, for `keepMs`. */
   addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void;
-  /** Takes members as known and alive, and tells nobody. */
+  /** Adds members as known and alive, without events or broadcasts. */
   preload(now: Millis, members: readonly SwimMember[]): void;
   /** To be called after every input: something may have been queued for gossip. */
   afterInput(now: Millis): void;
-  /** Somebody waits until what is queued has been gossiped. */
+  /** Runs gossip early, because an operation is waiting for a queued broadcast. */
   expedite(now: Millis): void;
   sendUser(to: Address, payload: Uint8Array, peer?: string): void;
   /** The host woke us `lateMs` after our deadline. */
@@ -125,10 +124,10 @@ export interface SwimPort extends Machine {
   readonly counters: ReadonlyMap<string, number>;
 }
 
-/** Takes the end of one operation of SWIM. */
+/** Receives the outcome of one SWIM operation. */
 export type SwimSettled = (now: Millis, outcome: SwimOutcome) => void;
 
-/** Numbers the operations asked of SWIM and remembers who waits for each. */
+/** Assigns IDs to SWIM operations and keeps the callback of each. */
 class SwimOperations {
   readonly #waiting = new Map<OperationId, SwimSettled>();
   #next: OperationId = 1;
@@ -147,7 +146,7 @@ class SwimOperations {
     waiting?.(now, outcome);
   }
 
-  /** Ends what SWIM did not: the node stops. */
+  /** Aborts the pending operations when the node stops. */
   abort(now: Millis): void {
     for (const operation of [...this.#waiting.keys()]) this.settled(now, operation, { type: 'timeout' });
   }

@@ -44,13 +44,13 @@ export interface DelegateParts {
   readonly flapping: FlappingMembers;
 }
 
-/** Everything Serf is, as seen by SWIM: takes messages apart and hands them to the part they concern (serf.md 2). */
+/** The Serf layer as SWIM sees it: decodes messages and dispatches them (serf.md 2). */
 export class SerfDelegate implements SwimDelegate {
   readonly #context: SerfContext;
   readonly #parts: DelegateParts;
   /**
-   * No other member was met yet, nor in an earlier run that we return from. Then older events are not for us, whoever joins
-   * whom: before a restart we may have handled them already.
+   * True until this node meets another member, unless it resumes an earlier run. Older events are then ignored,
+   * whichever side joins, because this node may have handled them before a restart.
    */
   #isNew: boolean;
 
@@ -180,7 +180,7 @@ export class SerfDelegate implements SwimDelegate {
     this.#context.operations.settled(now, operation, outcome);
   }
 
-  /** Tells Serf's metrics what was packed behind the first `earlier` messages. */
+  /** Emits Serf's metrics for the messages packed after the first `earlier` ones. */
   #measure(packer: Packer, earlier: number, copies: number): void {
     const { metrics } = this.#context.counters;
     if (metrics === undefined) return;
@@ -190,7 +190,7 @@ export class SerfDelegate implements SwimDelegate {
     }
   }
 
-  /** True for another member that SWIM holds for live. */
+  /** True for another member that SWIM considers live. */
   #isUp(name: string): boolean {
     const { self, swim } = this.#context;
     const status = swim.members.get(name)?.status;

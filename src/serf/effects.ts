@@ -11,12 +11,12 @@ export interface QueryAnswer {
   readonly payload: Uint8Array | null;
 }
 
-/** What became of those a query was put to: names, sorted. */
+/** The sorted names of query targets that did not respond. */
 export interface QueryTally {
   readonly answered: readonly string[];
-  /** Heard the question and gave no answer. */
+  /** Acknowledged the query but did not respond. */
   readonly acknowledged: readonly string[];
-  /** Gave no sign, or none that arrived: alive members the filters let through, and nodes asked by name. */
+  /** Neither acknowledged nor responded: live members that match the filters, and nodes addressed by name. */
   readonly silent: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export type Outcome =
       /** Another member that has our name, where the join met one. */
       readonly rival?: ConflictingMember;
     }
-  /** Leave, force-leave or tag update whose broadcast was sent, or that nobody needed to hear. */
+  /** A leave, force-leave or tag update whose broadcast was sent, or that had no peer to send it to. */
   | { readonly type: 'done' }
   /** A key operation that asked the cluster, or failed before it could. */
   | { readonly type: 'keys'; readonly report: KeyReport }
@@ -44,12 +44,12 @@ export type Outcome =
   /** The node was shut down first. */
   | { readonly type: 'aborted' };
 
-/** All the Serf machine can do to the world. */
+/** All side effects of the Serf state machine. */
 export interface SerfEffects extends NetworkEffects {
   publish(event: ClusterEvent): void;
   /** Ends a join, leave, force-leave, tag update or key operation exactly once. */
   settle(operation: OperationId, outcome: Outcome): void;
-  /** An ack or response to a query of ours; `undefined` says that nothing more follows, and comes with the tally. */
+  /** Delivers an ack or response to a local query. `undefined` ends the query and comes with the tally. */
   answer(query: OperationId, answer: QueryAnswer | undefined, tally?: QueryTally): void;
   /** One snapshot line, without its newline. */
   record(line: string): void;

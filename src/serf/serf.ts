@@ -84,8 +84,8 @@ export class Serf implements Machine {
   }
 
   /**
-   * Takes members as known and alive since before it started: nobody is told of them, neither peers nor the application.
-   * Simulations of clusters that are too big to form by joins begin so.
+   * Adds members as already known and alive, without events or broadcasts. Simulations use this for clusters too large
+   * to form by joins.
    */
   preload(now: Millis, members: readonly SwimMember[]): void {
     this.#context.swim.preload(now, members);
@@ -128,8 +128,8 @@ export class Serf implements Machine {
   }
 
   /**
-   * Joins through any of the targets; settles as `joined`. One join runs at a time, others wait; operators' do not wait for
-   * guests'.
+   * Joins through any of the targets; settles as `joined`. Joins run one at a time, but an operator's join does not
+   * wait for an unprivileged client's.
    */
   join(
     now: Millis,
@@ -150,7 +150,7 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Leaves the cluster in good order; settles as `done`, also when some broadcast was not sent in time. */
+  /** Leaves the cluster gracefully; settles as `done`, even if a broadcast was not sent in time. */
   leave(now: Millis, operation: OperationId): void {
     switch (this.#context.state) {
       case 'left':
@@ -222,7 +222,7 @@ export class Serf implements Machine {
     this.#context.swim.afterInput(now);
   }
 
-  /** Asks a member for a sign of life; `answered` is called at most once, from inside the machine. */
+  /** Pings a member; `answered` is called at most once, from inside the state machine. */
   ping(now: Millis, name: string, answered: () => void): void {
     const { swim } = this.#context;
     const address = swim.members.get(name)?.facts.address;
@@ -250,7 +250,7 @@ export class Serf implements Machine {
     return serfStats(this.#context, this.#parts);
   }
 
-  /** How full every queue and table is, and its limit; and what can be told of the others before they fail. */
+  /** The size and limit of every queue and table, and early signs of trouble with peers. */
   readonly loads = (): ReturnType<typeof serfLoads> => serfLoads(this.#context, this.#parts);
   readonly peerHealth = (): PeerHealth => peerHealthOf(this.#context, this.#parts);
 

@@ -33,7 +33,7 @@ export function serfLoads({ swim }: SerfContext, parts: SerfParts): QueueUsage[]
   return [...queues.loads, ...own, ...wanted.loads, ...swim.loads()];
 }
 
-/** What this node can tell of the others before it calls any of them failed. */
+/** What this node knows about its peers' health before it declares any of them failed. */
 export interface PeerHealth {
   /** When anything was last heard from another node; undefined before that. */
   readonly heardAt: Millis | undefined;
@@ -43,7 +43,7 @@ export interface PeerHealth {
   readonly suspects: ReadonlySet<string>;
   /** Members that do not answer our pings, and live: others reach them, or only TCP does. */
   readonly detours: ReadonlyMap<string, Detour>;
-  /** Members whose link comes and goes. Whatever their status is now, their last event says that they failed. */
+  /** Flapping members. Their last event reported a failure, regardless of their current status. */
   readonly flapping: ReadonlySet<string>;
 }
 

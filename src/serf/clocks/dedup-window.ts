@@ -1,7 +1,7 @@
 import { compareTimes, type LamportTime, laterOf, movedBy, slotOf } from '../../base/lamport-time.ts';
 import { isNear } from './lamport.ts';
 
-/** Stretches of counting that are told apart; the one not used for longest gives way. */
+/** The number of separate ranges of Lamport times; the least recently used range is evicted. */
 const STRETCHES = 4;
 
 interface Timed {
@@ -14,9 +14,9 @@ interface Stretch<T> {
 }
 
 /**
- * What came at each of the last Lamport times, so that what is repeated is told from what is new. Like Serf's ring, with one
- * difference: after a clock has leapt far ahead, others go on counting from where it was. Their times are not old: the
- * stretch that was left has slots of its own.
+ * Deduplicates messages by their Lamport time, like Serf's ring buffer, with one difference. After this node's clock
+ * jumps far ahead, other members keep counting from the old value. Their times are not stale, so the old range keeps
+ * its own slots.
  */
 export class DedupWindow<T extends Timed> {
   readonly #size: number;
@@ -25,35 +25,38 @@ export class DedupWindow<T extends Timed> {
   #stretches: Stretch<T>[] = [];
 
   /**
-   * @param size times remembered of each stretch
-   * @param dropped told of every slot that is forgotten
+   * @param size the number of times remembered per range
+   * @param dropped called for every evicted slot
    */
   constructor(size: number, dropped: (slot: T) => void = () => {}) {
     this.#size = size;
     this.#dropped = dropped;
   }
 
-  /** To be called before the clock leaps: others may go on from here. */
+  /** Call this before the clock jumps, because other members may keep counting from its current value. */
   beforeJump(clock: LamportTime): void {
     const latest = movedBy(clock, -1);
     const stretch = this.#stretchOf(latest) ?? this.#begin(latest);
     stretch.latest = laterOf(stretch.latest, latest);
   }
 
-  /** True when too much has happened since to tell whether it is new; `times` is how much, at most what is remembered. */
+  /**
+   * True if `ltime` is too far behind the clock to deduplicate. `times` is the allowed distance, at most the window
+   * size.
+   */
   isOld(ltime: LamportTime, clock: LamportTime, times = this.#size): boolean {
     if (isNear(ltime, clock)) return ltime < movedBy(clock, -times);
     const stretch = this.#stretchOf(ltime);
     return stretch === undefined || ltime < movedBy(stretch.latest, 1 - times);
   }
 
-  /** What came at this very time. */
+  /** Returns the slot for exactly this time. */
   get(ltime: LamportTime): T | undefined {
     const found = this.#stretchOf(ltime)?.slots[slotOf(ltime, this.#size)];
     return found?.ltime === ltime ? found : undefined;
   }
 
-  /** Remembers what comes at a time, in place of what has the same slot. */
+  /** Stores a slot, replacing the one at the same position in the ring. */
   add(slot: T): void {
     const stretch = this.#stretchOf(slot.ltime) ?? this.#begin(slot.ltime);
     const index = slotOf(slot.ltime, this.#size);
@@ -63,7 +66,7 @@ export class DedupWindow<T extends Timed> {
     if (before !== undefined) this.#dropped(before);
   }
 
-  /** What came at the last `times` of each stretch, the earliest first; without a number everything remembered. */
+  /** Returns the last `times` slots of each range, oldest first; all slots if `times` is omitted. */
   slots(times?: number): T[] {
     const all: T[] = [];
     for (const { slots, latest } of this.#stretches) {

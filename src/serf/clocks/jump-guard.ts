@@ -5,22 +5,23 @@ import type { StateSource, SwimMember } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 import type { ClockName } from './lamport.ts';
 
-/** Members are asked for their clocks no more often than this. */
+/** The minimum interval between two requests for a member's clocks. */
 const ASK_EVERY_MS = 1_000;
-/** How long a list of members by address serves: a stranger's thousands of packets must not have all members searched for each. */
+/** How long the address index is cached, so that a packet flood does not cause a scan of all members per packet. */
 const LIST_MS = 200;
 
 /**
- * The last time a clock follows. There is room above it for any cluster to go on counting, and a little for a node that
- * joins one which was led up to here.
+ * The highest time that a clock follows. It leaves room for any cluster to keep counting, and a margin for a node that
+ * joins a cluster whose clocks were pushed this far.
  */
 const LAST_FOLLOWED: LamportTime = 1n << 63n;
 const CLOCK_HEADROOM: bigint = 1n << 62n;
 
 /**
- * Times far ahead of our clocks. One such message would have all clocks leap, and with them silence whoever did not hear of
- * it; at the end of all numbers, everybody. So it is dropped, and told. But agents of Serf's believe it, and from then on
- * hear nobody who counts from lower: so a member that passes it on is asked where its clock is, and the answer is followed.
+ * Guards against out-of-range Lamport times. One such message would make all clocks jump, and the messages of every
+ * member that missed it would be ignored; at the maximum value, those of all members. The message is therefore dropped
+ * and logged. Serf agents do accept it and then ignore lower times, so a member that forwards it is asked for its
+ * clocks, and this node follows the answer.
  */
 export class ClockJumpGuard {
   readonly #context: SerfContext;
@@ -30,13 +31,13 @@ export class ClockJumpGuard {
   #names: ReadonlyMap<string, string> = new Map();
   #listedAt: Millis = Number.NEGATIVE_INFINITY;
 
-  /** @param leaping called before a clock of ours leaps */
+  /** @param leaping called before a local clock jumps */
   constructor(context: SerfContext, onJump: (clock: ClockName) => void) {
     this.#context = context;
     this.#onJump = onJump;
   }
 
-  /** Tells of a message from far ahead, which is dropped, and asks who passed it on for its clock. */
+  /** Logs a dropped out-of-range message, and requests the clocks of the member that forwarded it. */
   refuse(
     now: Millis,
     clock: ClockName,
@@ -47,7 +48,7 @@ export class ClockJumpGuard {
     if (now >= this.#askFrom) this.#ask(now, this.#gossiper(now, from));
   }
 
-  /** Takes the last time of a peer's clock; true when ours is not far behind it then. */
+  /** Follows a peer's clock. Returns true if the local clock is then within range of it. */
   follow(now: Millis, name: ClockName, last: LamportTime, from: StateSource, isNew: boolean): boolean {
     const clock = this.#context.clocks[name];
     const isFar = !clock.reaches(last);
@@ -66,7 +67,7 @@ export class ClockJumpGuard {
     return true;
   }
 
-  /** Times of a peer's state that its own clock does not explain. */
+  /** Reports times in a peer's state that lie far beyond the peer's own clock. */
   unexplained(count: number, from: StateSource): void {
     if (count === 0) return;
     const where = hostPort(from.address);
@@ -101,7 +102,7 @@ export class ClockJumpGuard {
     );
   }
 
-  /** Who gossips from an address. */
+  /** Finds the member that gossips from an address. */
   #gossiper(now: Millis, from: Address): SwimMember | undefined {
     if (now >= this.#listedAt + LIST_MS) {
       this.#names = new Map(this.#others().map(({ facts }) => [hostPort(facts.address), facts.name]));
@@ -111,7 +112,10 @@ export class ClockJumpGuard {
     return name === undefined ? undefined : this.#context.swim.members.get(name);
   }
 
-  /** Who may have opened a stream: its port says nothing, and its address may be another of the same host. */
+  /**
+   * Finds a member that may have opened a stream. The source port is arbitrary, and the host may have several
+   * addresses.
+   */
   #caller(now: Millis, { ip }: Address): SwimMember | undefined {
     const others = this.#others();
     const there = others.filter(({ facts }) => facts.address.ip === ip);

@@ -1,12 +1,12 @@
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 
 /**
- * How far ahead of ours a time may be to be believed as it comes. A node that was cut off lags by thousands; one that lags
- * by more catches up in an exchange of states.
+ * How far a received time may be ahead of the local clock. A partitioned node lags by thousands; one that lags by more
+ * catches up in a push/pull.
  */
 export const CLOCK_REACH = 2 ** 20;
 
-/** True for times that may belong to one stretch of counting. */
+/** True if two times are close enough to belong to the same range. */
 export function isNear(a: LamportTime, b: LamportTime): boolean {
   return a <= movedBy(b, CLOCK_REACH) && b <= movedBy(a, CLOCK_REACH);
 }
@@ -30,7 +30,7 @@ export class LamportClock {
     if (seen >= this.#time) this.#time = movedBy(seen, 1);
   }
 
-  /** False for a time so far ahead that nobody came there by counting. */
+  /** False for a time too far ahead to have been reached by counting. */
   reaches(time: LamportTime): boolean {
     return time <= this.#time || time <= movedBy(this.#time, CLOCK_REACH);
   }

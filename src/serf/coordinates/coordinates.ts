@@ -8,7 +8,7 @@ import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import { decodePingPayload, encodePingPayload } from './ping-payload.ts';
 
-/** Where members are in round-trip space: ours goes out with every ack, theirs come in with it (serf.md 17). */
+/** The members' network coordinates, which are exchanged in acks (serf.md 17). */
 export class Coordinates {
   readonly #context: SerfContext;
   readonly #members: Pick<SerfMemberView, 'get'>;
@@ -23,7 +23,7 @@ export class Coordinates {
     this.#client = new CoordinateClient({ random, counters, config: COORDINATE_DEFAULTS });
   }
 
-  /** How often our coordinate started again; undefined when coordinates are disabled. */
+  /** How often this node's coordinate was reset; undefined if coordinates are disabled. */
   get resets(): number | undefined {
     return this.#client?.resets;
   }
@@ -47,7 +47,7 @@ export class Coordinates {
       });
     } else if (before !== undefined) {
       const movedMs = distance(before, this.#client.current) * 1000;
-      // A peer's absurd place can throw ours further than any number says.
+      // An extreme coordinate from a peer can make the distance moved infinite or NaN.
       if (Number.isFinite(movedMs)) metrics?.sample('serf.coordinate.adjustment-ms', movedMs);
     }
   }

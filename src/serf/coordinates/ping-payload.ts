@@ -12,10 +12,10 @@ const coordinate = struct<Coordinate>({
   height: ['Height', f64],
 });
 
-/** Dimensions of every coordinate there is; others are read and written by the general codec. */
+/** The dimension that all known agents use. Other dimensions go through the general codec. */
 const DIMENSIONS = 8;
 
-/** The payload of such a coordinate: only its numbers vary, eight bytes each at places that do not. */
+/** A template of the payload. Only its numbers vary; each takes eight bytes at a fixed offset. */
 const template = encode(
   coordinate,
   { vec: new Array<number>(DIMENSIONS).fill(0), error: 0, adjustment: 0, height: 0 },
@@ -24,7 +24,7 @@ const template = encode(
 const work = new Uint8Array(template);
 const workView = new DataView(work.buffer);
 const NUMBER_BYTES = 8;
-/** Where the numbers begin, each behind the byte that says what it is. */
+/** The offset of each number, after its type byte. */
 const AT = {
   adjustment: 2 + '\xaaAdjustment\xcb'.length,
   error: 22 + '\xa5Error\xcb'.length,
@@ -33,7 +33,7 @@ const AT = {
 } as const;
 const numberAt = (i: number): number => AT.vec + i * (NUMBER_BYTES + 1);
 
-/** Everything but the numbers, as places in the payload. */
+/** The offsets of all bytes that are not part of a number. */
 const fixed = template.reduce<number[]>((places, _byte, at) => {
   const starts = [
     AT.adjustment,

@@ -3,23 +3,23 @@ import type { Millis } from '../../base/machine.ts';
 import type { SwimMember } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 
-/** A receipt is asked for after so many events, or so many of their bytes. */
+/** A receipt is requested after this many events, or this many bytes. */
 const BATCH_EVENTS = 64;
 const BATCH_BYTES = 8 * 1024;
-/** Batches that may be under way: about what a socket holds, and half of the events that a member takes late. */
+/** Unacknowledged batches: about one socket buffer, and half of the late events that a member still accepts. */
 const OPEN_BATCHES = 16;
 /** A receipt that has not come by then was lost. */
 const RECEIPT_MS = 5_000;
 
-/** Who was asked whether it has read a batch, and when. */
+/** A pending receipt: the member that was pinged, and when. */
 interface Receipt {
   readonly member: string;
   readonly askedAt: Millis;
 }
 
 /**
- * Keeps our own user events from outrunning the cluster (serf.md 9.3). After each batch one member is pinged. It reads its
- * datagrams in order, so its ack is a receipt: it is no further behind than that. One slow member among many holds nobody up.
+ * Applies backpressure to local user events (serf.md 9.3). After each batch, one member is pinged. It reads datagrams
+ * in order, so its ack is a receipt for the batch. One slow member among many does not block the sender.
  */
 export class EventBackpressure {
   readonly #context: SerfContext;
@@ -32,7 +32,7 @@ export class EventBackpressure {
     this.#context = context;
   }
 
-  /** False while so many receipts are missing that another event would be lost on its way. */
+  /** False while so many receipts are outstanding that another event would probably be lost. */
   hasCapacity(now: Millis): boolean {
     if (this.#open.length < OPEN_BATCHES) return true;
     const { members } = this.#context.swim;
@@ -43,9 +43,8 @@ export class EventBackpressure {
   }
 
   /**
-   * Counts an event of ours that is about to leave.
-   *
-   * @throws CodedError `ERR_EVENT_BACKLOG` where there is no room for it
+   * Counts a local event that is about to be sent.
+   * @throws CodedError `ERR_EVENT_BACKLOG` if the backlog is full
    */
   admit(now: Millis, sizeBytes: number): void {
     if (!this.hasCapacity(now)) {
@@ -61,7 +60,10 @@ export class EventBackpressure {
     if (this.#events >= BATCH_EVENTS || this.#bytes >= BATCH_BYTES) this.#askForReceipt(now);
   }
 
-  /** Any member that our pings reach and that owes fewer receipts than so many: a silent one would soon owe them all. */
+  /**
+   * Picks a reachable member with fewer than `fewerThan` outstanding receipts, so that a silent member cannot hold them
+   * all.
+   */
   #reader(fewerThan: number): SwimMember | undefined {
     const { swim, self } = this.#context;
     return swim.members.pick(1, ({ status, facts: { name } }) => {
@@ -80,7 +82,7 @@ export class EventBackpressure {
     const receipt = { member: name, askedAt: now };
     this.#open.push(receipt);
     swim.contact(now, address, name, () => {
-      // It stands for the member's earlier ones too, which may have been lost.
+      // A receipt also covers the member's earlier batches, whose receipts may have been lost.
       const last = this.#open.indexOf(receipt);
       this.#open = this.#open.filter(({ member }, at) => member !== name || at > last);
     });

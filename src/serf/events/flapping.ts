@@ -3,11 +3,11 @@ import type { Millis } from '../../base/machine.ts';
 import type { MemberEvent, MemberInfo } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 
-/** Where more than this share of all members flap, the fault is the network's or our own, and nothing is held. */
+/** If more than this share of all members flap, the problem is the network or this node, and no event is held. */
 const FEW_SHARE = 0.2;
 /** Members watched at one time; more fail together only in a partition. */
 const MAX_WATCHED = 1_024;
-/** Who has heard nobody for so many probe intervals is cut off itself. */
+/** A node that has received nothing for this many probe intervals is isolated itself. */
 const SILENT_PROBES = 2;
 
 /** A member that failed or came back a short time ago. */
@@ -15,13 +15,13 @@ interface Watched {
   /** As in its last event. */
   member: MemberInfo;
   isUp: boolean;
-  /** It was up while it was held: whoever asked for the list of members then has seen it alive. */
+  /** The member was up while its events were held, so a member listing may have shown it alive. */
   wasSeen: boolean;
 }
 
 /**
- * Keeps a member with a bad link from coming and going at handlers (serf.md 15.4). One that fails, returns and fails again
- * stays failed in events until it has been there for `steadyMs`. The table of members always says what is true now.
+ * Damps the events of a flapping member (serf.md 15.4). A member that fails, returns and fails again stays failed in
+ * events until it has been alive for `steadyMs`. The member table always shows the current status.
  */
 export class FlappingMembers {
   readonly #context: SerfContext;
@@ -40,7 +40,7 @@ export class FlappingMembers {
     return this.#held;
   }
 
-  /** Takes an event of one member, as they are before they are merged. */
+  /** Takes an event about a single member, before coalescing. */
   accept(now: Millis, event: MemberEvent): void {
     const { type, members } = event;
     const [member] = members;
@@ -52,7 +52,7 @@ export class FlappingMembers {
     if (!isOver) this.#follow(now, member, type !== 'member-failed');
   }
 
-  /** The member is steady, or its link is not to blame: what was held of it is told, and its past no longer counts. */
+  /** Emits the held events and resets the flap history, because the member is stable or its link is not the cause. */
   release(now: Millis, name: string): void {
     const watched = this.#held.has(name) ? this.#watched.get(name) : undefined;
     this.#forget(name);
@@ -78,7 +78,10 @@ export class FlappingMembers {
     if (!isUp && before !== undefined) this.#failedAgain(now, name);
   }
 
-  /** A host that takes or refuses a connection has its link: somebody ended or stopped the process, and waits for it. */
+  /**
+   * If the host accepts or refuses a connection, its link works: the process was killed or stopped, which is not
+   * flapping.
+   */
   #failedAgain(now: Millis, name: string): void {
     const { swim, config } = this.#context;
     const address = swim.members.get(name)?.facts.address;

@@ -5,12 +5,12 @@ import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
 import { FlappingMembers } from './flapping.ts';
 
-/** A part that follows what happens. */
+/** An internal observer of events. */
 export interface EventWatcher {
   see(now: Millis, event: ClusterEvent): void;
 }
 
-/** The way of an event out of the machine: our own parts, internal queries, flapping, coalescing, world (serf.md 15.1). */
+/** The path of an event: internal observers, internal queries, flap damping, coalescing, then the host (serf.md 15.1). */
 export class EventPipeline {
   readonly flapping: FlappingMembers;
   readonly #watchers: readonly EventWatcher[];
@@ -50,7 +50,7 @@ export class EventPipeline {
     this.#coalescer.tick(now);
   }
 
-  /** Lets out everything held: the node stops. */
+  /** Emits all held events when the node stops. */
   flush(now: Millis): void {
     this.#coalescer.flush(now);
   }

@@ -82,7 +82,7 @@ export class SerfQueues {
     return this.intents.newBytes + this.queries.newBytes + this.events.newBytes;
   }
 
-  /** Fills a datagram of news for `copies` members, in the same order. */
+  /** Fills an eager datagram for `copies` members, in the same order. */
   contributeEager(packer: Packer, copies: number): void {
     const limit = transmitLimit(this.#context.config.swim, this.#members.size);
     this.intents.fillEager(packer, copies, limit, 'user');
@@ -90,7 +90,7 @@ export class SerfQueues {
     this.events.fillEager(packer, copies, limit, 'user');
   }
 
-  /** New messages wait for the rounds: nobody is there to get them at once. */
+  /** Hands new messages to periodic gossip, because there is no peer for eager push. */
   settleEager(): void {
     this.intents.settleEager();
     this.queries.settleEager();
@@ -118,7 +118,7 @@ export class SerfQueues {
     this.#enqueue(queue, payload, finished);
   }
 
-  /** The broadcast of a user event that we queued lately. Hearing it again is counted: it need not be repeated so often. */
+  /** Finds the recent broadcast of this user event and counts an echo, which reduces its retransmissions. */
   echo(payload: Uint8Array): Broadcast | undefined {
     const broadcast = this.#recentBroadcasts.find(payload);
     if (broadcast !== undefined) broadcast.echoes += 1;
@@ -151,7 +151,7 @@ export class SerfQueues {
   #enqueue(queue: QueueKey, bytes: Uint8Array, finished?: () => void): Broadcast {
     const broadcast = this[queue].enqueue(bytes, finished === undefined ? {} : { finished });
     const old = queue === 'events' ? this.#recentBroadcasts.keep(broadcast) : undefined;
-    // Repeated after a burst, it would only make members complain of an old event.
+    // A retransmission after a burst would only make members log a warning about an old event.
     if (old !== undefined) this.events.withdraw(old);
     if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
     return broadcast;

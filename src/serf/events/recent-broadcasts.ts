@@ -1,23 +1,23 @@
 import { keepNewest } from '../../base/newest.ts';
 import type { Broadcast } from '../../swim/broadcasts/queue.ts';
 
-/** Events remembered as they came: as many as an agent of Serf takes before it calls one old. */
+/** The number of events that a Serf agent buffers before it treats one as old. */
 const EVENTS = 512;
 
 /**
- * The user events that we broadcast last, ours and those of others. Each comes several times, from different members, and
- * always byte for byte: one that is found here need not be read.
+ * The user events that this node broadcast most recently. Each arrives several times from different members with
+ * identical bytes, so a cached event need not be decoded.
  */
 export class RecentBroadcasts {
   /** By their bytes, the oldest first. */
   readonly #events = new Map<string, Broadcast>();
 
-  /** The broadcast of this very event; undefined for one that is new, or long ago. */
+  /** Returns the broadcast with exactly these bytes, or undefined on a cache miss. */
   find(payload: Uint8Array): Broadcast | undefined {
     return this.#events.get(keyOf(payload));
   }
 
-  /** Remembers an event; returns the oldest one where that has to make room. */
+  /** Caches an event. Returns the evicted event, if any. */
   keep(event: Broadcast): Broadcast | undefined {
     return keepNewest(this.#events, keyOf(event.bytes), event, EVENTS);
   }

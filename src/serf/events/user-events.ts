@@ -12,16 +12,16 @@ import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 
 /**
- * Bytes of names and payloads that are remembered: an event of the largest size any configuration allows at each time, and
- * room. Every push/pull carries them, so that the oldest make room when there are more.
+ * The bytes of names and payloads that are remembered: enough for one event of the maximum size per Lamport time, plus
+ * a margin. Every push/pull carries them, so the oldest are evicted beyond this limit.
  */
 export const MAX_EVENT_MEMORY_BYTES = 8 * 1024 * 1024;
-/** So much is left of them then: room is not made for every single event. */
+/** Eviction frees memory down to this share, so that it does not run for every event. */
 const KEPT_SHARE = 0.75;
 
 /**
- * How many times `eventBuffer` we remember, to take what comes late: in a stream of 500 events a second Serf's buffer is full
- * after one, and a host may stall for longer. Push/pulls carry no more than Serf's do.
+ * The multiple of `eventBuffer` that is remembered, so that late events are still accepted. At 500 events per second
+ * Serf's buffer covers one second, and a host may stall for longer. Push/pulls carry no more than Serf's do.
  */
 const LATE_FACTOR = 4;
 /** Only where at least this share of `eventBuffer` is remembered: after a clock has leapt, an event is old as soon as for Serf. */
@@ -37,7 +37,7 @@ interface Slot {
   readonly ltime: LamportTime;
   readonly events: EventBody[];
   bytes: number;
-  /** Nothing more of this time is taken: what made room could not be told from what is new. */
+  /** No more events of this time are accepted, because evicted events could not be distinguished from new ones. */
   isClosed: boolean;
 }
 
@@ -74,7 +74,7 @@ export class UserEvents {
     this.#minTime = laterOf(this.#minTime, ltime);
   }
 
-  /** The event clock is about to leap: others may count on from where it is. */
+  /** Call this before the event clock jumps, because other members may keep counting from its current value. */
   beforeJump(): void {
     this.#recent.beforeJump(this.#context.clocks.event.time);
   }
@@ -161,10 +161,7 @@ export class UserEvents {
     return true;
   }
 
-  /**
-   * Forgets the oldest events. Whoever missed them does not get them from us any more, unless they were too old for that
-   * before.
-   */
+  /** Evicts the oldest events. A peer that missed them can no longer get them from this node's push/pulls. */
   #evictOldest(): void {
     const { clocks, config } = this.#context;
     const recent = movedBy(clocks.event.time, -config.eventBuffer);

@@ -8,7 +8,7 @@ import type { MemberStatuses } from '../members/statuses.ts';
 import type { NameConflict } from '../queries/conflict.ts';
 import type { ReconnectTargets } from './reconnect-targets.ts';
 
-/** Joins that may wait for the one under way: one of every client the RPC port serves, for Serf lets any number wait. */
+/** Joins that may wait for the active one: one per RPC client, because Serf lets any number wait. */
 export const MAX_WAITING_JOINS = 512;
 
 interface Join {
@@ -16,7 +16,7 @@ interface Join {
   readonly targets: readonly JoinTarget[];
   /** Whether events from before the join are unwanted. */
   readonly ignoreOld: boolean;
-  /** Asked for by a user who may not do everything: operators' joins do not wait for it. */
+  /** Requested by an unprivileged client. Operators' joins do not wait for it. */
   readonly isGuest?: boolean | undefined;
 }
 
@@ -79,8 +79,8 @@ export class Joins {
   }
 
   /**
-   * Contacts places where members should be, to be called again and again while they are missing. No join intent
-   * follows, no operator's join waits for it, and all places are contacted at once, so that dead ones keep none waiting.
+   * Contacts addresses where members are expected; the caller repeats this while they are missing. No join intent
+   * follows and no operator's join waits for it. All addresses are contacted in parallel, so dead ones cause no delay.
    */
   reach(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void {
     const { effects, isStaying, swim } = this.#context;
@@ -88,7 +88,7 @@ export class Joins {
       effects.settle(operation, { type: 'aborted' });
       return;
     }
-    // Older events are not for a node that has never met anybody.
+    // A node that has never met a peer ignores older events.
     const ignoreOld = this.#statuses.members.size <= 1 || swim.members.heardAt === undefined;
     const groups = targets.map((target) => [this.#withExpectedName(now, target)]);
     this.#run(now, { operation, targets, ignoreOld }, groups, (_at, result) => {

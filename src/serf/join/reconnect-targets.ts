@@ -6,11 +6,9 @@ import type { ClusterEvent } from '../../events/event.ts';
 import type { PreviousNode } from '../config.ts';
 
 /**
- * Why a member is wanted:
- * - `failed`: it failed and is still listed.
- * - `lost`: it failed and was then reaped, or an earlier run knew it and this one has not met it. Serf forgets such
- *   members, so two halves of a cluster that were apart for longer than the reap time would stay apart.
- * - `claimed`: somebody at another address uses its name. It may have moved there.
+ * Why this node tries to reconnect to a member. `failed`: it failed and is still listed. `lost`: it was reaped after
+ * failing, or an earlier run knew it and this run has not met it. Serf forgets such members, so a partition that
+ * outlasts the reap time would never heal. `claimed`: a node at another address uses its name, so it may have moved.
  */
 export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 
@@ -27,9 +25,9 @@ const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
 
 interface RetrySchedule {
-  /** How many are remembered; the one wanted for longest gives way. */
+  /** Beyond this limit, the oldest target is evicted. */
   readonly limit: number;
-  /** For how long. */
+  /** How long a target is kept. */
   readonly keepMs: Millis;
   readonly everyMs: Millis;
   /** How many nodes of the cluster try the same member in that time, on average. */
@@ -43,7 +41,7 @@ export const RETRY_SCHEDULES = {
     everyMs: RECONNECT_PING_INTERVAL_MS,
     reconnectingNodes: 256,
   },
-  // After a week somebody else may have the address.
+  // After a week, another host may have the address.
   lost: {
     limit: 128,
     keepMs: 7 * 24 * 60 * MINUTE_MS,
@@ -54,7 +52,7 @@ export const RETRY_SCHEDULES = {
   claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, reconnectingNodes: 4 },
 } as const satisfies Record<ReconnectReason, RetrySchedule>;
 
-/** The members that should be here and are not: why, where, since when, and when to try again. */
+/** The missing members that this node tries to reconnect to, with the reason, address and next attempt of each. */
 export class ReconnectTargets {
   readonly #random: Random;
   /** By name; the one wanted for longest first. */
@@ -80,7 +78,7 @@ export class ReconnectTargets {
     return Object.values(this.#lists).every(({ size }) => size === 0);
   }
 
-  /** The first try comes at any moment of the interval, so that those lost together are not tried together. */
+  /** The first attempt comes at a random point of the interval, so that members lost together are not tried together. */
   add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode): void {
     const list = this.#lists[why];
     const { limit, everyMs } = RETRY_SCHEDULES[why];
@@ -91,14 +89,14 @@ export class ReconnectTargets {
     if (list.size > limit && first !== undefined) list.delete(first);
   }
 
-  /** Everybody wanted for one reason. */
+  /** Returns all targets with this reason. */
   all(now: Millis, why: ReconnectReason): ReconnectTarget[] {
     const list = this.#lists[why];
     for (const [name, { since }] of list) if (now - since > RETRY_SCHEDULES[why].keepMs) list.delete(name);
     return [...list.values()];
   }
 
-  /** Those whose turn it is; each has its next turn one interval later. */
+  /** Returns the targets that are due, and schedules each for one interval later. */
   due(now: Millis): ReconnectTarget[] {
     const members = [...this.all(now, 'claimed'), ...this.all(now, 'lost'), ...this.all(now, 'failed')];
     const due = members.filter(({ tryAt }) => tryAt <= now);
@@ -121,7 +119,7 @@ export class ReconnectTargets {
     return this.#lists[why].delete(name);
   }
 
-  /** Follows what happens to members. Who has left or was removed by force is wanted no more. */
+  /** Follows membership events. A member that left or was force-left is no longer a target. */
   see(now: Millis, event: ClusterEvent): void {
     if (!('members' in event)) return;
     for (const { name, addr, port, status } of event.members) {
@@ -135,7 +133,7 @@ export class ReconnectTargets {
     }
   }
 
-  /** Whoever is at an address now answers for it; the member that was there is not to be found there. */
+  /** Drops the targets at an address that now belongs to another member. */
   #dropAddress(place: Address): void {
     const text = hostPort(place);
     for (const { name, address } of this.#lists.lost.values())

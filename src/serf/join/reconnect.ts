@@ -12,9 +12,9 @@ import {
   type ReconnectTargets,
 } from './reconnect-targets.ts';
 
-/** How often those whose turn it is are picked. */
+/** How often due targets are pinged. */
 export const PING_TICK_MS = 1_000;
-/** Joins with members that answered a ping under way at one time; whoever answers meanwhile is pinged again. */
+/** Beyond this limit, a member that answers a ping is pinged again later instead of being joined. */
 const MAX_CONCURRENT_JOINS = 4;
 
 /** What the log says of a member that answered. */
@@ -25,9 +25,9 @@ const ANSWERED = {
 } as const;
 
 /**
- * Finds members again. Each wanted member is pinged at its own pace, which costs one small datagram, and whoever answers
- * is joined. Beside that run Serf's own reconnects (serf.md 8.5), which need no datagrams, and at the start the search
- * for the members of an earlier run (serf.md 8.6). No join intent follows from any of these.
+ * Reconnects to missing members. Each target is pinged on its own schedule, at the cost of one small datagram, and is
+ * joined if it answers. Serf's TCP reconnects (serf.md 8.5) run as well, and at startup so does the rejoin of the
+ * previous run's members (serf.md 8.6). None of these broadcasts a join intent.
  */
 export class Reconnector {
   readonly #context: SerfContext;
@@ -67,7 +67,6 @@ export class Reconnector {
     this.#context.deadlines.set('seek', now + pause, (due) => this.#pingDue(due));
   }
 
-  /** Pings those whose turn it is. */
   #pingDue(now: Millis): void {
     const { swim, random, counters, isStaying } = this.#context;
     if (!isStaying) return;

@@ -4,7 +4,7 @@ import type { KeyResponseMessage } from '../messages.ts';
 /** Names shown of those a removal would lock out. */
 const SHOWN_NAMES = 10;
 
-/** What a removal is judged by. Keys are base64. */
+/** The input for deciding whether a key removal is safe. Keys are in base64. */
 export interface RemovalFacts {
   /** The key to be removed everywhere. */
   readonly removed: string;
@@ -17,9 +17,9 @@ export interface RemovalFacts {
 }
 
 /**
- * Members that the removal of a key could lock out, and why: those that have not shown that they hold the primary key
- * and encrypt with another key than the removed one. Members that left need no key; a failed one may come back with
- * the keys it had. When the removed key is everybody's primary one nobody is in danger, for all will refuse.
+ * Returns the members that removing a key could lock out, with the reason: those that have not shown that they hold the
+ * primary key and do not encrypt with the removed key. Members that left need no key; a failed member may return with
+ * its old keys. If the removed key is every member's primary key, there is no risk, because all will refuse.
  */
 export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   const { members, listings } = facts;

@@ -3,7 +3,7 @@ import type { KeyReport } from '../../base/requests.ts';
 import type { SerfContext } from '../context.ts';
 import { type KeyResponseMessage, keyResponseCodec, SerfType } from '../messages.ts';
 
-/** The report of an operation that asked nobody. */
+/** The report of an operation that failed before it sent a query. */
 export function unsentReport(error: string): KeyReport {
   const none = new Map<string, never>();
   return { numNodes: 0, numResp: 0, numErr: 0, messages: none, keys: none, primaryKeys: none, error };
@@ -20,7 +20,7 @@ export class KeyTally {
   #numResp = 0;
   #numErr = 0;
 
-  /** @param asked who may answer: with anybody else's answer a member that stays silent would go unnoticed */
+  /** @param asked the members that may answer; counting any other answer would hide a silent member */
   constructor(context: Pick<SerfContext, 'log'>, asked: (name: string) => boolean) {
     this.#context = context;
     this.#asked = asked;

@@ -3,7 +3,7 @@ import type { Address } from '../../base/machine.ts';
 import type { MemberStatus } from '../../events/event.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
 
-/** Lists of those who failed or left, the first to go first. */
+/** The failed and the left members, each in the order of their departure. */
 export class GoneMembers<T extends { readonly facts: MemberFacts }> {
   readonly failed = new Set<T>();
   readonly left = new Set<T>();
@@ -12,7 +12,7 @@ export class GoneMembers<T extends { readonly facts: MemberFacts }> {
   /** The address of each when it failed. */
   readonly #addresses = new Map<T, string>();
 
-  /** Who left first; while nobody has left, who failed first. */
+  /** The member that left first, or if none has left, the member that failed first. */
   get oldest(): T | undefined {
     const [oldest] = this.left.size > 0 ? this.left : this.failed;
     return oldest;
@@ -23,7 +23,7 @@ export class GoneMembers<T extends { readonly facts: MemberFacts }> {
     return [...(this.#failedAt.get(hostPort(address)) ?? [])];
   }
 
-  /** Puts a member where its status belongs, and takes it from everywhere else. */
+  /** Moves a member to the list for its status. */
   put(member: T, status: MemberStatus): void {
     if (status === 'left') this.left.add(member);
     else this.left.delete(member);

@@ -6,7 +6,10 @@ import type { MemberStatus } from '../../events/event.ts';
 export const MAX_RECENT_INTENTS = 8192;
 /** Characters of those names together; a datagram can bring a name of sixty thousand. */
 export const MAX_RECENT_INTENTS_CHARS = 1024 * 1024;
-/** So much is left of them after an overflow: to find the oldest takes a while, and a peer's state can name a million. */
+/**
+ * An overflow evicts down to this share, because finding the oldest is slow and a peer's state can name a million
+ * nodes.
+ */
 const KEPT_SHARE = 7 / 8;
 
 export type IntentType = 'join' | 'leave';
@@ -68,11 +71,11 @@ export class RecentIntents {
   }
 }
 
-/** What of a member decides about an intent. */
+/** The member fields that decide how an intent is handled. */
 export interface IntentSubject {
   readonly status: MemberStatus;
   readonly statusLTime: LamportTime;
-  /** What happened at that time is not known: a leave of that time may be it. */
+  /** It is unknown whether that time belongs to a join or a leave, so a leave with the same time may be valid. */
   readonly isSecondHand: boolean;
 }
 

@@ -14,8 +14,8 @@ const MAX_PENDING_REMOVALS = 1024;
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 /**
- * So many rounds of gossip our intent is ahead of our death where agents of Serf have to pass it on: whoever hears of the death
- * first reports a failure. Their own leaves take as long.
+ * If Serf agents must relay the leave intent, it gets a head start of this many gossip rounds, because a member that
+ * receives the death first reports a failure. Serf's own leaves take as long.
  */
 const HEAD_START_ROUNDS = 3;
 
@@ -82,7 +82,7 @@ export class Leaving {
     if (this.#removals.size >= MAX_PENDING_REMOVALS) {
       throw new CodedError('ERR_REMOVAL_BUSY', `${MAX_PENDING_REMOVALS} forced leaves are waiting already`);
     }
-    // Asked before the intent counts here: in a cluster of two, the other member may be alive and has to hear of it.
+    // Check before applying the intent: in a cluster of two, the other member may be alive and must receive it.
     const hasPeers = hasAlivePeer(this.#statuses.members, self);
     if (this.#statuses.members.get(name)?.status === 'alive') {
       const text = `force-leave of ${name} has no lasting effect while it is alive; stop or isolate its agent first`;
@@ -129,7 +129,7 @@ export class Leaving {
     return leaveCodec.encode(intent);
   }
 
-  /** Somebody alive passes news on in rounds only. */
+  /** True if a live peer forwards broadcasts only in periodic gossip. */
   #hasGossipOnlyPeer(): boolean {
     for (const { status, facts } of this.#statuses.members.values())
       if (status === 'alive' && !isReeve(facts.vsn)) return true;

@@ -5,7 +5,7 @@ import type { LastKnown } from '../../swim/members/tombstones.ts';
 import type { SerfContext } from '../context.ts';
 import type { MemberRecord } from './table.ts';
 
-/** Pruned names remembered, and reaped members whose incarnation is; the first gives way. */
+/** The number of pruned names, and of reaped members' incarnations, that are remembered. The oldest is evicted. */
 const MAX_PRUNED_MEMBERS = 128;
 
 interface Prune {
@@ -48,7 +48,7 @@ export class PrunedMembers {
     swim.addTombstone(now, name, lastKnown, keepMs);
   }
 
-  /** True for a join intent of somebody pruned that is not newer than the prune. */
+  /** True for a pruned member's join intent that is not newer than the prune. */
   refusesJoin(now: Millis, name: string, ltime: LamportTime): boolean {
     const prune = this.#pruned.get(name);
     if (prune === undefined) return false;

@@ -25,7 +25,7 @@ export function encodePushPull(
   });
 }
 
-/** A peer's state, or undefined after telling `failed` a code, and in Serf's words, why it cannot be used. */
+/** Decodes a peer's state. If it is unusable, calls `failed` with a code and Serf's error text, and returns undefined. */
 export function decodePushPull(
   state: Uint8Array,
   failed: (code: string, text: string) => void,
@@ -57,17 +57,16 @@ export interface MergeTargets {
   readonly ignoreOld: boolean;
   /** No other member was met before. */
   readonly isNew: boolean;
-  /** True for another member that SWIM holds for live, having taken in the peer's view of it already. */
+  /** True for another member that SWIM considers live after merging the peer's view of it. */
   readonly isUp: (name: string) => boolean;
 }
 
 /**
- * Merges a peer's state (serf.md 7.2). Left members come before the others, with their time plus one, because a join
- * intent of the same time would hide the leave. Nothing learned this way is gossiped on.
- *
- * One rule differs from Serf's: a member that SWIM holds for live has not left. A peer that missed its return still lists it
- * as left, with the time of the join intent that announced the return. That time plus one would make the member `leaving`
- * here for ever, because it never hears of this and cannot object.
+ * Merges a peer's state (serf.md 7.2). Left members are merged first, with their time plus one, because a join intent
+ * of the same time would hide the leave. Nothing learned this way is rebroadcast. One rule differs from Serf's: a
+ * member that SWIM considers live has not left. A peer that missed its return still lists it as left, with the time of
+ * the join intent that announced the return. That time plus one would leave the member `leaving` here indefinitely,
+ * because the member never learns of it and cannot refute it.
  */
 export function mergePushPull(
   now: Millis,

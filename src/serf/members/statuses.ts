@@ -22,19 +22,19 @@ import {
 } from './table.ts';
 import { reportUnreadableTags } from './tags.ts';
 
-/** We object to a false leave once more after this time, when nobody repeats it any longer. */
+/** A false leave is refuted once more after this time, when peers have stopped retransmitting it. */
 export const REFUTE_AGAIN_MS = 15_000;
 
-/** So long before its member is back a leave intent may arrive. */
+/** A leave intent may arrive this long before its member's return. */
 const REORDER_WINDOW_MS = 2_000;
-/** A member still here after so many times the longest leave is not leaving (serf.md 8.2). */
+/** A member that is still present after this multiple of the longest leave is not leaving (serf.md 8.2). */
 const OVERDUE = 3;
 
 export interface StatusParts {
   readonly table: SerfMembers;
   readonly queues: Pick<SerfQueues, 'add'>;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
-  /** Somebody who is no member, and may once have been one, is said to have left. */
+  /** Called for a leave intent about an unknown node, which may be a former member. */
   readonly unknownMemberLeft: (name: string) => void;
 }
 
@@ -147,9 +147,9 @@ export class MemberStatuses {
   }
 
   /**
-   * A join intent; true when it should be passed on (serf.md 6.4). With `isSecondHand` it comes from an exchange of states.
-   * If it is about us and newer than anything we said, somebody else may have said that we left. We answer, or whoever
-   * believes it would show us as leaving for ever.
+   * Handles a join intent. Returns true if it should be rebroadcast (serf.md 6.4). With `isSecondHand` it comes from a
+   * push/pull. If it is about this node and newer than this node's own intents, a peer may have declared that this node
+   * left. This node then refutes it, or peers would show it as leaving indefinitely.
    */
   joinIntent(now: Millis, intent: JoinIntent, isSecondHand = false): boolean {
     const { clocks, counters, self, isStaying } = this.#context;
@@ -177,8 +177,8 @@ export class MemberStatuses {
   }
 
   /**
-   * Says that we are here: after a join, and against a false leave intent. A leaving node does not say so, even when a join
-   * ends then: the later time would take its leave back.
+   * Broadcasts a join intent: after a join, and to refute a false leave. A leaving node never does, even if a join ends
+   * meanwhile, because the later time would cancel its leave.
    */
   announceJoin(now: Millis): void {
     const { isStaying, clocks, self } = this.#context;
@@ -196,8 +196,8 @@ export class MemberStatuses {
   }
 
   /**
-   * Objects when others say that we left, and once more later. Some peers know of the leave only from an exchange of states,
-   * and hold it for as new as our first objection, which they then ignore.
+   * Refutes a false leave, and does so again later. Some peers know of the leave only from a push/pull, give it the
+   * same time as the first refutation, and therefore ignore that refutation.
    */
   #refuteLeave(now: Millis): void {
     this.announceJoin(now);
@@ -225,7 +225,7 @@ export class MemberStatuses {
     }
   }
 
-  /** Whoever has been gone for longest makes room for a new member. */
+  /** Evicts the member that has been gone the longest, to admit a new one. */
   #evict(now: Millis): void {
     const { gone, size } = this.#table;
     const isFull = size >= this.#context.config.swim.membersLimit;
@@ -282,7 +282,7 @@ export class MemberStatuses {
     return 2 * broadcastTimeoutMs + leavePropagateDelayMs;
   }
 
-  /** Who is still here long after a leave was declared gone by mistake, and its objection had the same time and did not count. */
+  /** A member still present long after its leave was declared left in error, and its refutation was ignored as stale. */
   #recheckLeaveLater(at: Millis, name: string): void {
     this.#context.deadlines.set(`leaving:${name}`, at, (now) => {
       if (this.#table.overdue(name)) this.#recheckLeaveLater(now + (OVERDUE - 1) * this.#maxLeaveMs, name);

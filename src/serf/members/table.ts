@@ -25,7 +25,7 @@ export interface MemberRecord extends SerfMember {
   /** Its place in the table. */
   readonly row: number;
   facts: MemberFacts;
-  /** Setting it makes it no hearsay. */
+  /** Setting this clears `isSecondHand`. */
   statusLTime: LamportTime;
   /** True when the time is known from an exchange of states alone, which does not say whether the member joined or left. */
   isSecondHand: boolean;
@@ -34,7 +34,7 @@ export interface MemberRecord extends SerfMember {
   incarnation: number;
 }
 
-/** A read-only view for parts that only look. */
+/** A read-only view of the member table. */
 export interface SerfMemberView {
   /** Members of every status. */
   readonly size: number;
@@ -43,9 +43,9 @@ export interface SerfMemberView {
   /** A member at random. Now and then none is found, where some were forgotten. */
   any(random: Random): SerfMember | undefined;
   /**
-   * Visits the intent time and name of every member, as a push/pull tells them. Peers read each time as that of a join, so
-   * the time of a leave would hide the leave itself: of a leaving member they are told the time before it. One that
-   * lingers has its real time told, for it may be alive and has to hear of a false leave to object.
+   * Visits each member's intent time and name for a push/pull. Peers read each time as a join, so a leave's time would
+   * hide the leave; a leaving member is therefore reported with the preceding time. A lingering member is reported with
+   * its real time, because it may be alive and must learn of a false leave to refute it.
    */
   eachLTime(visit: (statusLTime: LamportTime, name: string) => void): void;
   /** Failed members, in the order they failed. */
@@ -65,7 +65,7 @@ interface Columns {
   readonly rows: NamedRows<MemberFacts>;
   /** Indices of STATUSES, or LINGERING. */
   status: Uint8Array;
-  /** Below zero where it is hearsay; infinite where `largeTimes` has it. */
+  /** Negative for a second-hand time; infinite if the value is in `largeTimes`. */
   statusLTime: Float64Array;
   /** By row, times that a double does not hold exactly. */
   readonly largeTimes: Map<number, bigint>;
@@ -77,8 +77,8 @@ function timeAt({ statusLTime, largeTimes }: Columns, row: number): LamportTime 
 }
 
 /**
- * A way to look at a row and change it, made when asked for. What only a failed or left member has is kept here: of
- * those the table holds one such object each.
+ * An accessor for one row, created on demand. It also stores the fields that only failed and left members have, so the
+ * table keeps one such object for each of them.
  */
 class Row implements MemberRecord {
   readonly row: number;
@@ -195,7 +195,7 @@ export class SerfMembers implements SerfMemberView {
     return this.#columns.rows.at(row) === undefined ? undefined : this.#at(row);
   }
 
-  /** Adds those who are unknown, as alive, with no room left over. */
+  /** Adds the unknown members as alive, and reserves exactly the memory they need. */
   load(members: readonly MemberFacts[]): void {
     const { rows } = this.#columns;
     rows.reserve(members.length);
@@ -213,7 +213,7 @@ export class SerfMembers implements SerfMemberView {
     return record;
   }
 
-  /** Changes a status and keeps the lists in step. */
+  /** Changes a status and keeps the lists in sync. */
   setStatus(record: MemberRecord, status: MemberStatus): void {
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#lists.put(record, status);
@@ -275,7 +275,7 @@ export function memberInfo(
   };
 }
 
-/** True when somebody besides `self` is alive and could hear us. */
+/** True if any member other than `self` is alive. */
 export function hasAlivePeer(members: SerfMemberView, self: string): boolean {
   for (const { name, status } of members.values()) if (status === 'alive' && name !== self) return true;
   return false;

@@ -66,7 +66,7 @@ function readTags(meta: Uint8Array): Reading {
   return { tags, error: undefined };
 }
 
-/** Tags that cannot be read are the member's fault, and its operator's to hear of: they are counted and logged. */
+/** Counts and logs a member's unreadable tags, so that its operator can fix them. */
 export function reportUnreadableTags(
   facts: MemberFacts,
   observers: { readonly counters: Counters; readonly trace: Trace | undefined },

@@ -52,7 +52,7 @@ export class IncomingQueries {
     return { what: 'open queries', size: this.#open.size, limit: MAX_OPEN_QUERIES };
   }
 
-  /** The query clock is about to leap: others may count on from where it is. */
+  /** Call this before the query clock jumps, because other members may keep counting from its current value. */
   beforeJump(): void {
     this.#recent.beforeJump(this.#context.clocks.query.time);
   }
@@ -180,14 +180,14 @@ export class IncomingQueries {
   }
 }
 
-/** Key queries whose payload Serf reads without a look at its length. */
+/** Key queries whose payload Serf reads without checking its length. */
 const KEY_QUERIES: readonly string[] = [
   InternalQuery.installKey,
   InternalQuery.useKey,
   InternalQuery.removeKey,
 ];
 
-/** True for a query that ends the process of Serf's agents, up to 0.10.1: nobody may get it from us (serf.md 22). */
+/** True for a query that crashes Serf agents up to 0.10.1, which reeve must never send or forward (serf.md 22). */
 export function crashesSerf({ filters, name, payload }: QueryMessage): boolean {
   if (filters.some(filterCrashesSerf)) return true;
   return KEY_QUERIES.includes(name) && (payload === null || payload.length === 0);

@@ -87,7 +87,7 @@ export class OutgoingQueries {
     const endsAt = now + timeoutMs;
     const collector = new ResponseCollector({ id, endsAt, wantsAcks, members, sink, until, audience });
     this.#running.set(ltime, collector);
-    // With nobody to wait for the query is over at the first chance, yet not before its caller knows of it.
+    // With no targets the query ends at the next tick, but not before its caller has received its ID.
     const overAt = collector.isComplete ? now : endsAt;
     deadlines.set(`query-over:${ltime}`, overAt, (at) => this.over(at, ltime));
     incoming.receive(now, message);
@@ -154,7 +154,7 @@ export class OutgoingQueries {
     for (const ltime of [...this.#running.keys()]) this.over(now, ltime);
   }
 
-  /** Ends the query that would run longest: whoever asks with far deadlines keeps nobody else from asking. */
+  /** Ends the query with the latest deadline, so that a client with long timeouts cannot block other queries. */
   #evict(now: Millis): void {
     let longest: LamportTime = 0;
     let endsAt = Number.NEGATIVE_INFINITY;

@@ -13,9 +13,9 @@ import { InternalQuery } from './params.ts';
 
 export interface ConflictParts {
   readonly queries: Pick<OutgoingQueries, 'ask'>;
-  /** Takes who else uses the names of other members. */
+  /** Records other addresses that claim members' names. */
   readonly wanted: Pick<ReconnectTargets, 'add'>;
-  /** The vote was lost: we must go. */
+  /** Called if this node loses the vote and must shut down. */
   readonly evict: (now: Millis, reason: string) => void;
 }
 
@@ -33,7 +33,7 @@ export class NameConflict {
     this.#parts = parts;
   }
 
-  /** Who was last seen under our own name since `clearConflict`; undefined for nobody, and once a vote is won. */
+  /** The node last seen with this node's name since `clearConflict`; undefined if there is none or the vote was won. */
   get rival(): ConflictingMember | undefined {
     return this.#conflicting;
   }
@@ -90,7 +90,7 @@ export class NameConflict {
     }
   }
 
-  /** Whom a voter knows under our name: null for nobody, undefined for an answer that does not count. */
+  /** Decodes a voter's record for this node's name: null if it has none, undefined for an invalid response. */
   #decodeVote(payload: Uint8Array | null): ConflictMember | null | undefined {
     if (payload === null || payload[0] !== SerfType.conflictResponse) {
       const message = 'Invalid conflict query response type';
@@ -112,7 +112,10 @@ export class NameConflict {
     return member.port === self.port && sameIp(member.addr, self.addr);
   }
 
-  /** Nobody voted, and nobody is there who has our name: one forged message, or an old address of ours, ends no node. */
+  /**
+   * Dismisses a conflict with no votes and no reachable rival, so that a forged message or an old address stops no
+   * node.
+   */
   #dismiss(claimant: Address): void {
     this.#voting = false;
     this.clearConflict();
@@ -120,7 +123,7 @@ export class NameConflict {
     this.#context.log('WARN', message, `${message}: ${hostPort(claimant)}`);
   }
 
-  /** A majority of those who answered must mean us; silence is a defeat where somebody else really has our name. */
+  /** This node needs a majority of the responses. With no responses it loses, because the rival is known to exist. */
   #decide(now: Millis, matching: number, responses: number): void {
     this.#voting = false;
     const majority = Math.floor(responses / 2) + 1;

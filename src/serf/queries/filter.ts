@@ -37,7 +37,7 @@ const LONG_MAP = 0xdf;
 /** The kind, the head of the list and its length. */
 const LONG_HEAD_BYTES = 6;
 
-/** True for a filter that ends the process of Serf's agents: an empty one, and one that announces more names than it has bytes. */
+/** True for a filter that crashes Serf agents: an empty one, or one that announces more names than it has bytes. */
 export function filterCrashesSerf(filter: Uint8Array): boolean {
   if (filter.length === 0) return true;
   if (filter[0] !== FILTER_NODE || filter.length < LONG_HEAD_BYTES) return false;
@@ -84,7 +84,10 @@ type FilterContext = Pick<SerfContext, 'self' | 'counters' | 'log'>;
 export class QueryFilter {
   readonly #context: FilterContext;
   readonly #compiled = new Map<string, Pattern | undefined>();
-  /** Of all expressions of the query at hand, which have the limits of a single one: a packet has room for dozens. */
+  /**
+   * Totals over all expressions of the current query. They share one expression's limits, because a packet holds
+   * dozens.
+   */
   #length = 0;
   #costly = 0;
 

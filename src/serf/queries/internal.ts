@@ -48,7 +48,7 @@ const NO_KEYS: KeyResponseMessage = { result: false, message: '', keys: [], prim
 
 type InternalContext = Pick<SerfContext, 'self' | 'config' | 'log'>;
 
-/** Answers the queries nodes ask each other on their own account (serf.md 11). */
+/** Answers Serf's internal queries (serf.md 11). */
 export class InternalQueries {
   readonly #context: InternalContext;
   readonly #members: SerfMemberView;
@@ -88,7 +88,7 @@ export class InternalQueries {
     this.#respond(now, query, keyResponseCodec.encode(response), 'key');
   }
 
-  /** Says whom we know under a name; a node never votes about its own. */
+  /** Responds with this node's record for a name. A node never votes on its own name. */
   #conflict(now: Millis, query: QueryEvent): void {
     const name = textOfBytes(query.payload ?? NO_BYTES);
     if (name === this.#context.self) return;
@@ -139,7 +139,7 @@ export class InternalQueries {
     return { ...NO_KEYS, message: problem };
   }
 
-  /** Asker and log hear of a ring that cannot be listed whole; the key is installed all the same. */
+  /** Warns the requester and the log if the keyring is too large to list completely. The key is installed regardless. */
   #sizeWarning(query: QueryEvent, { size }: Keyring): string {
     if (query.name !== InternalQuery.installKey || size <= LISTABLE_KEYS) return '';
     const text = `keyring now holds ${size} keys; listing more than ${LISTABLE_KEYS} may end Serf 0.9.4 agents`;

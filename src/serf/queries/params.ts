@@ -18,7 +18,7 @@ export const InternalQuery = {
 /** Keys of 32 bytes that surely fit one listing. Serf 0.9.4 agents panic when theirs do not fit (serf.md 11.2). */
 export const LISTABLE_KEYS = 17;
 
-/** Whom a query is put to, as far as its asker can tell. */
+/** The targets of a query, according to the sender's view. */
 export interface QueryTargets {
   /** Alive members that every filter lets through. */
   readonly alive: ReadonlySet<string>;
@@ -27,8 +27,8 @@ export interface QueryTargets {
 }
 
 /**
- * Alive members that the filters of a query let through, judged by the tags we know. Undefined when an expression is
- * not one we can evaluate: others may think differently, so nobody can be ruled out.
+ * Returns the live members that match a query's filters, by the tags known here. Returns undefined if an expression
+ * cannot be evaluated locally, because other agents may still match it.
  */
 export function queryTargetsOf(
   params: Pick<QueryParams, 'filterNodes' | 'filterTags'>,

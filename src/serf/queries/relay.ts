@@ -6,7 +6,7 @@ import { decodeRelay, queryCodec, SerfType } from '../messages.ts';
 import { crashesSerf } from './answer.ts';
 import { addressOfBytes } from './replies.ts';
 
-/** Sends what a relay message carries to whom it names, without looking inside for more than poison. */
+/** Forwards a relay message's content to its destination, checking only that it cannot crash a Serf agent. */
 export function forwardRelayed(context: SerfContext, payload: Uint8Array): void {
   const { header, inner } = decodeRelay(payload);
   const to = addressOfBytes(header.dest.ip, header.dest.port);
@@ -22,7 +22,9 @@ export function forwardRelayed(context: SerfContext, payload: Uint8Array): void 
   context.swim.sendUser(to, copyBytes(inner), header.destName);
 }
 
-/** Why a message is not forwarded: also a query that would end an agent of Serf's. One that nobody can read does no harm. */
+/**
+ * Returns the reason not to forward a message, such as a query that would crash Serf. An undecodable query is harmless.
+ */
 function relayError(inner: Uint8Array): string | undefined {
   if (inner.length === 0) return 'message is empty';
   if (inner[0] !== SerfType.query) return undefined;

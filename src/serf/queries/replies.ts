@@ -15,16 +15,16 @@ import {
 const RELAY_PROTOCOL = 5;
 /** Random draws per member before settling for fewer relays than asked for. */
 const DRAWS_PER_MEMBER = 3;
-/** And per relay: whoever sends thousands of queries must not have a large table searched for each. */
+/** Bounds the draws per relay, so that a query flood does not cause a scan of a large table per query. */
 const DRAWS_PER_RELAY = 10;
 
-/** Where a peer's bytes say to send, or undefined when they name no place. */
+/** Converts a peer's address bytes, or returns undefined if they are not a valid destination. */
 export function addressOfBytes(addr: Uint8Array, port: number): Address | undefined {
   const ip = ipText(addr);
   return ip === undefined || port < 1 || port > 0xffff ? undefined : { ip, port };
 }
 
-/** Sends acks and answers to whoever asked, directly and through relays (serf.md 10.5, 10.6). */
+/** Sends acks and responses to a query's source, directly and through relays (serf.md 10.5, 10.6). */
 export class QueryReplies {
   readonly #context: SerfContext;
   readonly #members: SerfMemberView;

@@ -17,7 +17,7 @@ export type ResponseVerdict = 'delivered' | 'duplicate-ack' | 'duplicate-respons
 /** Collects the acks and answers to one query of ours, each node once (serf.md 10.7). */
 export class ResponseCollector {
   readonly id: number;
-  /** What comes later is no answer. */
+  /** Later responses are dropped. */
   readonly endsAt: Millis;
   readonly #wantsAcks: boolean;
   readonly #capacity: number;
@@ -29,7 +29,7 @@ export class ResponseCollector {
   /** Those an early end still waits for; undefined when only the deadline ends the query. */
   readonly #missing: Set<string> | undefined;
 
-  /** @param members how many members SWIM held for live when the query started */
+  /** @param members the number of live members when the query started */
   constructor(options: {
     readonly id: number;
     readonly endsAt: Millis;
@@ -37,7 +37,7 @@ export class ResponseCollector {
     readonly members: number;
     readonly sink: AnswerSink;
     readonly until: QueryUntil;
-    /** Whom the query is put to; undefined when that cannot be told, and then only the deadline ends it. */
+    /** The query's targets; undefined if they are unknown, in which case only the deadline ends the query. */
     readonly audience: QueryTargets | undefined;
   }) {
     this.id = options.id;
@@ -53,7 +53,7 @@ export class ResponseCollector {
         : new Set(options.audience.alive);
   }
 
-  /** True when the asker wants no more than it has. */
+  /** True if the query can end early because all expected responses have arrived. */
   get isComplete(): boolean {
     return this.#missing?.size === 0;
   }

@@ -26,7 +26,7 @@ export class Recorder {
     this.#written = { ...context.config.lastTimes };
   }
 
-  /** To be called after every input. A node whose clock stands is not woken for it. */
+  /** Call this after every input. A node whose clock has not advanced schedules no wake-up. */
   afterInput(now: Millis): void {
     const { clocks, deadlines } = this.#context;
     if (!this.#isRecording || this.#isCheckDue || movedBy(clocks.member.time, -1) <= this.#written.member)
@@ -38,7 +38,7 @@ export class Recorder {
     });
   }
 
-  /** Sees every event, internal queries included, before anybody else does. */
+  /** Receives every event, including internal queries, before any other observer. */
   see(_now: Millis, event: ClusterEvent): void {
     if (!this.#isRecording || this.#hasLeft) return;
     switch (event.type) {
@@ -69,7 +69,7 @@ export class Recorder {
     this.#checkClock();
   }
 
-  /** A member of earlier times is not to be looked for any more. */
+  /** Records that a former member should no longer be contacted. */
   forget(name: string): void {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.notAlive(name));
   }

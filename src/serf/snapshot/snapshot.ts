@@ -21,8 +21,8 @@ export const MAX_SNAPSHOT_NODES = 65_536;
 export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
 
 /**
- * No cluster counts up to here: a hundred thousand events a second take 89 years. A clock beyond was led there, and the
- * others may not be; so a new run starts without it, and learns from them where they are.
+ * No cluster counts this high: at 100,000 events per second it takes 89 years. A higher clock was pushed there by a bad
+ * message, so a new run ignores it and learns the current time from its peers.
  */
 const MAX_PLAUSIBLE_TIME = 2 ** 48;
 
@@ -43,7 +43,7 @@ const CLOCKS = {
   query: { prefix: 'query-clock: ', what: 'query clock time' },
 } as const satisfies Record<ClockName, { prefix: string; what: string }>;
 
-/** What to tell about a line: a mistake in it, or that it was passed over on purpose. */
+/** A warning about a line that is invalid or was deliberately skipped. */
 export interface LineWarning {
   readonly level: TraceLevel;
   readonly message: string;
@@ -69,18 +69,18 @@ export function isDeliveryLine(line: string): boolean {
   return line.startsWith(CLOCKS.event.prefix) || line.startsWith(CLOCKS.query.prefix);
 }
 
-/** True when a file has grown so much beyond its content that it should be written anew (serf.md 16.3). */
+/** True if a file has grown enough beyond its content to be compacted (serf.md 16.3). */
 export function needsCompaction(sizeBytes: number, aliveCount: number): boolean {
   return sizeBytes > Math.max(COMPACT_FLOOR_BYTES, aliveCount * COMPACT_BYTES_PER_NODE);
 }
 
-/** What the lines so far say. Applying `lines()` to a fresh one gives the same again. */
+/** The state that the lines so far describe. Applying `lines()` to a new snapshot reproduces it. */
 export class Snapshot {
   readonly #rejoinAfterLeave: boolean;
   readonly #alive = new Map<string, Address>();
   readonly #failed = new FailedMembers();
   readonly #times: Record<ClockName, LamportTime> = { member: 0, event: 0, query: 0 };
-  /** False once a time was passed over that would tell which events were handled. */
+  /** False once a line was skipped that records which events were handled. */
   #knowsEvents = true;
   /** No member was heard of since we left. */
   #hasLeft = false;
@@ -144,7 +144,7 @@ export class Snapshot {
     this.#failed.forgetBefore(seconds);
   }
 
-  /** The fewest lines that say the same. */
+  /** The smallest set of lines that describes the same state. */
   lines(): string[] {
     const lines: string[] = [];
     for (const [name, address] of this.#alive) add(lines, snapshotLine.alive(name, address));
