@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 
-/** What the README promises in five minutes, by its own commands, on addresses of this test; and the day with forty hosts. */
+/** Runs the commands of the HAProxy tutorial on this test's own addresses, and checks the Ansible playbook. */
 
 const ROOT = join(import.meta.dirname, '../..');
 const NET = '127.150';
@@ -12,16 +12,13 @@ const BALANCER = `${NET}.0.1:8080`;
 const PATH = `${process.env['PATH']}:/usr/sbin`;
 const has = (program: string): boolean =>
   spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
-const canRun = ['haproxy', 'curl', 'python3', 'pkill'].every(has);
+const canRun = ['haproxy', 'curl', 'python3', 'pgrep'].every(has);
 
-/** The blocks of commands in a section of the README. */
-function commandsBelow(heading: string): readonly string[] {
-  const section = readFileSync(join(ROOT, 'README.md'), 'utf8')
-    .split(/^## /m)
-    .find((text) => text.startsWith(heading));
-  return [...(section ?? '').matchAll(/^```sh\n([\s\S]*?)^```$/gm)]
+/** The tutorial's shell blocks, moved to this test's addresses. */
+function tutorialCommands(): readonly string[] {
+  const page = readFileSync(join(ROOT, 'docs/tutorial-haproxy.md'), 'utf8');
+  return [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)]
     .map(([, block = '']) => block)
-    .filter((block) => !block.includes('sudo'))
     .map((block) =>
       block.replaceAll('127.0.', `${NET}.`).replace('-node=lb', `-node=lb -rpc-addr=${NET}.0.1:7373`),
     );
@@ -42,7 +39,7 @@ beforeAll(() => {
 }, 120_000);
 
 describe.runIf(has('ansible-playbook'))('the playbook for all hosts (skipped without Ansible)', () => {
-  it('is one that Ansible takes', () => {
+  it('passes the Ansible syntax check', () => {
     const playbook = join(ROOT, 'packaging/ansible/reeve.yml');
     const words = ['--syntax-check', '-i', 'web1,', playbook];
     const { status, stderr } = spawnSync('ansible-playbook', words, { encoding: 'utf8' });
@@ -50,30 +47,25 @@ describe.runIf(has('ansible-playbook'))('the playbook for all hosts (skipped wit
   });
 });
 
-describe.runIf(canRun)('the first balancer of the README (skipped without haproxy, curl or python3)', () => {
-  it('follows its web hosts', () => {
+describe.runIf(canRun)('the HAProxy tutorial (skipped without haproxy, curl or python3)', () => {
+  it('adds web servers that join and removes one that is killed', () => {
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
     symlinkSync(join(ROOT, 'dist/bin/agent.js'), join(folder, 'bin/reeve'));
-    const [balancer = '', webHosts = '', look = '', kill = '', ...more] = commandsBelow('Five minutes');
+    const [balancer = '', webHosts = '', look = '', kill = '', ...more] = tutorialCommands();
     expect(more).toEqual([]);
     const script = [
       "trap 'kill -9 $(jobs -p) $(pgrep -P $(cat pid)) $(cat pid) 2>/dev/null' EXIT; trap 'exit 1' TERM",
       balancer,
       webHosts,
       untilItHas(look.replace(/^sleep \d+; /, ''), 'I am web1', 'I am web2', 'I am web3'),
-      // Only children of this shell: other tests have members of that name too.
-      kill
-        .replace('pkill', () => 'pkill -P $$')
-        .replace(/; sleep \d+/, '')
-        .replace(/^(?:curl|reeve).*\n/gm, ''),
+      kill.replace(/; sleep \d+/, '').replace(/^(?:curl|reeve).*\n/gm, ''),
       // HAProxy reloads some time after the file has changed. Until then, one of any three answers is from web2.
       `for try in $(seq 150); do [[ $(curl -s ${BALANCER} ${BALANCER} ${BALANCER} | grep -c 'I am web[13]') == 3 ]] && ! grep -q 'server web2' haproxy.cfg && break; sleep 0.2; done`,
-      kill.replace(/^pkill.*\n/m, ''),
+      kill.replace(/^kill.*\n/m, ''),
     ].join('\n');
     const env = { ...process.env, PATH: `${join(folder, 'bin')}:${PATH}`, REEVE_RPC_ADDR: `${NET}.0.1:7373` };
     const options = { cwd: folder, env, encoding: 'utf8', timeout: 80_000 } as const;
-    // In a file: what the README kills by the words of its command line would be this shell as well.
     writeFileSync(join(folder, 'script'), script);
     const { stdout, stderr } = spawnSync('bash', ['script'], options);
     const [before = '', after = ''] = stdout.split('=====');
