@@ -24,7 +24,7 @@ export interface CoordinateClientParts {
 
 /** What is known of another member. */
 interface Peer {
-  /** What it last said, without what was refused. */
+  /** The peer's last accepted coordinate. */
   coordinate: Coordinate;
   /** The last round trips to it, in seconds, oldest first. */
   readonly rtts: number[];
@@ -71,7 +71,7 @@ export class CoordinateClient {
     return this.#resets;
   }
 
-  /** Where `node` last said it is; undefined for one that was never measured. */
+  /** The last coordinate that `node` reported; undefined if it was never measured. */
   peer(node: string): Coordinate | undefined {
     return this.#peers.get(node)?.coordinate;
   }
@@ -119,7 +119,7 @@ export class CoordinateClient {
     return `round trip time not in valid range, duration ${given} is not a positive value less than ${limit}`;
   }
 
-  /** Notes what a member said and the round trip. Spikes are filtered out; of two samples the larger counts. */
+  /** Records a member's coordinate and round-trip time. A median filters out spikes; of two samples the larger counts. */
   #median(node: string, coordinate: Coordinate, rtt: number): number {
     const peer = this.#peers.get(node);
     if (peer === undefined) {

@@ -17,7 +17,7 @@ export interface Coordinate {
   readonly height: number;
 }
 
-/** A coordinate that is moved in place, for whoever owns it. */
+/** A coordinate that its owner updates in place. */
 export interface MovingCoordinate {
   readonly vec: number[];
   error: number;

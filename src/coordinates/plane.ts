@@ -59,7 +59,7 @@ function slanted(dimensions: number, sign: 1 | -1): Axis {
   return Array.from({ length: dimensions }, (_, i) => (1 + i / dimensions) * (i % 2 === 0 ? 1 : sign));
 }
 
-/** `axis` in the length of 1, or `otherwise` where the places say nothing. */
+/** Normalises `axis` to length 1, or returns `otherwise` if the coordinates give no direction. */
 function straight(axis: Axis, otherwise: Axis): Axis {
   const length = Math.sqrt(dot(axis, axis));
   return length > NOTHING * NOTHING ? axis.map((value) => value / length) : otherwise;

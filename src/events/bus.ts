@@ -44,8 +44,8 @@ export class EventBus {
   }
 
   /**
-   * Every event from this call on, whether or not anybody reads yet. It ends when the signal aborts, the reader returns, or
-   * the bus closes. Until then its buffer stays in memory.
+   * Subscribes to all events from this call on, buffering them until they are read. The subscription ends when the
+   * signal aborts, the reader returns, or the bus closes. Until then its buffer stays in memory.
    */
   subscribe({ filter, ...buffer }: SubscribeOptions): Subscription<ClusterEvent> {
     const subscription = new Subscription<ClusterEvent>(buffer, () => {

@@ -5,8 +5,8 @@ import type { ClusterEvent, MemberEvent, UserEvent } from './event.ts';
 import { QuietWindow } from './window.ts';
 
 /**
- * How long the first change of members after a quiet time is held, in milliseconds. This is long enough for changes that
- * belong together, such as those of one datagram, and too short for anybody to notice.
+ * How long the first membership change after a quiet period is held, in milliseconds. This is long enough to group
+ * related changes, such as those of one datagram, and too short to be noticeable.
  */
 const MEMBER_LEAD_MS = 20;
 

@@ -92,7 +92,7 @@ export interface QueryEvent extends EventTime {
   readonly id: number;
   readonly name: string;
   readonly payload: Uint8Array | null;
-  /** Name of the asker; empty when an old peer did not say. */
+  /** The name of the node that sent the query; empty if an old peer omitted it. */
   readonly sourceNode: string;
   /** Milliseconds the asker still waits, counted from when the event was made. */
   readonly timeoutMs: number;

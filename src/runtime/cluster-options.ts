@@ -22,7 +22,7 @@ const DEFAULT_PORT = 7946;
 /** memberlist.md 1.9. */
 const MAX_LABEL_BYTES = 255;
 
-/** Twice what a member with the longest name and tags takes, so that half of the heap is left when there is room for no more. */
+/** Twice the size of a member with the longest name and tags, so that half of the heap is free at the member limit. */
 const HEAP_BYTES_PER_MEMBER = 8 * 1024;
 
 /** What a reader of `events()` wants. */
@@ -33,7 +33,7 @@ export interface EventsOptions {
   readonly filter?: string | undefined;
 }
 
-/** What a node is told at its start. */
+/** The options for starting a node. */
 export interface ClusterOptions {
   /** Unique in the cluster. */
   readonly nodeName: string;
@@ -54,19 +54,19 @@ export interface ClusterOptions {
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring' | 'label'>>;
   readonly coalesce?: CoalesceOptions | undefined;
   readonly trace?: Trace | undefined;
-  /** Told of measurements as they happen, under Serf's names; must return at once. */
+  /** Receives measurements as they occur, under Serf's names. It must return immediately. */
   readonly metrics?: Metrics | undefined;
-  /** Told of what happens to members as it happens; must return at once and never call back. */
+  /** Receives membership findings as they occur. It must return immediately and must not call back into the node. */
   readonly onFinding?: Findings<Finding> | undefined;
   /** This node lost the vote about its name and has been shut down. */
   readonly onEvict?: (reason: string) => void;
   /** Lets a later run of this node rejoin its cluster; absent, nothing is kept. */
   readonly snapshot?: SnapshotOptions | undefined;
-  /** Finds the addresses of host names in join addresses, anew for every join; absent, the system does. */
+  /** Resolves host names in join addresses, again for every join. The default is the system's resolver. */
   readonly lookup?: Lookup | undefined;
   /**
-   * An invariant broke while `input` was handled, and the node has been shut down. Absent, the error is thrown where
-   * nobody catches it, since a node that died in silence is worse.
+   * Called after the node was shut down because an invariant broke while handling `input`. Without it, the error is
+   * thrown as an uncaught exception, so that the node does not die silently.
    */
   readonly onFatal?: (error: unknown, input: string) => void;
   /** Shuts the node down, without a leave. */
@@ -122,8 +122,8 @@ export function serfConfigOf(
 }
 
 /**
- * The address others are told (memberlist.md 6.1). IPv4 is four bytes, except that one memberlist picks itself is the
- * mapped form; peers compare bytes, so a node that takes over from a Serf agent must announce the same ones.
+ * The advertised address (memberlist.md 6.1). IPv4 takes four bytes, except that memberlist uses the mapped form for an
+ * address that it chose itself. Peers compare bytes, so a node that replaces a Serf agent must use the same form.
  */
 function announced(options: ClusterOptions, boundPort: number): Pick<SwimConfig, 'addr' | 'port'> {
   const bound = bindAddressOf(options).ip;

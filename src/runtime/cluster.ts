@@ -25,7 +25,7 @@ import { systemRandom } from './system.ts';
 /** Events held for a reader of `events()` before the oldest go. */
 const EVENT_CAPACITY = 1_024;
 
-/** How long an event waits for the cluster to catch up, and how often it looks. */
+/** How long an event waits for the cluster to catch up, and the polling interval. */
 const BACKPRESSURE_WAIT_MS = 2_000;
 const BACKPRESSURE_POLL_MS = 10;
 
@@ -37,7 +37,7 @@ export interface JoinOptions {
   readonly replay?: boolean;
   /** Asked for by a user who may not do everything: other joins do not wait for it. Default false. */
   readonly isGuest?: boolean;
-  /** Told, in a sentence, what may yet part this node from those that answered. */
+  /** Receives a description of each problem that may still separate this node from the nodes that answered. */
   readonly onWarning?: (text: string) => void;
 }
 
@@ -119,8 +119,8 @@ export class Cluster {
   }
 
   /**
-   * Contacts those of the addresses (as of `join`) where no live member is, all at once, quietly: nobody else's join
-   * waits, and whatever fails is only counted. Meant to be called again and again.
+   * Contacts, in parallel, those addresses (as for `join`) that have no live member. Other joins do not wait for it,
+   * and failures are counted instead of logged. It is meant to be called repeatedly.
    */
   async reach(addresses: readonly string[]): Promise<ReachReport> {
     const { signal, bindAddress, serf, lookup } = this.#node;
@@ -151,7 +151,7 @@ export class Cluster {
     return this.#failures.latest();
   }
 
-  /** Leaves in good order, which takes a second and more; the node answers on until `shutdown`. */
+  /** Leaves gracefully, which takes a second or more. The node keeps answering until `shutdown`. */
   async leave(): Promise<void> {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation));
   }
@@ -166,7 +166,7 @@ export class Cluster {
     }
   }
 
-  /** Replaces this node's tags; resolves when the others have been told. */
+  /** Replaces this node's tags. Resolves when the change has been broadcast. */
   async setTags(map: ReadonlyMap<string, string>): Promise<void> {
     const tags = argument.tags('tags', map);
     const outcome = await this.#node.operate((now, serf, operation) => serf.setTags(now, operation, tags));
@@ -226,7 +226,7 @@ export class Cluster {
     return this.#node.serf.members();
   }
 
-  /** What can be told of the others before any is called failed; times are of the process's monotonic clock. */
+  /** Early signs of trouble with peers, before any is declared failed. Times use the process's monotonic clock. */
   peerHealth(): PeerHealth {
     return this.#node.serf.peerHealth();
   }

@@ -20,15 +20,15 @@ import { systemClock, systemRandom } from './system.ts';
 
 /** The replies to a query as they come, and in the end who gave them. */
 export type QueryReplies = AsyncIterableIterator<QueryReply> & {
-  /** Undefined while the query runs, and for ever when the node broke meanwhile. */
+  /** Undefined while the query runs, and permanently if the node broke meanwhile. */
   readonly tally: QueryTally | undefined;
 };
 
 type RunningQuery = Subscription<QueryReply> & { tally: QueryTally | undefined };
 
 /**
- * A Serf machine with its body: transport, pump, event bus, and the promises of operations under way. What the machine
- * tells the world is handed over once an input has been handled whole, so a callback may call back in.
+ * Runs the Serf state machine with its transport, pump, event bus and pending operations. The machine's output is
+ * delivered only after an input has been handled completely, so a callback may call back into the node.
  */
 export class SerfNode {
   readonly bus = new EventBus();
@@ -42,7 +42,7 @@ export class SerfNode {
   readonly #controller = new AbortController();
   #snapshot: SnapshotFile | undefined;
   readonly #onAbort = (): void => void this.shutdown();
-  /** What the machine told the world during the input at hand. */
+  /** The machine's output during the current input. */
   readonly #outbox: (() => void)[] = [];
   readonly #closed: Promise<void>;
   #resolveClosed: () => void = () => {};
@@ -109,8 +109,8 @@ export class SerfNode {
   }
 
   /**
-   * Binds and announces this node. Rejects with a CodedError and leaves nothing open when it cannot. What the machine
-   * told during its start is handed over in the next turn of the loop, to readers that subscribe at once.
+   * Binds and announces this node. On failure it rejects with a CodedError and leaves nothing open. Events from the
+   * start are delivered in the next turn of the event loop, so readers that subscribe immediately receive them.
    */
   async start(): Promise<void> {
     const { signal, trace, metrics, onFinding, snapshot } = this.#options;
@@ -233,7 +233,7 @@ export class SerfNode {
     this.#flush();
   }
 
-  /** Hands over what the machine told the world, in order; what a callback throws is its owner's uncaught error. */
+  /** Delivers the machine's output in order. An error thrown by a callback becomes an uncaught exception. */
   #flush(): void {
     if (this.#isHolding) return;
     this.#isHolding = true;

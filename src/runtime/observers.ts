@@ -3,7 +3,7 @@ import { messageOf } from '../base/errors.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { SerfOptions } from '../serf/context.ts';
 
-/** Who is told what a machine does while it does it: its log, its metrics, and whoever keeps its history. */
+/** The synchronous observers of a state machine: its log, its metrics and its history. */
 type Observers = Pick<SerfOptions, 'trace' | 'metrics' | 'onFinding'>;
 
 /**

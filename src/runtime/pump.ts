@@ -11,7 +11,7 @@ import type { Clock } from './system.ts';
 const MAX_DRAIN_TURNS = 8;
 /** A timer that is later than this may have waited for a process that stood still. */
 const ON_TIME_MS = 3;
-/** After so long without an input, the sockets have no backlog. */
+/** After this long without an input, the sockets have no backlog. */
 const QUIET_MS = 50;
 /** Bytes of an input shown when it broke an invariant; a whole gossip datagram. */
 const MAX_SHOWN_BYTES = 1_400;
@@ -19,7 +19,7 @@ const MAX_SHOWN_BYTES = 1_400;
 /** A machine as the pump drives it. */
 export interface PumpedMachine extends Machine {
   start(now: Millis): void;
-  /** Told before a tick that comes `lateMs` after its deadline; the machine judges how late is too late. */
+  /** Called before a tick that comes `lateMs` after its deadline. The machine decides whether the delay matters. */
   lagged?(now: Millis, lateMs: Millis): void;
 }
 
@@ -51,8 +51,8 @@ export interface PumpOptions {
 }
 
 /**
- * The real host of a machine: stamps each input with the clock, calls the machine, and keeps one timer for its next
- * deadline. It owns the machine; nobody else calls it.
+ * Drives a state machine in real time: stamps each input with the clock, calls the machine, and keeps one timer for its
+ * next deadline. It is the machine's only caller.
  */
 export class Pump<M extends PumpedMachine> implements Ingress {
   readonly #options: PumpOptions;

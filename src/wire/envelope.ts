@@ -17,11 +17,11 @@ import { MessageType } from './message-type.ts';
 
 /** What surrounds a message: label( encrypt( crc( compress( message ) ) ) ), each layer optional (memberlist.md 1.10). */
 
-/** How this node wraps what it sends and what it insists on. The keyring is read anew each time. */
+/** How this node wraps outgoing messages, and what it requires of incoming ones. The keyring is read on every use. */
 export interface EnvelopeConfig {
   /** At most 255 bytes; empty for none. */
   readonly label: Uint8Array;
-  /** Whoever sits in front of us removed the label; one that is still there is refused. */
+  /** A proxy in front of this node removes the label, so a message that still has one is refused. */
   readonly skipInboundLabelCheck: boolean;
   readonly keyring: Keyring | undefined;
   /** Refuse plaintext while there are keys. */

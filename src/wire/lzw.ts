@@ -31,7 +31,7 @@ const BYTE_SHIFT = MAX_WIDTH;
 const taken = new Uint16Array(TABLE_CODES);
 let takenCount = 0;
 
-/** Forgets every text but the single bytes; a code's own children are forgotten when it is given anew. */
+/** Resets the dictionary to the single bytes. A code's children are cleared when the code is reassigned. */
 function clearTexts(): void {
   firstChild.fill(0, 0, CLEAR);
   for (let i = 0; i < takenCount; i += 1) otherChildren[taken[i] as number] = 0;

@@ -45,7 +45,7 @@ export const bytes: Kind<Uint8Array> = {
   isEmpty: (value) => value.length === 0,
 };
 
-/** Bytes, nil read as empty; empty is written as nil, as Go writes a slice nobody set. */
+/** Bytes. Nil is read as empty, and empty is written as nil, as Go writes an unset slice. */
 export const bytesEmptyAsNil: Kind<Uint8Array> = {
   ...bytes,
   write: (to, value) => (value.length === 0 ? to.nil() : to.bytes(value)),
@@ -114,7 +114,10 @@ export const u64: Kind<LamportTime> = {
 /** A signed integer; beyond ±2^53 reading gives the nearest double, writing takes safe integers only. */
 export const i64: Kind<number> = { ...u32, read: (from) => from.integer(true) };
 
-/** An array; nil reads as empty. `empty` says how Go has it: a slice nobody set (`nil`) or one made empty (`array`). */
+/**
+ * An array; nil is read as empty. `empty` selects how Go writes it: as an unset slice (`nil`) or an empty one
+ * (`array`).
+ */
 export function arrayOf<T>(kind: Kind<T>, empty: 'nil' | 'array' = 'nil'): Kind<readonly T[]> {
   return {
     zero: [],
@@ -162,7 +165,7 @@ export function mapOf<T>(kind: Kind<T>): Kind<ReadonlyMap<string, T>> {
   };
 }
 
-/** `null` for nil, else `kind`: pointers, and slots of an array that nobody filled. */
+/** `null` for nil, else `kind`. It represents pointers and unused array slots. */
 export function nullable<T>(kind: Kind<T>): Kind<T | null> {
   return {
     zero: null,

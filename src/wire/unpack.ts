@@ -8,7 +8,7 @@ import { MessageType } from './message-type.ts';
 /** Containers inside containers; peers nest a compound in a compress, nothing deeper. */
 export const MAX_PACKET_NESTING = 3;
 
-/** Who takes the messages, in order, and hears of each part that was dropped. `message` is borrowed. */
+/** Receives the messages in order, and each part that was dropped. `message` is borrowed. */
 export interface PacketSink {
   message(message: Uint8Array): void;
   dropped(error: WireError): void;

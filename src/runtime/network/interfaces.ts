@@ -29,12 +29,12 @@ const OWN_BRIDGE =
 
 const ANY = '00000000';
 
-/** True for an address that Serf announces without being told to. */
+/** True for an address that Serf would advertise by default. */
 export function isPrivate(ip: string): boolean {
   return isIP(ip) !== 0 && isWithin(PRIVATE, ip) && !isWithin(UNROUTED, ip);
 }
 
-/** The list is made when it is asked: an agent that is told its address never needs it. */
+/** The list is built on demand, because an agent with a configured address never needs it. */
 function isWithin(blocks: readonly string[], ip: string): boolean {
   const kindOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4');
   const list = new BlockList();

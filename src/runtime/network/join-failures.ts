@@ -4,7 +4,7 @@ import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 /** Addresses whose failure is remembered. */
 const MAX_FAILURES = 64;
 
-/** What came of looking for members that should be there. */
+/** The result of contacting addresses where members are expected. */
 export interface ReachReport {
   /** Addresses where no live member is, and entries that have no address. */
   readonly missing: readonly string[];

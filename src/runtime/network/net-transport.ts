@@ -15,7 +15,7 @@ export const MAX_INBOUND_STREAMS = 512;
 /** Attempts to find a port that is free for both protocols (memberlist.md 6.1). */
 const PORT_ATTEMPTS = 10;
 
-/** Errors that say: this host has no IPv6. */
+/** Error codes that mean that this host has no IPv6. */
 const NO_V6 = new Set(['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL']);
 
 interface Bound {
@@ -103,7 +103,9 @@ export class NetTransport implements Transport {
     }
   }
 
-  /** TCP first, then UDP on the port it got; a port the system chose may be taken for UDP, so that is tried anew. */
+  /**
+   * Binds TCP, then UDP on the same port. A port that the system chose may be in use for UDP, so that case is retried.
+   */
   async #bindPort(ip: string, family: SocketFamily, port: number): Promise<Bound> {
     for (let attempt = 1; ; attempt += 1) {
       const tcp = await this.#bindTcp(ip, family, port);
@@ -132,7 +134,7 @@ export class NetTransport implements Transport {
   }
 
   #accept(socket: Socket): void {
-    // Between the two binds nobody listens yet, and a peer would wait for an answer that never comes.
+    // Between the two binds there is no receiver yet, and a peer would wait indefinitely for an answer.
     if (this.#ingress === undefined) socket.destroy();
     else this.#streams.accept(socket);
   }

@@ -201,7 +201,7 @@ function invalid(message: string, cause?: unknown): CodedError {
   return new CodedError('ERR_RESOLVE', message, { cause });
 }
 
-/** Nobody could be joined: every reason in the order of the addresses, in the words clients compare (agent.md 6). */
+/** The error of a join that reached no node: every reason, in address order, in Serf's wording (agent.md 6). */
 export function joinError(entries: readonly ResolvedEntry[], failures: readonly JoinFailure[]): CodedError {
   const reasons = new Map(failures.map(({ target, text }) => [target, text]));
   const lines: string[] = [];

@@ -20,7 +20,7 @@ interface Entry {
   readonly socket: Socket;
   /** Connected, so that a failure is a reset. */
   open: boolean;
-  /** The machine still hears of it. */
+  /** The state machine still receives this stream's events. */
   live: boolean;
   /** Set once closed by the machine: when to give up flushing. */
   grace: Timer | undefined;
@@ -37,7 +37,7 @@ export class StreamTable {
   readonly #outbound = new Set<StreamId>();
   /** Streams closed by the machine whose peers have not closed them; the oldest first. */
   readonly #lingering = new Set<Socket>();
-  /** Streams that never got a socket and whose failure is about to be told. */
+  /** Streams that never got a socket and whose failure is about to be reported. */
   readonly #refused = new Set<StreamId>();
   #last: StreamId = 0;
   #destroyed = false;
@@ -114,7 +114,7 @@ export class StreamTable {
     }, CLOSE_GRACE_MS);
   }
 
-  /** Destroys everything and says nothing; resolves when every socket is closed. Nothing opens afterwards. */
+  /** Destroys all streams without reporting them, and refuses new ones. Resolves when every socket is closed. */
   async destroy(): Promise<void> {
     this.#destroyed = true;
     this.#refused.clear();
@@ -127,7 +127,10 @@ export class StreamTable {
     await Promise.all(closed);
   }
 
-  /** The oldest whose bytes the system has taken gives way: it delivers them, and the peer is all that is waited for. */
+  /**
+   * Evicts the oldest socket whose data the kernel has accepted. The kernel still delivers it; only the peer's close is
+   * pending.
+   */
   #linger(socket: Socket): void {
     this.#lingering.add(socket);
     if (this.#lingering.size <= MAX_LINGERING_STREAMS) return;
@@ -155,7 +158,7 @@ export class StreamTable {
     socket.on('error', (error) => {
       failure = streamFailure(codeOf(error), entry.open);
     });
-    // 'close' follows every error and every orderly end, once; only an unwanted end is news.
+    // 'close' follows every error and every orderly end exactly once. Only an unexpected close is reported.
     socket.once('close', () => {
       this.#input(id, { type: 'failed', why: failure });
       clearTimeout(entry.grace);

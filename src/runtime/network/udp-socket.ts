@@ -13,7 +13,7 @@ const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 const MIN_SOCKET_BUFFER_BYTES = 64 * 1024;
 /** Datagrams the kernel would not take yet; more are dropped, since old gossip is worth less than memory. */
 const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
-/** So many datagrams within so many milliseconds may have been a full buffer: the kernel is asked as much later. */
+/** A burst of this size may have filled the socket buffer, so the kernel's drop count is read after the same period. */
 const BURST_DATAGRAMS = 32;
 const BURST_MS = 2_000;
 
@@ -126,7 +126,7 @@ export class UdpSocket {
     this.#burstStart = now;
   }
 
-  /** Nothing else tells of what came faster than it was read. */
+  /** Only the kernel's count reveals datagrams that arrived faster than they were read. */
   async #countOverflow(): Promise<void> {
     this.#overflowTimer = undefined;
     const { address: ip, port } = this.#socket.address();

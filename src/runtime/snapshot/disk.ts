@@ -29,13 +29,10 @@ export interface LineStore {
   close(): Promise<void>;
 }
 
-/** A path that can never be a snapshot: a mistake in the configuration, which stops the start as with Serf. */
+/** Errors for a path that can never be a snapshot. This is a configuration error that stops the start, as in Serf. */
 const NO_FILE: ReadonlySet<string> = new Set(['EISDIR', 'ENOTDIR', 'ERR_FILE_KIND']);
 
-/**
- * True where somebody has forgotten to make a folder, or has misspelt it; false where none can be made now, as on a disk that
- * is read-only.
- */
+/** True if a directory is merely missing or misspelt; false if it cannot be created now, as on a read-only disk. */
 function couldHoldFolders(path: string): boolean {
   let at = resolve(path);
   while (!existsSync(at)) at = dirname(at);
@@ -48,8 +45,7 @@ function couldHoldFolders(path: string): boolean {
 }
 
 /**
- * Looks whether `path`, if there is one, can ever be a snapshot. Makes nothing.
- *
+ * Checks that `path` can be a snapshot, without creating anything.
  * @throws CodedError `ERR_SNAPSHOT` as `SnapshotDisk.open` does
  */
 export function refuseNoSnapshot(path: string): void {
@@ -64,7 +60,7 @@ export function refuseNoSnapshot(path: string): void {
 }
 
 function isConfigError(path: string, error: unknown): boolean {
-  // Whoever takes the name first must not keep the agent from starting.
+  // A file planted by another user must not prevent the agent from starting.
   if (isPlanted(path)) return false;
   return NO_FILE.has(codeOf(error)) || (codeOf(error) === 'ENOENT' && couldHoldFolders(dirname(path)));
 }
@@ -167,7 +163,7 @@ export class SnapshotDisk implements LineStore {
   }
 
   async replace(bytes: Uint8Array): Promise<void> {
-    // Found again each time: somebody may have made the directory anew.
+    // The path is resolved each time, because the directory may have been recreated.
     await this.#withErrorContext('write', async () => {
       const place = locate(this.#path);
       const known = lstatSync(place.at(), { throwIfNoEntry: false });

@@ -15,7 +15,7 @@ import { systemClock } from '../system.ts';
 import { SnapshotDisk } from './disk.ts';
 import { SnapshotWriter } from './writer.ts';
 
-/** Remarks about lines that are told one by one; a file of garbage has one for each. */
+/** The number of line warnings that are logged individually; a corrupt file has one for every line. */
 const MAX_LINE_WARNINGS = 8;
 /** Enough of a line to recognise it. */
 const WARNING_EXCERPT_CHARS = 200;

@@ -15,19 +15,19 @@ import { startTimer, type Timer, within } from '../../system/timers.ts';
 import type { Clock } from '../system.ts';
 import type { LineStore } from './disk.ts';
 
-/** Lines that wait for the disk; when more come, the file is written anew instead (Serf's buffer, serf.md 15.1). */
+/** If more lines wait for the disk, the file is rewritten instead (Serf's buffer, serf.md 15.1). */
 export const MAX_SNAPSHOT_QUEUE = 2_048;
 
 /** Lines about members are collected for at most this long and then written together (serf.md 16.2). */
 const FLUSH_MS = 500;
-/** Pause between attempts to write the whole file anew (serf.md 16.3). */
+/** The backoff between attempts to rewrite the file (serf.md 16.3). */
 const RETRY_MS = 30_000;
 /** The end of the node does not wait longer for a disk that hangs. */
 const MAX_CLOSE_MS = 1_000;
 
 export interface SnapshotWriterParts {
   readonly store: LineStore;
-  /** What the file says so far; kept up to date by the writer. */
+  /** The file's current content, which the writer keeps up to date. */
   readonly snapshot: Snapshot;
   readonly counters: Counters;
   readonly trace: Trace | undefined;
@@ -37,22 +37,22 @@ export interface SnapshotWriterParts {
 }
 
 /**
- * Writes snapshot lines behind the node's back: nothing here waits for the disk but the writer itself. What cannot be
- * written is not lost, for the snapshot in memory has it: the whole file is written anew once the disk takes it.
+ * Writes snapshot lines in the background, so that the node never waits for the disk. A line that cannot be written
+ * remains in the in-memory snapshot, and the whole file is rewritten once the disk accepts writes again.
  */
 export class SnapshotWriter {
   readonly #parts: SnapshotWriterParts;
   #queue: string[] = [];
-  /** The file lacks lines that are in no queue any more: only writing it anew helps. */
+  /** The file lacks lines that are no longer queued, so it must be rewritten. */
   #isBehind = false;
   #needsSync = false;
   /** The queue holds the time of an event or query. Its write starts at once, because a handler is about to run. */
   #isUrgent = false;
   #isClosed = false;
   #flushedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Not before this may the file be written anew: an attempt has failed, or was needed because of a failure. */
+  /** The earliest time for the next rewrite, after a failure. */
   #rewriteFrom: Millis = Number.NEGATIVE_INFINITY;
-  /** Size of the file after it was last written anew: lines longer than usual must not cause it again at once. */
+  /** The file's size after the last rewrite, so that unusually long lines do not trigger another one immediately. */
   #compactBytes = 0;
   #timer: Timer | undefined;
   #work: Promise<void> | undefined;
@@ -61,7 +61,7 @@ export class SnapshotWriter {
     this.#parts = parts;
   }
 
-  /** True while the file lacks lines that only writing it anew brings. */
+  /** True while the file lacks lines and must be rewritten. */
   get isBehind(): boolean {
     return this.#isBehind;
   }
@@ -82,7 +82,7 @@ export class SnapshotWriter {
     this.#arm();
   }
 
-  /** The file lacks something: has it written anew. */
+  /** Schedules a rewrite because the file is incomplete. */
   rewrite(): void {
     this.#fallBehind();
     this.#arm();
@@ -165,7 +165,7 @@ export class SnapshotWriter {
     }
   }
 
-  /** Writes the file anew after an error. */
+  /** Rewrites the file after an error. */
   async #repair(): Promise<void> {
     this.#log('INFO', 'Attempting compaction to recover from error...');
     // From here on lines are queued again: they come after the ones about to be written.

@@ -11,7 +11,7 @@ export interface SimClusterOptions {
   readonly seed: number;
   /** Settings of every node that is added without its own. */
   readonly settings?: NodeSettings;
-  /** True: watchers are told the nodes' log lines. */
+  /** If true, watchers receive the nodes' log lines. */
   readonly log?: boolean;
   /** What the world keeps of what waits. */
   readonly limits?: WorldLimits;
@@ -46,7 +46,7 @@ export class SimCluster {
     return node;
   }
 
-  /** Adds a watcher; earlier ones are told first. */
+  /** Adds a watcher. Watchers are notified in the order in which they were added. */
   watch(watcher: Watcher): void {
     this.#watchers.push(watcher);
   }

@@ -43,7 +43,7 @@ export class VirtualDisk {
     else this.#write(now - FLUSH_MS);
   }
 
-  /** The process ends in good order: everything is written. */
+  /** The process exits gracefully, so everything is written. */
   close(): void {
     this.#write(Number.POSITIVE_INFINITY);
   }

@@ -144,13 +144,13 @@ export class SimNode {
     return this.run((now, operation) => this.serf.join(now, operation, targets, { ignoreOld: false }));
   }
 
-  /** Leaves in good order; its process ends when that is done. */
+  /** Leaves gracefully; the process then exits. */
   leave(): OperationId {
     this.#leaving = this.run((now, id) => this.serf.leave(now, id));
     return this.#leaving;
   }
 
-  /** Broadcasts an event; false when the cluster has no room for it. */
+  /** Broadcasts an event. Returns false if backpressure refuses it. */
   userEvent(name: string, payload: Uint8Array | null): boolean {
     let hasCapacity = false;
     this.#cluster.world.command(this.#address, (now) => {
@@ -167,7 +167,7 @@ export class SimNode {
     return operation;
   }
 
-  /** Gives the machine any other command, with a number under which watchers are told of what comes of it. */
+  /** Runs any other command on the machine. Watchers receive its outcome under the operation's ID. */
   run(call: (now: Millis, operation: OperationId) => void): OperationId {
     const operation = this.#cluster.nextOperation();
     this.#cluster.world.command(this.#address, (now) => call(now, operation));
@@ -261,8 +261,8 @@ function isSound(name: string, value: number): void {
 export type NodeEnd = 'crashed' | 'left' | 'evicted';
 
 /**
- * Is told what the nodes of a cluster do, as they do it and often from inside a machine: a watcher must not call one.
- * The time is the world's, `cluster.world.now`.
+ * Observes the nodes of a cluster, often from inside a state machine, so a watcher must not call one. The current time
+ * is `cluster.world.now`.
  */
 export interface Watcher {
   /** A process has begun, the first or a later one of its node. */

@@ -20,7 +20,7 @@ export interface NodeSettings {
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring'>>;
   /** Settings of the Serf layer that differ from Serf's. */
   readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'persistKeyring'>>;
-  /** False: no snapshot is kept, and a restart knows nobody. Default true. */
+  /** If false, no snapshot is kept and a restarted node knows no members. The default is true. */
   readonly snapshot?: boolean;
 }
 

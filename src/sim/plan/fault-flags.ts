@@ -15,7 +15,7 @@ export interface FaultFlag {
   readonly text: string;
 }
 
-/** The first fault without `@` begins so long after the start; user events go before it. */
+/** The first fault without `@` begins this long after the start; user events precede it. */
 const FIRST_AT_MS = 10_000;
 const ROUND_MS = 10_000;
 

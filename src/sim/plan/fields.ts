@@ -6,7 +6,7 @@ import type { SwimProfile } from '../../swim/config.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 import { MAX_TIME_MS } from './plan.ts';
 
-/** Reading plans that people write: every mistake is one line that names its place. */
+/** Readers for scenario fields. Every error is one line that names the field. */
 
 /** @throws never returns: CodedError `ERR_SCENARIO` */
 export function throwInvalid(place: string, what: string): never {
@@ -132,7 +132,7 @@ export function shown(value: unknown): string {
   return text.length <= MAX_SHOWN_LENGTH ? text : `${text.slice(0, MAX_SHOWN_LENGTH)}…`;
 }
 
-/** The weather by its names in scenario files. */
+/** The network conditions by their names in scenario files. */
 export const CONDITION_READERS: Readers<NetworkConditions> = {
   latency: ['latencyMs', timeOf],
   jitter: ['jitterMs', timeOf],

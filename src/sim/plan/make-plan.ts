@@ -42,16 +42,15 @@ const TYPED: Readers<Typed> = {
   duration: ['durationMs', timeOf],
 };
 
-/** What the operator's own configuration says. */
+/** Settings from the operator's agent configuration. */
 export interface OwnSettings {
   readonly profile: ProfileName;
   readonly settings: NodeSettings;
 }
 
 /**
- * The plan of a rehearsal: the command line before the scenario file before the configuration before the defaults. Steps of
- * file and command line add up.
- *
+ * Builds a simulation plan. The precedence is command line, scenario file, configuration, defaults. Steps from the file
+ * and the command line are combined.
  * @throws CodedError `ERR_SCENARIO`
  */
 export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings | undefined): Plan {

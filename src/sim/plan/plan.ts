@@ -3,14 +3,14 @@ import type { CrashOutcome } from '../cluster/disk.ts';
 import type { NodeSettings } from '../cluster/settings.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 
-/** Which nodes a step is about: so many, such a share of those there are, or these. */
+/** The nodes that a step affects: a count, a share, or a list. */
 export type NodeSelector =
   | { readonly type: 'count'; readonly count: number }
   /** 0..1 of the running nodes, rounded, at least one. */
   | { readonly type: 'share'; readonly share: number }
   | { readonly type: 'names'; readonly names: readonly string[] };
 
-/** Which direction a partition cuts, as the separated nodes see it: both, they hear nobody, nobody hears them. */
+/** The direction that a partition blocks, as seen from the separated nodes: both, inbound or outbound. */
 export type PartitionKind = 'both' | 'in' | 'out';
 
 /** What a step does. A `forMs` says when it is undone; without one it lasts. */
@@ -47,24 +47,24 @@ export type PlanAction =
   /** Nodes that were not there before. */
   | { readonly type: 'join'; readonly count: number };
 
-/** An action and when, counted from the beginning of the rehearsal proper: the cluster has formed and is quiet. */
+/** An action and its time, counted from when the cluster has formed and is quiet. */
 export interface PlanStep {
   readonly at: Millis;
   readonly action: PlanAction;
 }
 
-/** A whole rehearsal as plain data. The same plan gives the same run, to the last bit. */
+/** A whole simulation as plain data. The same plan always gives an identical run. */
 export interface Plan {
   /** 32 bits. */
   readonly seed: number;
   /** Nodes n1…nN at the beginning. */
   readonly nodes: number;
   readonly settings: NodeSettings;
-  /** The weather once the cluster has formed. */
+  /** The network conditions once the cluster has formed. */
   readonly weather: Partial<NetworkConditions>;
   /** In order of time. */
   readonly steps: readonly PlanStep[];
-  /** How long the rehearsal proper lasts; absent, until all agree after the last step, or the time for that is over. */
+  /** The duration after the cluster has formed. If absent, the run ends when all nodes agree or that wait times out. */
   readonly durationMs?: Millis;
 }
 

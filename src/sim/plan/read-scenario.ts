@@ -32,9 +32,8 @@ export interface ScenarioFile {
 
 /**
  * Reads a scenario from a parsed JSON value.
- *
- * @param from the file it is from, which every mistake names
- * @throws CodedError `ERR_SCENARIO` naming the key that is wrong
+ * @param from the source file, which every error names
+ * @throws CodedError `ERR_SCENARIO` naming the invalid key
  */
 export function readScenario(value: unknown, from = 'scenario'): ScenarioFile {
   return readBy(value, from, KEYS, ': ');

@@ -23,7 +23,7 @@ const EVENT_EVERY_MS = 1_000;
 
 const LASTING = { for: ['forMs', timeOf] } as const;
 
-/** What a step may be, by the key that says so: the keys it may have beside `at`, that one first. */
+/** The kinds of step, each with the keys that it allows in addition to `at`. The first key identifies the kind. */
 const KINDS: { readonly [K in PlanAction['type']]: Readers<Extract<PlanAction, { readonly type: K }>> } = {
   kill: {
     kill: ['who', nodeSelectorOf],
@@ -53,7 +53,7 @@ const KINDS: { readonly [K in PlanAction['type']]: Readers<Extract<PlanAction, {
   join: { join: ['count', count(1, MAX_NODES)] },
 };
 
-/** What a step does that does not say it. */
+/** The default fields of each kind of step. */
 const DEFAULTS: { readonly [K in PlanAction['type']]?: Partial<Extract<PlanAction, { readonly type: K }>> } =
   {
     kill: { powerLoss: false, disk: 'kept' },

@@ -10,7 +10,7 @@ const MAX_POINTS = 500;
 
 type Point = readonly [x: number, y: number];
 
-/** The plots of a rehearsal, as SVG; those that would be empty are left out. */
+/** The plots of a simulation as SVG. Empty plots are omitted. */
 export function chartsOf(simulation: Simulation): string[] {
   return [
     membersChart(simulation),
@@ -151,7 +151,7 @@ function shares(times: readonly number[], total: number): Point[] {
   return points;
 }
 
-/** At most so many points: of each stretch its lowest and its highest, so that no spike is lost. */
+/** Limits the number of points, keeping each segment's minimum and maximum so that no spike is lost. */
 function downsampled(points: readonly Point[], most: number = MAX_POINTS): Point[] {
   if (points.length <= most) return [...points];
   const stretch = Math.ceil((2 * points.length) / most);

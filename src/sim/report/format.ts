@@ -3,7 +3,6 @@ import { formatDuration } from '../../base/duration.ts';
 import type { PlanAction } from '../plan/plan.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 
-/** Names are listed up to so many. */
 const NAMES_SHOWN = 4;
 
 /** What a step does, in a few words; `members` are the nodes it was about. */
@@ -43,7 +42,7 @@ function membersText(members: readonly string[]): string {
   return `${members.length} nodes`;
 }
 
-/** The weather that differs from a good network, in a few words. */
+/** Summarises the conditions that differ from a fault-free network. */
 export function conditionsText(conditions: Partial<NetworkConditions>): string {
   const parts = Object.entries(CONDITION_LABELS).flatMap(([key, [word, kind]]) => {
     const value = conditions[key as keyof NetworkConditions];
@@ -55,7 +54,7 @@ export function conditionsText(conditions: Partial<NetworkConditions>): string {
   return parts.length === 0 ? 'calm' : parts.join(', ');
 }
 
-/** Every part of the weather: its word for people and what kind of number it is. */
+/** The label and unit of each network condition. */
 const CONDITION_LABELS = {
   latencyMs: ['latency', 'time'],
   jitterMs: ['jitter', 'time'],
@@ -99,7 +98,7 @@ export function perSecond(value: number): string {
   return `${threeDigits(value)} /s`;
 }
 
-/** Three digits that say something. */
+/** Formats a number with three significant digits. */
 function threeDigits(value: number): string {
   if (value === 0) return '0';
   if (value >= 100) return value.toFixed(0);

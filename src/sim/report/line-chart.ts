@@ -12,7 +12,7 @@ export interface Series {
 export interface Mark {
   readonly from: number;
   readonly to: number;
-  /** Above the plot where there is room, and shown by a reader that points at it. */
+  /** Shown above the plot if it fits, and as a tooltip. */
   readonly label: string;
 }
 
@@ -30,7 +30,7 @@ export interface LineChart {
   readonly height?: number;
 }
 
-/** Colours that people who see few still tell apart (Okabe and Ito), for light and for dark paper. */
+/** Okabe and Ito's colour-blind-safe palette, for light and dark backgrounds. */
 const COLORS = [
   ['#0072b2', '#56b4e9'],
   ['#d55e00', '#ff8c42'],
@@ -46,7 +46,7 @@ const BOTTOM = 52;
 const LEGEND_LINE = 20;
 /** Width of a letter of the legend; wide enough for every common font. */
 const LETTER = 6.9;
-/** Height of the line with the labels of marks, the width of their letters, and the fewest that say something. */
+/** The height of the line of mark labels, their letter width, and the shortest useful label. */
 const MARK_LINE = 16;
 const MARK_LETTER = 6;
 const MIN_MARK_LETTERS = 5;

@@ -47,7 +47,7 @@ function header(results: Results, title: string, command: string): string {
   ].join('\n');
 }
 
-/** How it ended, in a word, and how that looks. */
+/** The outcome in one word, and its style. */
 function badgeOf(results: Results): readonly [word: string, look: 'good' | 'bad' | 'warn'] {
   if (!results.complete) return ['interrupted', 'warn'];
   if (!results.converged) return ['not converged', 'bad'];

@@ -18,10 +18,10 @@ export type Percentiles = {
   readonly max_ms: number | null;
 };
 
-/** What a rehearsal found, as `--json` prints it; docs/sim.md documents every field. */
+/** The results of a simulation, as `--json` prints them. docs/sim.md documents every field. */
 export type Results = ReturnType<typeof resultsOf>;
 
-/** What has been found so far; `isComplete` false says that the rehearsal was ended before its time. */
+/** Collects the results so far. `isComplete` is false if the simulation was interrupted. */
 export function resultsOf(simulation: Simulation, isComplete: boolean) {
   const { plan, observer, cluster, now } = simulation;
   const zero = simulation.zero ?? now;

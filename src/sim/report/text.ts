@@ -11,7 +11,6 @@ export interface TextPaint {
 }
 
 const WIDTH = 80;
-/** Steps are listed up to so many. */
 const STEPS_SHOWN = 40;
 const CELL = 9;
 
@@ -31,7 +30,7 @@ export function resultsText(results: Results, paint: TextPaint): string[] {
   return lines;
 }
 
-/** What the digest is good for; of a rehearsal that was stopped the command line does not say where. */
+/** Explains the digest. An interrupted simulation cannot be reproduced from its command line alone. */
 export function traceText({ trace_hash: hash, complete }: Results): string {
   return complete
     ? `Trace ${hash}: the same command gives the same trace, to the last byte.`
@@ -140,7 +139,7 @@ function remarks({ detection, leaves, user_events: events }: Results, paint: Tex
   return lines;
 }
 
-/** A node that hears of a departure before the word of the leave takes it for a failure. */
+/** A node that receives a member's death before its leave intent reports a failure. */
 export function leaversText({ called_failed: { announcements, members } }: Results['leaves']): string {
   const who = `${members} ${members === 1 ? 'member that left was' : 'members that left were'}`;
   return `${who} called failed ${announcements} ${announcements === 1 ? 'time' : 'times'}: the word came late`;

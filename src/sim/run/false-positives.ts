@@ -3,13 +3,10 @@ import type { SimNode } from '../cluster/node.ts';
 import type { Cut } from '../world/network/conditions.ts';
 
 /**
- * How a failure that a node announces is to be judged:
- * - `right`: the member has died.
- * - `leaver`: it leaves in good order; this node hears of its departure before the word that it was going to leave.
- * - `unreachable`: it runs, but a partition or a pause lay between the two, now or less than a suspicion ago.
- * - `aftermath`: it runs and the two reach each other, but somewhere there is a partition or a stopped process, or was one, or
- *   a restart, less than a suspicion ago: those who are cut off suspect everybody, and that goes round.
- * - `quiet`: nothing explains it but the weather.
+ * The class of a reported failure. `right`: the member has died. `leaver`: it left gracefully, but this node received
+ * its death before its leave intent. `unreachable`: it runs, but a partition or pause separated the two within the last
+ * suspicion timeout. `aftermath`: the two reach each other, but there was a partition, pause or restart elsewhere
+ * within that time, and the isolated nodes' suspicions spread. `quiet`: only the network conditions explain it.
  */
 export type FailureClass = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
 

@@ -1,4 +1,4 @@
-/** Told when everybody agrees, and when nobody believes in a member any more or everybody does. */
+/** Notified when all nodes agree, and when none or all of them consider a member alive. */
 export interface ViewWatcher {
   /** Every running node believes exactly the running nodes alive, after that was not so. */
   agreed(): void;
@@ -7,8 +7,8 @@ export interface ViewWatcher {
 }
 
 /**
- * Who believes whom alive, by index: one bit for each pair, and sums that make the questions of a report cost nothing.
- * A node's belief about itself counts like any other.
+ * Which node considers which member alive: one bit per pair, plus running totals that make reports cheap. A node's view
+ * of itself counts like any other.
  */
 export class MembershipViews {
   readonly #capacity: number;
@@ -60,7 +60,7 @@ export class MembershipViews {
     return (((this.#bits[place >>> 3] as number) >>> (place & 7)) & 1) === 1;
   }
 
-  /** A running node changes its mind. True if that is news. */
+  /** Updates a running node's view of a member. Returns true if it changed. */
   set(node: number, member: number, alive: boolean): boolean {
     if (this.seesAlive(node, member) === alive || !this.isRunning(node)) return false;
     this.#put(node, member, alive);
@@ -70,13 +70,13 @@ export class MembershipViews {
     return true;
   }
 
-  /** A node starts; it believes in nobody yet. */
+  /** A node starts with an empty view. */
   start(node: number): void {
     if (this.isRunning(node)) return;
     const aliveCount = this.aliveCount(node);
     this.#running[node] = 1;
     this.#runningCount += 1;
-    // The others were right not to believe in it; itself it misses everybody, itself included.
+    // The other nodes were right to consider it absent, while its own view lacks every member, including itself.
     this.#count(this.#runningCount - 1 - aliveCount - aliveCount + this.#runningCount);
   }
 

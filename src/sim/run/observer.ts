@@ -23,7 +23,7 @@ export class Observer implements Watcher {
   readonly falsePositives: FalsePositives;
   readonly views: MembershipViews;
   readonly known: KnownPoint[] = [];
-  /** When everybody last came to agree. */
+  /** When all nodes last came to agree. */
   agreedAt: Millis | undefined;
   /** Called at that instant, from inside a machine. */
   onAgreed: ((now: Millis) => void) | undefined;
@@ -82,7 +82,7 @@ export class Observer implements Watcher {
   }
 
   ended(node: SimNode, _how: NodeEnd): void {
-    // One that ended while it was stopped is no longer in anybody's way.
+    // A process that exited while it was paused no longer counts as paused.
     this.falsePositives.resumed(node.name, this.#now);
     this.views.stop(this.indexOf(node));
   }

@@ -6,7 +6,7 @@ export interface Propagation {
   readonly kind: 'death' | 'leave' | 'join';
   readonly name: string;
   readonly at: Millis;
-  /** When the first other node knew; undefined when nobody did. */
+  /** When the first other node learned of it; undefined if none did. */
   first: Millis | undefined;
   /** When every running node knew; undefined when that never came to be, or none was left to know. */
   all: Millis | undefined;
@@ -39,7 +39,7 @@ export class MemberPropagation {
     propagation.learned.push(now - propagation.at);
   }
 
-  /** The number of running believers in a member is now this, of so many running. */
+  /** Records how many of the running nodes consider a member alive. */
   spread(member: number, aliveCount: number, running: number, now: Millis): void {
     const propagation = this.#open.get(member);
     if (propagation === undefined || propagation.all !== undefined || running === 0) return;
@@ -47,7 +47,7 @@ export class MemberPropagation {
   }
 }
 
-/** Names of the events a rehearsal sends begin with this. */
+/** The name prefix of simulated user events. */
 const PREFIX = 'rehearsal-';
 
 /** One user event on its way. */
@@ -60,7 +60,7 @@ export interface SentEvent {
   readonly reached: Set<number>;
 }
 
-/** Follows the user events of a rehearsal. */
+/** Tracks the delivery of simulated user events. */
 export class EventDeliveries {
   readonly sent: SentEvent[] = [];
 

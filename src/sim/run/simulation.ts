@@ -10,9 +10,9 @@ import { TrafficMeter } from './traffic.ts';
 
 /** The nodes start so far apart while the cluster forms. */
 const START_EVERY_MS = 20;
-/** How long it stays quiet between having formed and the rehearsal proper: broadcasts of the joins are sent. */
+/** The quiet period between the cluster's formation and the first step, in which the joins' broadcasts are sent. */
 const QUIET_MS = 10_000;
-/** How long it runs on after everybody has agreed at the end. */
+/** How long the simulation continues after all nodes have agreed. */
 const TAIL_MS = 5_000;
 /** The unit of `advance`, and how often curves get a point. */
 const TICK_MS = 200;
@@ -20,19 +20,19 @@ const TICK_MS = 200;
 export type Phase = 'forming' | 'quiet' | 'rehearsal' | 'calm' | 'over';
 
 /**
- * A rehearsal under way: a cluster forms, the steps of the plan are done to it, and it comes to rest. The caller decides
- * how much happens at a time, which changes nothing of what happens.
+ * A running simulation: a cluster forms, the plan's steps are applied, and the cluster converges. The caller decides
+ * how much runs at a time, which does not affect the result.
  */
 export class Simulation {
   readonly plan: Plan;
   readonly cluster: SimCluster;
   readonly observer: Observer;
   readonly steps: StepRunner;
-  /** From the beginning of the rehearsal proper. */
+  /** Measured from `zero`. */
   traffic: TrafficMeter | undefined;
   /** How long the cluster took to form; undefined while it forms, and when it never agreed. */
   formedMs: Millis | undefined;
-  /** World time at which the rehearsal proper began. */
+  /** The virtual time at which the plan's steps began. */
   zero: Millis | undefined;
   #phase: Phase = 'forming';
   /** World time at which the present phase is over at the latest. */
@@ -68,14 +68,14 @@ export class Simulation {
     return this.cluster.world.now;
   }
 
-  /** World time from which on the cluster has only to come to rest; an estimate until the rehearsal proper begins. */
+  /** The virtual time after which the cluster only has to converge; an estimate until the plan's steps begin. */
   get expectedEnd(): Millis {
     const { plan } = this;
     const zero = this.zero ?? plan.nodes * START_EVERY_MS + 2 * QUIET_MS;
     return zero + (plan.durationMs ?? lastStepEnd(plan) + TAIL_MS);
   }
 
-  /** Lets a little virtual time pass; false when the rehearsal is over. */
+  /** Advances virtual time a little. Returns false when the simulation is over. */
   advance(): boolean {
     if (this.#phase === 'over') return false;
     this.cluster.world.run(TICK_MS);
@@ -140,8 +140,8 @@ function lastStepEnd(plan: Plan): Millis {
 }
 
 /**
- * How long a cluster may take to come to rest before the rehearsal gives up: dead members are found by probing and condemned,
- * halves find each other again, and what gossip missed comes by a few state exchanges.
+ * How long the simulation waits for convergence: enough to probe and declare dead members, to rejoin partitions, and
+ * for a few push/pulls to repair what gossip missed.
  */
 function maxSettleMs(plan: Plan): Millis {
   const timings = timingsOf(plan);

@@ -15,7 +15,7 @@ import {
 } from '../world/network/conditions.ts';
 import type { Observer } from './observer.ts';
 
-/** A join that reached nobody is tried again after this long, as an agent with `retry_join` or an operator would. */
+/** A join that reached no node is retried after this long, as with `retry_join`. */
 const RETRY_JOIN_MS = 5_000;
 const CUTS = { both: separate, in: blockInbound, out: blockOutbound } as const;
 
@@ -28,7 +28,7 @@ export interface DoneStep {
   readonly until: Millis;
   /** The nodes it was about. */
   readonly members: readonly string[];
-  /** How long after `until` everybody agreed again; undefined while they do not. */
+  /** How long after `until` all nodes agreed again; undefined while they disagree. */
   agreedMs: Millis | undefined;
 }
 
@@ -95,7 +95,7 @@ export class StepRunner implements Watcher {
           agreedMs: undefined,
         };
         this.done.push(done);
-        // Who leaves does so after a while: nobody has noticed yet.
+        // A leave takes some time, so no node has noticed it yet.
         if (step.action.type === 'leave') return;
         world.after(done.until - world.now, () => {
           if (this.#observer.views.isAgreed) done.agreedMs ??= 0;
@@ -216,7 +216,7 @@ export class StepRunner implements Watcher {
     const others = this.#cluster.running.filter((node) => node !== sender);
     const audience = new Map(others.map((node) => [this.#observer.indexOf(node), node.startCount]));
     const name = this.#observer.events.begin(this.#now, audience);
-    // One that is refused reaches nobody, and the report says so.
+    // A refused event reaches no node, which the report shows.
     sender.userEvent(name, this.#random.bytes(bytes));
   }
 

@@ -3,7 +3,7 @@ import { ascending, mean, quantile } from '../../base/math.ts';
 import type { SimNode } from '../cluster/node.ts';
 import { noTraffic, type Traffic } from '../world/sites.ts';
 
-/** Traffic is added up for so long before it becomes a point of a curve. */
+/** Traffic is summed over this window for each point of a curve. */
 const WINDOW_MS = 1_000;
 
 /** Bytes a second that the nodes sent in one window, datagrams and streams together. */

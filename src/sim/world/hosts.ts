@@ -22,9 +22,8 @@ export interface WorldContext {
   readonly seed: number;
   readonly timeline: Timeline;
   readonly hash: TraceHash;
-  /** Counts a fault, and tells who watches. */
+  /** Counts a fault and notifies the observer. */
   fault(fault: FaultName, from: Address, to?: Address): void;
-  /** Who watches, if anybody does. */
   observer(): WorldObserver | undefined;
 }
 
@@ -190,7 +189,7 @@ export class Hosts {
     if (!isFull) host.outbox.push(send);
   }
 
-  /** Its clock runs differently now: the wake is set anew. */
+  /** Reschedules the host's wake-up after its clock has changed. */
   rearm(host: Host): void {
     this.#arm(host);
     if (isAwake(host)) host.setWake(host.site.clock.worldAt(host.armed));
@@ -256,5 +255,5 @@ export type WorldRecord =
       readonly to: Address | undefined;
     };
 
-/** Told of each thing as it happens, inputs just before the machine gets them. Must not touch the world. */
+/** Receives each occurrence, and each input just before the machine does. It must not modify the world. */
 export type WorldObserver = (record: WorldRecord) => void;

@@ -4,7 +4,7 @@ import { NodeClock } from './time/timeline.ts';
 /** A machine a world can host. */
 export interface Startable extends Machine {
   start(now: Millis): void;
-  /** Told before a tick that comes `lateMs` after its deadline, as the real host tells it. */
+  /** Called before a tick that comes `lateMs` after its deadline, as on a real host. */
   lagged?(now: Millis, lateMs: Millis): void;
 }
 
@@ -59,7 +59,7 @@ export interface StreamEnd {
   budget: { left: number } | undefined;
 }
 
-/** An address, for ever; the process at it may die and another take its place. */
+/** A permanent address. Its process may die and be replaced. */
 export interface Site {
   /** Small and dense, in order of first mention. */
   readonly id: number;

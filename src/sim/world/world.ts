@@ -30,7 +30,7 @@ export interface WorldLimits {
  * chance decides; equal instants happen in the order they were caused.
  */
 export class World {
-  /** Told of everything that happens, for readable traces; free while undefined. */
+  /** Receives every occurrence, for readable traces. It costs nothing while undefined. */
   observer: WorldObserver | undefined;
   readonly #timeline = new Timeline();
   readonly #sites = new Sites();
@@ -59,7 +59,7 @@ export class World {
     return this.#timeline.now;
   }
 
-  /** The weather everywhere; links may have their own. */
+  /** The default network conditions; links may override them. */
   get conditions(): NetworkConditions {
     return this.#network.conditions;
   }
@@ -74,7 +74,7 @@ export class World {
     return this.#hash.digest;
   }
 
-  /** Takes something that a machine told its owner into the digest. */
+  /** Adds a machine's output to the digest. */
   addToDigest(text: string): void {
     this.#hash.text(text);
   }
@@ -123,7 +123,7 @@ export class World {
     this.#end(address, false);
   }
 
-  /** Stops a process (SIGSTOP): it neither hears nor acts, and its kernel keeps what arrives. */
+  /** Stops a process (SIGSTOP). Its kernel buffers incoming data. */
   pause(address: Address): void {
     const host = this.#find(address);
     if (host.state !== 'up') return;
@@ -131,7 +131,7 @@ export class World {
     this.count('pause', address);
   }
 
-  /** Lets a paused process go on; it hears at once what was kept, and only then acts. */
+  /** Resumes a paused process. It receives the buffered data before its timers run. */
   resume(address: Address): void {
     const host = this.#find(address);
     if (host.state === 'paused') this.#hosts.resume(host);
@@ -177,7 +177,7 @@ export class World {
     this.#network.heal(name);
   }
 
-  /** Gives one direction of one link weather of its own; undefined takes it back. */
+  /** Overrides the conditions for one direction of one link; undefined removes the override. */
   link(from: Address, to: Address, conditions: Partial<NetworkConditions> | undefined): void {
     this.#network.link(this.#sites.intern(from), this.#sites.intern(to), conditions);
   }

@@ -4,7 +4,7 @@ import type { Address, Millis } from '../../../base/machine.ts';
 export interface NetworkConditions {
   /** Least delay one way, milliseconds. */
   latencyMs: Millis;
-  /** Up to so much more, uniformly; lets datagrams overtake each other. */
+  /** The maximum of a uniformly distributed extra delay, which can reorder datagrams. */
   jitterMs: Millis;
   /** Mean of an exponential tail upon that; most datagrams are quick and a few are very late. */
   tailMs: Millis;
@@ -16,7 +16,7 @@ export interface NetworkConditions {
   corrupt: number;
   /** Larger datagrams vanish, as where fragments are filtered. */
   mtuBytes: number;
-  /** Share of connections refused although somebody listens. */
+  /** The share of connections that are refused although a process listens. */
   streamRefuse: number;
   /** Share of connections reset in the middle of an exchange. */
   streamCut: number;
@@ -49,19 +49,19 @@ function ipsOf(addresses: readonly Address[]): ReadonlySet<string> {
   return new Set(addresses.map(({ ip }) => ip));
 }
 
-/** Separates these from everybody else, both ways. They still reach each other. */
+/** Partitions these addresses from all others in both directions. They still reach each other. */
 export function separate(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(from.ip) !== side.has(to.ip);
 }
 
-/** Everybody still hears these, and they hear nobody else. */
+/** Blocks traffic from all other addresses to these. */
 export function blockInbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(to.ip) && !side.has(from.ip);
 }
 
-/** These still hear everybody, and nobody else hears them. */
+/** Blocks traffic from these addresses to all others. */
 export function blockOutbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(from.ip) && !side.has(to.ip);

@@ -47,7 +47,7 @@ export class Network {
     this.#corrupt = generator('corrupt');
   }
 
-  /** Gives one direction of one link weather of its own; undefined takes it back. */
+  /** Overrides the conditions for one direction of one link; undefined removes the override. */
   link(from: Site, to: Site, conditions: Partial<NetworkConditions> | undefined): void {
     if (conditions === undefined) this.#links.delete(linkOf(from, to));
     else this.#links.set(linkOf(from, to), conditions);
@@ -76,7 +76,7 @@ export class Network {
     return false;
   }
 
-  /** The weather of one direction of one link. */
+  /** The conditions for one direction of one link. */
   conditionsOf(from: Site, to: Site): Readonly<NetworkConditions> {
     if (this.#links.size === 0) return this.conditions;
     const own = this.#links.get(linkOf(from, to));

@@ -10,10 +10,10 @@ const CONNECT_RETRY_MS = 1_000;
 const SEND_RETRY_MS = 200;
 /** Longest wait between two tries. */
 const MAX_RETRY_MS = 30_000;
-/** A stream that is to be cut is cut within so many bytes: a push/pull has at least this many. */
+/** A stream is cut within this many bytes, which is less than any push/pull. */
 const CUT_WITHIN_BYTES = 2_000;
 
-/** Connections as a kernel offers them: in order, nothing lost, tried again through a partition until somebody gives up. */
+/** TCP-like connections: ordered, lossless, and retried across a partition until one end gives up. */
 export class Connections {
   readonly #world: WorldContext;
   readonly #network: Network;
@@ -51,7 +51,7 @@ export class Connections {
     host.ends.clear();
   }
 
-  /** Somebody on the way resets every connection of a host, as a firewall does that starts anew. */
+  /** Resets every connection of a host, as a restarting firewall does. */
   resetAll(host: Host): void {
     for (const end of [...host.ends.values()]) {
       this.#reset(end);
@@ -158,7 +158,7 @@ export class Connections {
     this.#hosts.stream(end.host, end.id, input);
   }
 
-  /** Tells the far end that this one is no more, where that can be told. */
+  /** Sends a reset to the remote end, if it is reachable. */
   #reset(end: StreamEnd): void {
     const { far } = end;
     if (far === undefined || this.#isBlocked(end.host.site, far.host.site)) return;
