@@ -22,7 +22,7 @@ export function strayDutyTags(names: Iterable<string>): string | undefined {
   const stray = [...names].filter((name) => name === OFFERS_TAG || name.startsWith(OWNED_PREFIX));
   if (stray.length === 0) return undefined;
   const which = stray.map((name) => `'${name}'`).join(', ');
-  return `set by hand: ${which}. Members take that for a duty of this node and leave it the work, which nobody does then. Delete it, and name duties under the key 'duties'`;
+  return `set by hand: ${which}. Other members treat such a tag as a duty of this node, so no member does the work. Delete the tag, and configure duties under the key 'duties'`;
 }
 
 /** The tags of a member that offers some duties, with their weights, and owns some, with their epochs. */

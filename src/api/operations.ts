@@ -41,12 +41,12 @@ export const OPERATIONS = {
   'member-list': {
     request: NOTHING,
     reply: MEMBER_LIST_RECORD,
-    http: { path: '/v1/members', summary: 'Every member as this node sees it' },
+    http: { path: '/v1/members', summary: 'List all members known to this node' },
   },
   member: {
     request: NAME,
     reply: MEMBER_DETAIL,
-    http: { path: '/v1/members/{name}', summary: 'One member, why it has its status, and its history' },
+    http: { path: '/v1/members/{name}', summary: 'Get a member, the reason for its status, and its history' },
   },
   history: { request: HISTORY_REQUEST, reply: HISTORY_PAGE, access: 'read' },
   why: { request: NAME, reply: WHY_ANSWER, access: 'read' },
@@ -54,7 +54,7 @@ export const OPERATIONS = {
     request: NOTHING,
     reply: HEALTH_RECORD,
     access: 'read',
-    http: { path: '/v1/health', summary: 'How this agent is, and what to do about it' },
+    http: { path: '/v1/health', summary: 'Get the health of this agent, with suggested fixes' },
   },
   maint: { request: NOTHING, reply: MAINT_RECORD, access: 'read' },
   'maint-set': { request: MAINT_REQUEST, reply: MAINT_RECORD, access: 'all', isSlow: true },
@@ -62,7 +62,7 @@ export const OPERATIONS = {
     request: NOTHING,
     reply: DUTY_LIST,
     access: 'read',
-    http: { path: '/v1/duties', summary: 'What one of many members does, and who owns it' },
+    http: { path: '/v1/duties', summary: 'List duties (singleton jobs) and their owners' },
   },
   'duty-take': { request: NAME, reply: NOTHING, access: 'all' },
   checks: {
@@ -71,7 +71,7 @@ export const OPERATIONS = {
     access: 'never',
     http: {
       path: '/v1/checks',
-      summary: 'What this node checks of its services, and what came of it',
+      summary: 'List the health checks of this node and their results',
       redaction: redacted.CHECKS,
     },
   },
@@ -81,7 +81,7 @@ export const OPERATIONS = {
     access: 'never',
     http: {
       path: '/v1/renderers',
-      summary: 'Files kept in step with the cluster, and what holds them',
+      summary: 'List renderers, their files, and the guards that hold them',
       redaction: redacted.RENDERERS,
     },
   },
@@ -93,7 +93,7 @@ export const OPERATIONS = {
     access: 'never',
     http: {
       path: '/v1/handlers',
-      summary: 'Handlers, and how their last run went',
+      summary: 'List handlers and the results of their last runs',
       redaction: redacted.HANDLERS,
     },
   },

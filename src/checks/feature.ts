@@ -123,7 +123,8 @@ export class AgentChecks implements Feature {
   /** Runs a program as a handler's: its user, environment, limits, and nothing left of it after its timeout. */
   async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
     const program = this.#host.settings().checks.find((check) => check.spec.name === spec.name)?.program;
-    if (program === undefined || this.#handlers === undefined) throw new Error('it is configured no more');
+    if (program === undefined || this.#handlers === undefined)
+      throw new Error('the check is no longer configured');
     const about = new Map([['REEVE_CHECK', spec.name]]);
     const { exit, why, output, errors } = await this.#handlers.runQuietly(program, about, until);
     const printed = Buffer.concat([output, errors]).subarray(-OUTPUT_BYTES).toString('utf8');
@@ -164,7 +165,11 @@ export class AgentChecks implements Feature {
       const verdicts = Object.fromEntries([...this.#verdicts].filter(([name]) => names.includes(name)));
       this.#file?.write(() => [{ at, verdicts }]);
     } catch (error) {
-      this.#host.log.write('WARN', 'agent', oneLine(`What checks say is not kept: ${messageOf(error)}`));
+      this.#host.log.write(
+        'WARN',
+        'agent',
+        oneLine(`Cannot save check results for the next start: ${messageOf(error)}`),
+      );
     }
   }
 

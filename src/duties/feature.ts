@@ -136,7 +136,7 @@ export class DutyManager implements Feature {
     if (why !== undefined) throw new CodedError('ERR_DUTY', why);
     this.#follow();
     if (this.#unseen === '') return;
-    const text = `others could not see that this node takes it: ${this.#unseen}`;
+    const text = `cannot announce the claim to other members: ${this.#unseen}`;
     // Nobody would let go for it, and it would come into force at any time later.
     this.#duties.get(name)?.withdraw(text);
     this.#follow();
@@ -177,7 +177,7 @@ export class DutyManager implements Feature {
       this.stop();
       return;
     }
-    this.#duties.retire('the agent ends');
+    this.#duties.retire('the agent is stopping');
     this.#follow();
     const { signal } = this.#abortController;
     const given = async (): Promise<void> => {
@@ -231,10 +231,10 @@ export class DutyManager implements Feature {
     entry.phase = phase;
     const { log, history } = this.#host;
     if (phase === 'owning') {
-      log.write('INFO', 'agent', oneLine(`Duty '${name}' is ours with epoch ${epoch}: ${why}`));
+      log.write('INFO', 'agent', oneLine(`Duty '${name}' acquired with epoch ${epoch}: ${why}`));
       history.duty(name, `acquired: ${why}`);
     } else if (before === 'owning') {
-      log.write('INFO', 'agent', oneLine(`Duty '${name}' is given up: ${why}`));
+      log.write('INFO', 'agent', oneLine(`Duty '${name}' released: ${why}`));
       history.duty(name, `lost: ${why}`);
     }
   }
@@ -257,7 +257,7 @@ export class DutyManager implements Feature {
       const isKnown = this.#unseen !== '';
       this.#unseen = messageOf(error);
       if (isKnown) return;
-      const text = `Others cannot see the duties of this node: ${this.#unseen}`;
+      const text = `Cannot announce the duties of this node to other members: ${this.#unseen}`;
       this.#host.log.write('ERR', 'agent', oneLine(text));
     }
   }

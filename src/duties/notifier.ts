@@ -71,7 +71,7 @@ export class DutyNotifier {
       const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS;
       if (isGivenUp)
         logError(
-          `Duty '${duty.rule.name}': 'lost' was not heard ${failures} times; what was begun for it may go on here`,
+          `Duty '${duty.rule.name}': the 'lost' notification failed ${failures} times; work started for the duty may still be running on this node`,
         );
       if ((isDelivered || isGivenUp) && duty.pendingTransition === transition) {
         duty.endNotify(transition);

@@ -44,7 +44,7 @@ export class DutyStateFile {
   #reportError(error: unknown): void {
     if (this.#isFailing) return;
     this.#isFailing = true;
-    this.#warn(`${this.#file?.path}: ${messageOf(error)}; after a restart this node gives its duties away`);
+    this.#warn(`${this.#file?.path}: ${messageOf(error)}; this node will release its duties after a restart`);
   }
 }
 

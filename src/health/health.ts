@@ -15,8 +15,8 @@ export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'settings' 
 }
 
 const NETWORK_STEPS = {
-  address: "look at the interface: 'ip address', and the log of its network manager",
-  peers: "look at the path to the others: 'ip route', the firewall, UDP and TCP on the port of gossip",
+  address: "check the interface with 'ip address', and read the network manager's log",
+  peers: "check the routes with 'ip route', and that firewalls allow UDP and TCP on the gossip port",
 } as const;
 
 /** The order in which these kinds of problem are shown. Other kinds that features report come before them. */
@@ -54,8 +54,8 @@ export function healthOf(sources: HealthSources): HealthRecord {
 function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
   if (cluster.state === 'alive') return [];
   const text =
-    cluster.state === 'leaving' ? 'this node leaves the cluster' : 'this node has left the cluster';
-  return [{ what: 'state', severity: 'critical', text, next: 'start the agent again if it is to come back' }];
+    cluster.state === 'leaving' ? 'this node is leaving the cluster' : 'this node has left the cluster';
+  return [{ what: 'state', severity: 'critical', text, next: 'restart the agent to rejoin the cluster' }];
 }
 
 function networkProblems({ cluster, settings, network }: HealthSources): readonly HealthProblem[] {
@@ -69,8 +69,7 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, settings());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
-  const next =
-    'see whether the addresses it is to join are right, and whether firewalls let the gossip port through, UDP and TCP';
+  const next = 'check the join addresses, and that firewalls allow UDP and TCP on the gossip port';
   return [{ what: 'alone', severity: 'warning', text, next }];
 }
 
@@ -82,9 +81,9 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
     .filter(({ name, status }) => status === 'alive' && detours.get(name) === 'tcp')
     .map(({ name }) => name);
   if (found.length === 0) return [];
-  const text = `only TCP gets through between this node and ${listed(found)}, UDP does not`;
+  const text = `only TCP works between this node and ${listed(found)}; UDP is blocked`;
   const next =
-    'let UDP through on the port of gossip, both ways: see the firewall of this host, and of theirs';
+    'allow UDP on the gossip port in both directions, in the firewalls of this host and of those members';
   return [{ what: 'udp', severity: 'warning', text, next }];
 }
 
@@ -92,8 +91,8 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
 function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   const { flapping } = cluster.peerHealth();
   if (flapping.size === 0) return [];
-  const text = `the link to ${listed([...flapping])} comes and goes: handlers and renderers count that as failed until it is steady`;
-  const next = "look at the network there; once it is mended, 'reeve join' on that host ends the wait";
+  const text = `the link to ${listed([...flapping])} is flapping: handlers and renderers treat a flapping member as failed until its link is stable`;
+  const next = "check that host's network; after fixing it, run 'reeve join' there to end the wait";
   return [{ what: 'flapping', severity: 'warning', text, next }];
 }
 
@@ -105,19 +104,19 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
     .members()
     .filter(({ name, status }) => status === 'failed' || suspects.has(name))
     .map(({ name }) => name);
-  const load = "look at the load of this host: 'top', 'vmstat 1'";
+  const load = "check this host's load with 'top' or 'vmstat 1'";
   const [text, next] =
     missing.length === 0
-      ? ['this node is too slow, or its network is bad', load]
+      ? ['this node is overloaded, or its network is unreliable', load]
       : [
-          `${listed(missing)} gave no answer, or this node is too slow to hear it`,
-          `see 'reeve why'; if they are well, ${load}`,
+          `${listed(missing)} did not respond, or this node is too slow to process responses`,
+          `run 'reeve why'; if those members are healthy, ${load}`,
         ];
   return [
     {
       what: 'score',
       severity: 'warning',
-      text: `${text}: its health score is ${score}, and 0 is well`,
+      text: `${text}: its health score is ${score} (0 is healthy)`,
       next,
     },
   ];
@@ -127,7 +126,7 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
 function settingProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
   const keys = needsRestart();
   if (keys.length === 0) return [];
-  const text = `changed settings wait for a restart: ${keys.join(', ')}`;
+  const text = `changed settings require a restart: ${keys.join(', ')}`;
   return [
     { what: 'settings', severity: 'warning', text, next: "restart this agent: 'systemctl restart reeve'" },
   ];
@@ -143,8 +142,13 @@ function stateProblems(): readonly HealthProblem[] {
 
 function snapshotProblems({ cluster }: HealthSources): readonly HealthProblem[] {
   if (cluster.counters().get('snapshot-behind') !== 1) return [];
-  const text = 'the snapshot cannot be written, so a restart may not find the cluster again';
+  const text = 'the snapshot cannot be written, so the agent may not rejoin the cluster after a restart';
   return [
-    { what: 'snapshot', severity: 'warning', text, next: "see the agent's log, and 'df' of its directory" },
+    {
+      what: 'snapshot',
+      severity: 'warning',
+      text,
+      next: "read the agent's log, and check the snapshot directory's free space with 'df'",
+    },
   ];
 }

@@ -32,7 +32,7 @@ export type NetworkProblems = ReadonlyMap<'address' | 'peers', string>;
 
 const OVER = {
   address: 'this node has its address again',
-  peers: 'this node hears others again',
+  peers: 'this node is receiving traffic from other members again',
 } as const satisfies Record<'address' | 'peers', string>;
 
 type Host = Pick<FeatureHost, 'cluster' | 'log' | 'settings' | 'now' | 'history'>;
@@ -117,7 +117,7 @@ export class NetworkMonitor {
     if (found !== undefined || this.#lastInterface === undefined) return undefined;
     const isUp = addresses.some(({ name }) => name === this.#lastInterface);
     const why = isUp
-      ? `${this.#lastInterface} does not have it any more`
+      ? `${this.#lastInterface} no longer has that address`
       : `${this.#lastInterface} is down or has no address`;
     return `this node has lost its address ${ipText(own)}: ${why}; see 'ip address'`;
   }
@@ -157,8 +157,8 @@ export class NetworkMonitor {
     }
     const now = this.#host.now();
     const since = clockTime(new Date(now.getTime() - silentMs), now);
-    const why = lost > this.#lostBefore ? '; this host has no route to some or all of them' : '';
-    return `this node hears nobody since ${since}, and what it knows of others is of that time${why}`;
+    const why = lost > this.#lostBefore ? '; this host has no route to some or all members' : '';
+    return `this node has received no gossip since ${since}, so its member list may be out of date${why}`;
   }
 }
 

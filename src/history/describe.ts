@@ -9,8 +9,8 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
     case 'join':
       return `at ${fact.address}`;
     case 'leave':
-      if (fact.proof === 'told') return 'has left, as others say';
-      return fact.proof === 'force-leave' ? 'declared gone by force-leave' : 'left in good order';
+      if (fact.proof === 'told') return 'left, as reported by other members';
+      return fact.proof === 'force-leave' ? 'marked as left by force-leave' : 'left gracefully';
     case 'failed':
       return describeDeath(fact, self);
     case 'update':
@@ -19,13 +19,13 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
     case 'confirm':
       return describeSuspicion(fact, self);
     case 'refute':
-      return 'objects: it lives';
+      return 'refuted the suspicion';
     case 'accused':
-      return `${fact.by} doubts that this node lives; it objects`;
+      return `${fact.by} suspected this node, which refuted the suspicion`;
     case 'speaks':
-      return 'is held for dead, and its packets still arrive';
+      return 'is marked failed, but its packets still arrive';
     case 'stalled':
-      return `nothing ran here for ${span(fact.tookMs ?? 0)}: a busy host, or a pause`;
+      return `this agent stalled for ${span(fact.tookMs ?? 0)}: the host was overloaded or paused`;
     case 'event':
       return fact.size === 0 ? 'no payload' : `${fact.size} bytes`;
     case 'query':
@@ -41,22 +41,22 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
 function describeDeath({ node, proof, by, confirmations = 0, tookMs }: Fact, self: string): string {
   switch (proof) {
     case 'process-gone':
-      return by === self ? 'its host answers, its process is gone' : `${by} found its process gone`;
+      return by === self ? 'its host is up, but its process is gone' : `${by} found its process gone`;
     case 'silent':
-      return `${by} says so, and it gives this node no answer`;
+      return `reported by ${by}, and it does not answer this node`;
     case 'timeout': {
       const others = confirmations === 0 ? '' : `, confirmed by ${plural(confirmations, 'other')}`;
-      return `no sign of life for ${span(tookMs ?? 0)} after the first doubt${others}`;
+      return `no response for ${span(tookMs ?? 0)} after it was first suspected${others}`;
     }
     default:
-      return by === node ? 'it said itself that it stops' : `${by} says so`;
+      return by === node ? 'it announced that it was stopping' : `reported by ${by}`;
   }
 }
 
 function describeUpdate({ changed = [], address, tags = {} }: Fact): string {
   const descriptions: Readonly<Record<string, string>> = {
     [MAINT_TAG]: tags[MAINT_TAG] ? `in maintenance: ${tags[MAINT_TAG]}` : 'out of maintenance',
-    [HEALTH_TAG]: tags[HEALTH_TAG] ? `its checks: ${tags[HEALTH_TAG]}` : 'no checks any more',
+    [HEALTH_TAG]: tags[HEALTH_TAG] ? `its checks: ${tags[HEALTH_TAG]}` : 'checks removed',
   };
   const rest = changed.filter((tag) => !Object.hasOwn(descriptions, tag));
   const what = [
@@ -69,9 +69,9 @@ function describeUpdate({ changed = [], address, tags = {} }: Fact): string {
 
 function describeSuspicion({ type, by, asked, tcp }: Fact, self: string): string {
   if (by !== self) return type === 'suspect' ? `${by} gets no answer` : `${by} gets no answer either`;
-  if (asked === undefined) return "another member's list has it as suspected or failed";
-  const others = asked === 0 ? '' : `, nor to ${plural(asked, 'other')} that tried`;
-  return `gives no answer${others}${tcp === 'refused' ? '; its host refuses connections' : ''}`;
+  if (asked === undefined) return 'another member lists it as suspected or failed';
+  const others = asked === 0 ? '' : `, directly or through ${plural(asked, 'other member')}`;
+  return `does not answer${others}${tcp === 'refused' ? '; its host refuses connections' : ''}`;
 }
 
 function describeRun({ ok, exit, duration_ms: ms, event }: Fact): string {

@@ -61,14 +61,15 @@ export function explainMember(host: Host, parts: Parts, node: string, answers: P
       ...incompatible.map(({ text }) => `${capital(text)}.`),
       ...found.sentences,
       ...held.map(
-        ({ target, holds }) => `${target} here still lists it, because it is held: ${holds[0]?.text}.`,
+        ({ target, holds }) =>
+          `${target} on this node still lists it, because a guard holds the update: ${holds[0]?.text}.`,
       ),
     ],
     next: [
       ...incompatible.map(({ next }) => capital(next)),
       ...held.map(
         ({ name, target }) =>
-          `Is ${node} really gone? This takes it out of ${target}: reeve handlers approve ${name}`,
+          `If ${node} is really gone, remove it from ${target}: reeve handlers approve ${name}`,
       ),
       ...found.next,
     ],

@@ -99,11 +99,11 @@ export class HistoryRecorder {
         this.#conflict(finding);
         return;
       case 'vote': {
-        const how = finding.isWon ? 'this node keeps its name' : 'this node loses its name, and ends';
+        const how = finding.isWon ? 'this node keeps its name' : 'this node loses its name and exits';
         this.#add({
           type: 'conflict',
           node: this.#self,
-          text: `by the vote of the members ${how} ${finding.score}`,
+          text: `name conflict vote: ${how} ${finding.score}`,
         });
         return;
       }
@@ -129,7 +129,7 @@ export class HistoryRecorder {
         name: shownHandler(handler),
         ok,
         event,
-        ...(how !== undefined && { exit: state === 'interrupted' ? 'the agent ended before it' : how }),
+        ...(how !== undefined && { exit: state === 'interrupted' ? 'the agent exited during the run' : how }),
         ...(duration_ms !== undefined && { duration_ms }),
       };
     });
@@ -143,7 +143,7 @@ export class HistoryRecorder {
     this.#add({
       type: text === '' ? 'release' : 'hold',
       name,
-      text: text === '' ? `${kind} goes on` : `${kind}: ${text}`,
+      text: text === '' ? `${kind} resumed` : `${kind}: ${text}`,
     });
   }
 
@@ -247,11 +247,10 @@ function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefine
   const last = entries.at(-1);
   if (last === undefined) return undefined;
   const end = entries.findLast(({ type }) => type === 'start' || type === 'stop');
-  if (end?.type === 'stop') return `the last run ended in order at ${clock(end.at, now)}`;
+  if (end?.type === 'stop') return `the previous run stopped gracefully at ${clock(end.at, now)}`;
   const bootedAt = new Date(now.getTime() - uptime() * 1_000);
-  const why =
-    bootedAt.toISOString() > last.at ? `, and this host was started at ${clock(bootedAt, now)}` : '';
-  return `the last run ended without a word after ${clock(last.at, now)}${why}`;
+  const why = bootedAt.toISOString() > last.at ? `, and this host booted at ${clock(bootedAt, now)}` : '';
+  return `the previous run ended unexpectedly after ${clock(last.at, now)}${why}`;
 }
 
 /** What a program may put into the text of its end is left out. */

@@ -23,15 +23,15 @@ const OPEN_PATHS = /^\/(?:livez|readyz|assets\/.*)?(?:\?|$)/;
 export async function refusalOf(request: IncomingMessage, rules: AccessRules): Promise<Refusal | undefined> {
   const { method = '', headers, url = '' } = request;
   if (method !== 'GET' && method !== 'HEAD') {
-    const error = `${method} is not offered: this server tells what is, and changes nothing`;
+    const error = `${method} is not allowed: the HTTP API is read-only`;
     return { reason: 'method', status: 405, error, headers: { allow: 'GET, HEAD' } };
   }
   if (isFromOtherSite(headers)) {
-    return { reason: 'other-site', status: 403, error: 'the page of another site may not read this' };
+    return { reason: 'other-site', status: 403, error: 'cross-origin requests are not allowed' };
   }
   // No other site knows the token, by whatever name it led a browser here.
   if (rules.token === '' && !isOwnName(headers.host, rules.hosts)) {
-    const error = `this agent does not go by the name in Host: ask it by its address, or add the name to http_hosts`;
+    const error = `the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts`;
     return { reason: 'host', status: 421, error };
   }
   return OPEN_PATHS.test(url) || (await isReader(request, rules)) ? undefined : unauthorized(rules);
@@ -47,10 +47,10 @@ export async function isReader(request: IncomingMessage, { token, mayRead }: Acc
 function unauthorized({ token }: AccessRules): Refusal {
   if (token === '') {
     const error =
-      "only root and the agent's user may read this, as over RPC: set http_token_file to let others in who have the token";
+      "only root and the agent's user may read this, as over RPC: set http_token_file to allow other users who have the token";
     return { reason: 'user', status: 403, error };
   }
-  const error = 'show the token of http_token_file, in a header: Authorization: Bearer TOKEN';
+  const error = 'send the token from http_token_file in a header: Authorization: Bearer TOKEN';
   return { reason: 'token', status: 401, error, headers: { 'www-authenticate': 'Bearer' } };
 }
 

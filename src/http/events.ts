@@ -33,7 +33,7 @@ export function filterOf(search: Search, now: Date): HistoryFilter {
   const types = type?.split(',');
   const unknown = types?.find((text) => !HISTORY_TYPES.some((known) => known === text));
   if (unknown !== undefined)
-    throw invalidParameter('type', unknown, `give some of ${HISTORY_TYPES.join(', ')}`);
+    throw invalidParameter('type', unknown, `use one or more of ${HISTORY_TYPES.join(', ')}`);
   return {
     after: numberOf('after', search['after']),
     since: timeOf(search['since'], now),
@@ -121,7 +121,7 @@ function numberOf(name: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(value)) return value;
-  throw invalidParameter(name, text, 'give a whole number');
+  throw invalidParameter(name, text, 'use a whole number');
 }
 
 function timeOf(text: string | undefined, now: Date): string | undefined {
@@ -131,7 +131,7 @@ function timeOf(text: string | undefined, now: Date): string | undefined {
   throw invalidParameter(
     'since',
     text,
-    'give a time such as 2026-12-22T20:00:00Z, or how long ago, such as 6h',
+    'use a time such as 2026-12-22T20:00:00Z, or a duration before now such as 6h',
   );
 }
 
@@ -144,5 +144,5 @@ function agoOf(text: string): number {
 }
 
 function invalidParameter(name: string, text: string, next: string): CodedError {
-  return new CodedError('ERR_HTTP_QUERY', `${name}=${text} cannot be read: ${next}`);
+  return new CodedError('ERR_HTTP_QUERY', `${name}=${text} is invalid: ${next}`);
 }

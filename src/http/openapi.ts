@@ -75,8 +75,8 @@ function page(summary: string, schema: s.Schema, parameters: readonly object[] =
       summary,
       parameters,
       responses: {
-        200: { description: 'It is so.', content: { 'application/json': { schema: see(schema) }, ...more } },
-        default: refused('It is not told, and why.'),
+        200: { description: 'Success.', content: { 'application/json': { schema: see(schema) }, ...more } },
+        default: refused('The request failed; the body gives the reason.'),
       },
     },
   };
@@ -94,7 +94,12 @@ const pathParameter = (name: string) => ({
   description: `The ${name} of a member.`,
   schema: TEXT,
 });
-const NO = { 503: { description: 'No, and why.', content: { 'text/plain': { schema: TEXT } } } };
+const NO = {
+  503: {
+    description: 'The probe failed; the body gives the reason.',
+    content: { 'text/plain': { schema: TEXT } },
+  },
+};
 
 const operationPages = () =>
   OPERATION_LIST.flatMap(([, { http, request, reply }]) => {
@@ -109,30 +114,34 @@ export const openApiDocument = () => ({
   info: {
     title: 'reeve',
     version: VERSION,
-    description: 'What an agent knows of its cluster. Nothing here changes anything.',
+    description: 'Read-only API for the cluster state known to one agent.',
   },
   security: [{}, { token: [] }],
   paths: {
     ...Object.fromEntries(operationPages()),
     '/v1/events': page(
-      'What this node saw, oldest first; live as server-sent events where these are accepted',
+      'List history entries, oldest first, or stream them if the client accepts server-sent events',
       EVENT_LIST,
       [
         query('after', 'Only entries with a higher id.', COUNT),
-        query('since', 'A time, or how long ago: 2026-12-22T20:00:00Z, 6h.'),
-        query('node', 'Only entries about this member, or told by it.'),
-        query('type', 'Kinds of entries, with commas.'),
-        query('limit', 'The newest so many; 1000 if not given.', COUNT),
+        query('since', 'Only entries since this time (2026-12-22T20:00:00Z) or within this duration (6h).'),
+        query('node', 'Only entries about this member or reported by it.'),
+        query('type', 'Comma-separated entry types.'),
+        query('limit', 'Maximum number of entries, keeping the newest. Default: 1000.', COUNT),
       ],
       { 'text/event-stream': { schema: TEXT } },
     ),
-    '/v1/sd': page("Members as targets of Prometheus' http_sd", TARGETS, [
-      query('port', 'The port to scrape; that of this server if not given.', COUNT),
+    '/v1/sd': page('List members as targets for Prometheus HTTP service discovery (http_sd)', TARGETS, [
+      query('port', 'The port to scrape. Default: the port of this server.', COUNT),
       query('tag', 'Only members with this tag: NAME or NAME:VALUE.'),
     ]),
     '/metrics': text('Metrics for Prometheus', 'application/openmetrics-text'),
-    '/livez': text('Whether the agent works; if not, start it again', 'text/plain', NO),
-    '/readyz': text('Whether the node is a member that others can rely on', 'text/plain', NO),
+    '/livez': text('Liveness probe: restart the agent if it fails', 'text/plain', NO),
+    '/readyz': text(
+      'Readiness probe: whether the node is an alive member and has its network address',
+      'text/plain',
+      NO,
+    ),
   },
   components: {
     schemas: jsonSchemas(),

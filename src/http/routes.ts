@@ -126,5 +126,5 @@ export function refusalOfError(
 }
 
 function unknownPage(_request: IncomingMessage, response: ServerResponse): void {
-  sendRefusal(response, { status: 404, error: 'no such page: /v1/openapi.json lists them' });
+  sendRefusal(response, { status: 404, error: 'no such endpoint: see /v1/openapi.json for the list' });
 }

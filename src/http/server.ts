@@ -178,7 +178,7 @@ export class HttpServer {
       }
       this.#options.onError(`${request.url}: ${messageOf(error)}`);
       if (response.headersSent) response.destroy();
-      else sendRefusal(response, { status: 500, error: "this could not be answered: see the agent's log" });
+      else sendRefusal(response, { status: 500, error: "internal error: see the agent's log" });
     }
   }
 

@@ -20,7 +20,7 @@ export function targetsOf(
 ): s.Infer<typeof TARGETS> {
   const port = text === undefined ? ownPort : Number(text);
   if (!(Number.isInteger(port) && port > 0 && port < 65_536)) {
-    throw new CodedError('ERR_HTTP_QUERY', `port=${text} cannot be read: give a number such as 9100`);
+    throw new CodedError('ERR_HTTP_QUERY', `port=${text} is invalid: use a number such as 9100`);
   }
   const [name = '', ...value] = tag.split(':');
   const isWanted = ({ status, tags }: MemberRecord): boolean =>

@@ -61,15 +61,15 @@ async function answerQuery(
     if (!settings().config.values.remote_maint) {
       return {
         error:
-          'it lets no other member do that; write "remote_maint": true into its configuration and reload it, or do it there',
+          'remote maintenance is disabled on that member; set "remote_maint": true in its configuration and reload it, or run the command there',
       };
     }
     const request = parse(MAINT_REQUEST, jsonIn(textOfBytes(payload ?? new Uint8Array())));
-    if (request === undefined) return { error: 'it does not understand the question' };
+    if (request === undefined) return { error: 'it cannot parse the request' };
     return { record: await maintenance.set({ ...request, by: `${request.by} at ${sourceNode}` }) };
   };
   const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
   const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';
-  log.write('INFO', 'agent', oneLine(`Maintenance asked for by ${sourceNode}: ${outcome}`));
+  log.write('INFO', 'agent', oneLine(`Maintenance change requested by ${sourceNode}: ${outcome}`));
   return answer;
 }

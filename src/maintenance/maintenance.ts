@@ -52,13 +52,15 @@ export class Maintenance {
     if (this.#kept === undefined) return;
     if (this.#isOver()) {
       this.#forget();
-      parts.notify('has ended while the agent did not run: its time has passed');
+      parts.notify('expired while the agent was not running');
       return;
     }
     try {
       this.#announce(this.#kept);
     } catch (error) {
-      parts.warn(`This node is in maintenance, and others cannot see it: ${messageOf(error)}`);
+      parts.warn(
+        `This node is in maintenance, but cannot announce that to other members: ${messageOf(error)}`,
+      );
     }
     this.#watch();
   }
@@ -67,12 +69,14 @@ export class Maintenance {
     const { node, path, tags } = this.#parts;
     if (this.#kept === undefined) {
       const isLeft = (tags.current.get(MAINT_TAG) ?? '') !== '';
-      const left = `the tag '${MAINT_TAG}' is set by hand, so others see a maintenance: 'reeve tags -delete ${MAINT_TAG}', or take it out of the configuration`;
+      const left = `the tag '${MAINT_TAG}' is set manually, so other members see this node as in maintenance: run 'reeve tags -delete ${MAINT_TAG}', or remove the tag from the configuration`;
       return { node, on: false, notes: isLeft ? [left] : [] };
     }
     const notes = [
-      ...(path === '' ? ["a restart of the agent forgets it: there is no 'state_dir'"] : []),
-      ...(this.#lastError === '' ? [] : [`a restart of the agent forgets it: ${this.#lastError}`]),
+      ...(path === '' ? ["maintenance will not survive an agent restart: there is no 'state_dir'"] : []),
+      ...(this.#lastError === ''
+        ? []
+        : [`maintenance will not survive an agent restart: ${this.#lastError}`]),
     ];
     const { reason, by, since, until } = this.#kept;
     return { node, on: true, reason, by, since, ...(until !== undefined && { until }), notes };
@@ -93,7 +97,7 @@ export class Maintenance {
     try {
       await this.#parts.tags.flush();
     } catch (error) {
-      const note = `others may hear late of it: ${messageOf(error)}`;
+      const note = `other members may learn of the change late: ${messageOf(error)}`;
       return { ...this.record, notes: [...this.record.notes, note] };
     }
     return this.record;
@@ -143,7 +147,7 @@ export class Maintenance {
         if (!this.#isOver()) this.#watch();
         else {
           this.#forget();
-          this.#parts.notify('ends: its time has passed');
+          this.#parts.notify('ends: its duration has expired');
         }
       },
       Math.max(0, Math.min(leftMs, POLL_INTERVAL_MS)),
@@ -168,7 +172,7 @@ export class Maintenance {
       else if (file.write(() => [kept]) === undefined) this.#lastError = `a newer release wrote '${path}'`;
     } catch (error) {
       this.#lastError = messageOf(error);
-      warn(`The maintenance of this node cannot be kept over a restart: ${this.#lastError}`);
+      warn(`Cannot save the maintenance state, so it will not survive a restart: ${this.#lastError}`);
     }
   }
 
@@ -180,7 +184,7 @@ export class Maintenance {
       if (found === undefined) return undefined;
       const [kept] = found.values;
       if (isKept(kept)) return kept;
-      throw new Error('it is no record of a maintenance');
+      throw new Error('the file is not a valid maintenance record');
     } catch (error) {
       warn(`${path}: ${messageOf(error)}; this node starts without maintenance`);
       return undefined;

@@ -106,7 +106,7 @@ describeWithChromium('an agent, to the page of another site', () => {
     );
     await page.goto(url);
     const loot = await attack(page, '');
-    expect(loot['fetch']).toContain('does not go by the name');
+    expect(loot['fetch']).toContain('the name in the Host header is not allowed');
     expect(JSON.stringify(loot)).not.toContain(SECRET);
     await page.close();
   });

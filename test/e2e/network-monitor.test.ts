@@ -79,14 +79,17 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     // The kernel publishes a change of the link state asynchronously.
     await until(() => lost.test(members().errors), true);
     expect(members().out).toMatch(/^two /m);
-    await until(() => members().errors.includes('Warning: this node hears nobody since '), true);
+    await until(() => members().errors.includes('Warning: this node has received no gossip since '), true);
     expect(agent('info').out).toMatch(
-      /network:\n\taddress = this node has lost .*\n\tpeers = this node hears/,
+      /network:\n\taddress = this node has lost .*\n\tpeers = this node has received no gossip/,
     );
-    await until(() => told().includes('[WARN] agent: this node hears nobody since '), true);
+    await until(() => told().includes('[WARN] agent: this node has received no gossip since '), true);
     expect(told().match(/\[WARN\] agent: this node has lost its address/g)).toHaveLength(1);
     network.link('one', true);
-    await until(() => told().includes('[INFO] agent: this node hears others again'), true);
+    await until(
+      () => told().includes('[INFO] agent: this node is receiving traffic from other members again'),
+      true,
+    );
     expect(told()).toContain('[INFO] agent: this node has its address again');
     await until(() => members().out.match(/alive/g)?.length, 2);
     await until(() => members().errors, '');
@@ -97,7 +100,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     ip('address', 'replace', '10.78.1.9/24', 'dev', 'eth0');
     ip('address', 'del', '10.77.1.2/24', 'dev', 'eth0');
     try {
-      expect(members().errors).toContain('10.77.1.2: eth0 does not have it any more');
+      expect(members().errors).toContain('10.77.1.2: eth0 no longer has that address');
     } finally {
       ip('address', 'replace', '10.77.1.2/24', 'dev', 'eth0');
     }

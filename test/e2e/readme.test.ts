@@ -73,6 +73,6 @@ describe.runIf(canRun)('the HAProxy tutorial (skipped without haproxy, curl or p
     expect(after).toContain('I am web1');
     expect(after).toContain('I am web3');
     expect(after).not.toContain('I am web2');
-    expect(after).toContain('web2 is failed since');
+    expect(after).toContain('web2 failed at');
   });
 });

@@ -180,7 +180,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
       block.replace(/^.* \| ssh .*\n/m, '').replaceAll('sudo ', ''),
     );
     succeed(make + use.replace('restart', 'reload'));
-    await until(() => host.run('reeve health').text.includes('wait for a restart: keyring_file'));
+    await until(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
     succeed(use);
     await until(() =>
       host.run('reeve health').text.includes('10.88.0.3 answers, but does not encrypt, and this node does'),

@@ -69,14 +69,16 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     network.cut(['db2'], 'incoming');
     await until(
       () => agent('web2', 'why', 'db1').split('\n')[0],
-      /^db1 is failed since .* no agent runs there\.$/,
+      /^db1 failed at .* the agent is not running\.$/,
     );
     await until(
       () => agent('web2', 'why', 'db2').split('\n')[0],
       /its packets arrive, but it does not answer\.$/,
     );
-    expect(agent('web2', 'why', 'db2')).toMatch(/\n {2}- On 10\.77\.6\.2: let port 7946 in/);
-    await until(() => agent('db2', 'why', 'web1').split('\n')[0], /^This node hears nobody since /);
+    expect(agent('web2', 'why', 'db2')).toMatch(
+      /\n {2}- On 10\.77\.6\.2: allow inbound UDP and TCP on port 7946/,
+    );
+    await until(() => agent('db2', 'why', 'web1').split('\n')[0], /^This node has received no gossip since /);
     network.heal();
   }, 90_000);
 
@@ -95,7 +97,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     const starts = () => read().entries.filter(({ type }) => type === 'start');
     await until(() => starts().length, 2);
     expect(read().entries).toContainEqual(before);
-    expect(starts().at(-1)?.text).toMatch(/^the last run ended without a word after /);
+    expect(starts().at(-1)?.text).toMatch(/^the previous run ended unexpectedly after /);
   }, 60_000);
 });
 

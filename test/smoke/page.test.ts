@@ -44,7 +44,7 @@ describeWithChromium('the page', () => {
     const { page, errors: complaints } = await visit(browser, `http://${ip(1)}:7470/`);
     const shows = (name: string, status: string): Promise<void> =>
       page.locator(`[data-member="${name}"].${status}`).waitFor();
-    await page.getByLabel('This agent tells those who have its token').fill('wall-token-of-the-test');
+    await page.getByLabel('Enter the access token of this agent').fill('wall-token-of-the-test');
     await page.getByRole('button', { name: 'Open' }).click();
     await page.getByText('All 3 members are alive.').waitFor();
 

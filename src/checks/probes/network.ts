@@ -52,7 +52,7 @@ export async function withTimeout(
   probe: (signal: AbortSignal) => Promise<CheckResult>,
 ): Promise<CheckResult> {
   const deadline = new AbortController();
-  const stop = (): void => deadline.abort(new Error('ended with the agent'));
+  const stop = (): void => deadline.abort(new Error('cancelled because the agent is stopping'));
   const expire = (): void => deadline.abort(new Error(`no answer within ${timeoutMs / 1_000}s`));
   const timer = startTimer(expire, timeoutMs);
   until.addEventListener('abort', stop, { once: true });

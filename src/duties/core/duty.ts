@@ -43,7 +43,7 @@ export class Duty {
     this.#phase = epoch === 0 ? 'free' : 'claiming';
     this.#epoch = epoch;
     this.#since = now;
-    if (epoch !== 0) this.#why = 'it was ours before the agent was started again';
+    if (epoch !== 0) this.#why = 'this node owned it before the agent restarted';
   }
 
   get rule(): DutyRule {
@@ -113,13 +113,13 @@ export class Duty {
     const { name, sticky, quorum } = this.#rule;
     const ownership = ownershipOf(this.#rule, cluster, this.#epoch);
     if (this.#phase === 'owning') return undefined;
-    if (!sticky) return `'${name}' goes where the members' names and weights send it: it is not sticky`;
+    if (!sticky) return `'${name}' is not sticky, so member names and weights determine its owner`;
     if (!ownership.isFit) return `${cluster.self} is in maintenance, or its checks fail`;
     if (confidence.settledAt === undefined)
-      return `${cluster.self} has not been in touch with the others yet`;
+      return `${cluster.self} has not synchronized with the cluster yet`;
     if (!hasQuorum(quorum, cluster.cluster)) return `${cluster.self} sees too few members`;
-    if (this.#phase === 'releasing') return `${cluster.self} is just giving it up`;
-    this.#claim(cluster, ownership, 'moved by hand');
+    if (this.#phase === 'releasing') return `${cluster.self} is still releasing it`;
+    this.#claim(cluster, ownership, 'moved manually');
     return undefined;
   }
 
@@ -134,7 +134,9 @@ export class Duty {
     const { sleptMs, settledAt } = confidence;
     if (this.#phase === 'releasing' || this.#isRetired) return;
     if (this.#phase === 'owning' && sleptMs >= graceMs) {
-      this.#giveUp(`nothing ran here for ${Math.round(sleptMs / 1_000)}s, and another may have taken it`);
+      this.#giveUp(
+        `this agent stalled for ${Math.round(sleptMs / 1_000)}s, and another member may have taken over`,
+      );
       return;
     }
     if (settledAt === undefined) return;
@@ -146,9 +148,9 @@ export class Duty {
       : undefined;
     const against = this.#against(cluster, ownership);
     if (this.#phase === 'free') {
-      if (!this.#hasVacancy(ownership)) this.#why = `${ownership.others.join(', ')} had it last`;
+      if (!this.#hasVacancy(ownership)) this.#why = `${ownership.others.join(', ')} owned it last`;
       else if (against !== undefined) this.#why = against;
-      else if (cluster.now < graceEndsAt) this.#why = 'it waits until the cluster is known';
+      else if (cluster.now < graceEndsAt) this.#why = 'waiting to learn the cluster state';
       else if (this.#notified === 'lost') this.#claim(cluster, ownership, 'it had no owner');
       return;
     }
@@ -181,10 +183,10 @@ export class Duty {
     if (!isFit) return `${self} is in maintenance, or its checks fail`;
     if (!hasQuorum(quorum, cluster)) {
       const confirmedAlive = cluster.silent ? Math.min(1, cluster.alive) : cluster.alive - cluster.suspected;
-      return `${confirmedAlive} of the ${plural(cluster.largest, 'member')} lately seen are there: too few`;
+      return `${confirmedAlive} of the ${plural(cluster.largest, 'member')} seen recently are reachable: no quorum`;
     }
     if (above.length >= count) return `${above[0]} owns it with a higher epoch`;
-    return wanted.includes(self) ? undefined : `${wanted.join(', ')} should do it`;
+    return wanted.includes(self) ? undefined : `${wanted.join(', ')} should own it`;
   }
 
   #claim({ now, wall }: ClusterState, { highest }: Ownership, why: string): void {

@@ -33,7 +33,10 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   const { node, self, now, history } = facts;
   const joined = history.statusOf(node);
   const since = joined?.type === 'join' ? ` since ${clock(joined.at, now)}` : '';
-  const plain = node === self ? `${node} is this node, and alive.` : `${node} is alive${since}.`;
+  const plain =
+    node === self
+      ? `${node} is this node and is alive.`
+      : `${node} ${since === '' ? 'is' : 'has been'} alive${since}.`;
   const stalled = stalls(facts);
   const found = [
     suspectedNow(facts, member),
@@ -49,10 +52,10 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   const sentences = found.flatMap((one) => one.sentences);
   const next = found.flatMap((one) => one.next);
   // One that is back within a second was never gone for others.
-  const ask = `Its own agent knows whether it was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
+  const ask = `To see whether it was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
   return {
     verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,
-    sentences: sentences.length === 0 ? ['Nothing on record speaks against it.'] : sentences,
+    sentences: sentences.length === 0 ? ['The history shows no problems with it.'] : sentences,
     next: sentences.length === 0 && node !== self ? [ask] : next,
   };
 }
@@ -66,11 +69,11 @@ function suspectedNow(
   if (last?.type !== 'suspect') return NOTHING;
   const since = span(now.getTime() - timeOf(last));
   return {
-    verdict: `${node} is alive, but suspected since ${clock(last.at, now)} (${since} ago).`,
+    verdict: `${node} is alive, but has been suspected since ${clock(last.at, now)} (${since} ago).`,
     sentences: [
-      `${last.by === self ? 'This node' : last.by} got no answer from it. It is called failed unless it objects soon.`,
+      `${last.by === self ? 'This node' : last.by} got no answer from it. It will be declared failed unless it refutes the suspicion soon.`,
     ],
-    next: [`Ask again in a few seconds, or look at the host now: ping ${hostOf(address)}`],
+    next: [`Try again in a few seconds, or check the host now: ping ${hostOf(address)}`],
   };
 }
 
@@ -81,11 +84,13 @@ function explainIsolation({ node, self, members }: WhyContext): PartialExplanati
   const alive = others.filter(({ status }) => status === 'alive');
   if (node !== self || failed.length < MANY_FAILED || failed.length <= alive.length) return NOTHING;
   return {
-    verdict: `${node} is this node, and alive, but it reaches only ${alive.length} of ${plural(others.length, 'other member')}.`,
-    sentences: ['That many rarely fail at once: it is more likely this node, or its site, that is cut off.'],
+    verdict: `${node} is this node and is alive, but it reaches only ${alive.length} of ${plural(others.length, 'other member')}.`,
+    sentences: [
+      'So many members rarely fail at once. This node or its site is probably partitioned from the rest.',
+    ],
     next: [
-      'Ask from the other side: reeve members on one of the hosts that are failed here',
-      "Look at this host's network: whether packets get out and in at the agent's port, UDP and TCP",
+      'Compare with the other side: run reeve members on a host that is listed as failed here',
+      "Check that this host's network allows UDP and TCP on the gossip port in both directions",
     ],
   };
 }
@@ -100,12 +105,12 @@ function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
   const often =
     found.length === 1
       ? `Until ${clock(last.at, now)} this agent did not run for ${span(longest)}.`
-      : `Within the last hour this agent was kept from running ${found.length} times, for up to ${span(longest)}, last until ${clock(last.at, now)}.`;
+      : `In the last hour this agent stalled ${found.length} times, for up to ${span(longest)}, most recently until ${clock(last.at, now)}.`;
   return {
-    verdict: `${node} is this node, and alive, but it was kept from running.`,
-    sentences: [often, 'Others cannot tell that from a failure.'],
+    verdict: `${node} is this node and is alive, but its process stalled.`,
+    sentences: [often, 'Other members cannot distinguish a stall from a failure.'],
     next: [
-      'Look at this host: a virtual machine that was paused or moved, a stopped process, a full CPU, swapping',
+      'Check this host for a paused or migrated virtual machine, a stopped process, CPU saturation or swapping',
     ],
   };
 }
@@ -133,12 +138,12 @@ function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): Part
   if (suspected.length < MIN_SUSPECTED_MEMBERS || first === undefined) return NOTHING;
   const names = suspected.map((name) => (name === self ? 'this node' : name));
   return {
-    verdict: `${node} is alive, but it had trouble to hear others that are well.`,
+    verdict: `${node} is alive, but it had trouble reaching healthy members.`,
     sentences: [
-      `From ${clock(first.at, now)} on it got no answer from ${listed(names)}, who ${names.length === 2 ? 'both' : 'all'} said that they live.`,
+      `Starting at ${clock(first.at, now)}, it got no answer from ${listed(names)}, which ${names.length === 2 ? 'both' : 'all'} refuted the suspicion.`,
     ],
     next: [
-      `Look at ${node} itself (${hostOf(address)}), not at those that it doubted: a pause, a full CPU, swapping, its network. There, reeve why ${shellWord(node)} tells more`,
+      `Check ${node} itself (${hostOf(address)}), not the members it suspected, for pauses, CPU saturation, swapping or network problems. For details, run there: reeve why ${shellWord(node)}`,
     ],
   };
 }
@@ -155,13 +160,13 @@ function returns(
   const back = about.find(({ type, id }) => type === 'join' && id > (last?.id ?? Number.POSITIVE_INFINITY));
   if (last === undefined || back === undefined || node === self) return NOTHING;
   const gone = span(timeOf(back) - timeOf(last));
-  const sentence = `It was failed from ${clock(last.at, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
-  const ask = `Its own agent knows whether it was restarted, paused or cut off: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
+  const sentence = `It was marked failed from ${clock(last.at, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
+  const ask = `To see whether it was restarted, paused or partitioned: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
   if (failures.length < FLAPPING_FAILURES) return { sentences: [sentence], next: [ask] };
   return {
-    verdict: `${node} is alive, but not steadily: it failed ${failures.length} times within a day.`,
-    sentences: [`The last time: ${sentence}`],
-    next: [`See when: reeve history -node=${shellWord(node)} -since=24h`, ask],
+    verdict: `${node} is alive, but flapping: it failed ${failures.length} times within a day.`,
+    sentences: [`Most recent failure: ${sentence}`],
+    next: [`List the failures: reeve history -node=${shellWord(node)} -since=24h`, ask],
   };
 }
 
@@ -176,19 +181,19 @@ function explainRefutations(facts: WhyContext): PartialExplanation {
   const at = clock(last.at, now);
   const text =
     suspicions.length === 1
-      ? `At ${at} ${who} got no answer from it. It said that it lives.`
-      : `${who === 'this node' ? 'This node' : who} got no answer from it ${suspicions.length} times within the last hour, last at ${at}. It said each time that it lives.`;
+      ? `At ${at} ${who} got no answer from it. It refuted the suspicion.`
+      : `${who === 'this node' ? 'This node' : who} got no answer from it ${suspicions.length} times within the last hour, most recently at ${at}. It refuted the suspicion each time.`;
   if (names.length > 1) {
     const where = node === self ? 'this host' : `the host of ${node}`;
     return {
       sentences: [text],
-      next: [`Several had trouble to reach it: look at the load and the network of ${where}`],
+      next: [`Several members had trouble reaching it: check the load and the network of ${where}`],
     };
   }
   const isGone = members.some(({ name, status }) => name === names[0] && status === 'failed');
   const problem = isGone
-    ? ` ${names[0]} is failed now, so the fault was there.`
-    : ' Nobody else had trouble with it.';
+    ? ` ${names[0]} has since failed, so the problem was on that member.`
+    : ' No other member suspected it.';
   return { sentences: [text + problem], next: [] };
 }
 

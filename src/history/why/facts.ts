@@ -49,11 +49,11 @@ export const timeOf = ({ at }: Pick<HistoryEntry, 'at'>): number => Date.parse(a
 
 /** For an agent that ended without a word. */
 export const WHY_ENDED =
-  "Why it ended: journalctl -u reeve -n 50. A log that just stops: journalctl -k | grep -i 'out of memory'";
+  "To see why it exited: journalctl -u reeve -n 50. If the log ends abruptly: journalctl -k | grep -i 'out of memory'";
 
 /** For an agent that seems to run, and is no member. */
 export function askThere(address: string): string {
-  return `On ${hostOf(address)}: reeve health. It says what parts that agent from the others, such as another encryption key`;
+  return `On ${hostOf(address)}: reeve health. It reports why that agent is isolated, such as a different encryption key`;
 }
 
 /** The address without its port. */

@@ -8,13 +8,13 @@ import { failedWith, sharedTrait } from './shared.ts';
 type Cause = 'process' | 'apart' | 'one-way' | 'this-side' | 'together' | 'host' | 'unknown';
 
 const VERDICTS = {
-  process: 'its host is up, but no agent runs there',
+  process: 'its host is up, but the agent is not running',
   apart: 'its port accepts connections, but it does not answer',
   'one-way': 'its packets arrive, but it does not answer',
-  'this-side': 'so are most others, so it may be this side that is cut off',
-  together: 'others went with it, so look for what they share',
+  'this-side': 'most other members failed too, so this node may be the one that is partitioned',
+  together: 'other members failed at the same time, so look for a common cause',
   host: 'nothing on its host answers',
-  unknown: 'nobody gets an answer from it',
+  unknown: 'no member can reach it',
 } as const satisfies Record<Cause, string>;
 
 /** Doubts so long before a failure belong to it, where it is not known how long they lasted. */
@@ -28,8 +28,8 @@ export function explainFailed(facts: WhyContext, member: KnownMember): Explanati
   const entry = history.statusOf(node);
   if (entry?.type !== 'failed') {
     return {
-      verdict: `${node} is failed.`,
-      sentences: ['How it became so is not on record here: the history begins later.'],
+      verdict: `${node} has failed.`,
+      sentences: ['The history on this node does not go back to the failure.'],
       next: nextSteps('host', facts, member),
     };
   }
@@ -38,7 +38,7 @@ export function explainFailed(facts: WhyContext, member: KnownMember): Explanati
   const cause = causeOf(facts, entry, others, trait);
   const ago = span(now.getTime() - timeOf(entry));
   return {
-    verdict: `${node} is failed since ${clock(entry.at, now)} (${ago} ago): ${VERDICTS[cause]}.`,
+    verdict: `${node} failed at ${clock(entry.at, now)} (${ago} ago): ${VERDICTS[cause]}.`,
     sentences: [
       ...describeSuspicions(facts, entry),
       describeDeclaration(facts, entry),
@@ -46,7 +46,7 @@ export function explainFailed(facts: WhyContext, member: KnownMember): Explanati
       ...answering(facts, entry),
       ...(others.length === 0
         ? []
-        : [`${listed(others.map(({ name }) => name))} failed within half a minute of it.`]),
+        : [`${listed(others.map(({ name }) => name))} failed within 30 seconds of it.`]),
       ...(trait === undefined ? [] : [trait]),
     ],
     next: nextSteps(cause, facts, member),
@@ -81,7 +81,7 @@ function wasRefused(facts: WhyContext, entry: HistoryEntry): boolean {
 /** What its port says now, where that is news. */
 function answering(facts: WhyContext, entry: HistoryEntry): readonly string[] {
   return facts.port === 'refused' && !wasRefused(facts, entry)
-    ? ["Its host refuses connections to the agent's port just now: nothing listens there."]
+    ? ["Its host now refuses connections to the agent's port: nothing is listening there."]
     : [];
 }
 
@@ -128,13 +128,13 @@ function describeSuspicions(facts: WhyContext, entry: HistoryEntry): readonly st
 }
 
 function describeOwnSuspicion(node: string, { asked = 0, tcp, unsent }: HistoryEntry): string {
-  if (unsent === true) return `this host had no way to send ${node} a ping.`;
-  const others = asked === 0 ? '' : `, nor one by way of ${plural(asked, 'other')}`;
+  if (unsent === true) return `this host could not send ${node} a ping.`;
+  const others = asked === 0 ? '' : `, or indirect pings through ${plural(asked, 'other member')}`;
   const port = {
-    refused: ' Its host refused a TCP connection, so the host is up, and no agent listens.',
+    refused: ' Its host refused a TCP connection, so the host is up but no agent is listening.',
     silent: ' A TCP connection got no answer either.',
   };
-  return `it did not answer a ping of this node${others}.${tcp === undefined ? '' : port[tcp]}`;
+  return `it did not answer a ping from this node${others}.${tcp === undefined ? '' : port[tcp]}`;
 }
 
 /** How it was called failed, and how long it had to object. */
@@ -143,17 +143,18 @@ function describeDeclaration(facts: WhyContext, entry: HistoryEntry): string {
   const { proof, by = '', tookMs, confirmations = 0 } = entry;
   const at = clock(entry.at, now);
   const who = by === self ? 'this node' : by;
-  if (by === node) return `At ${at} it said itself that it stops.`;
+  if (by === node) return `At ${at} it announced that it was stopping.`;
   if (isProcessGone(facts, entry)) {
-    const others = confirmations === 0 ? '' : `, and ${confirmations} pings by way of others failed`;
+    const others = confirmations === 0 ? '' : `, and ${confirmations} indirect pings failed`;
     return proof === 'process-gone'
-      ? `At ${at} its host refused connections to the agent's port${others}: nothing listens there.`
-      : `At ${at} ${who} called it failed at once, without suspecting it first: its host refuses connections to the agent's port.`;
+      ? `At ${at} its host refused connections to the agent's port${others}: nothing is listening there.`
+      : `At ${at} ${who} declared it failed immediately, without suspecting it first: its host refuses connections to the agent's port.`;
   }
   if (proof === 'silent')
-    return `At ${at} ${who} called it failed. This node asked it then, and got no answer.`;
-  const time = tookMs === undefined ? '' : ` ${node} had ${span(tookMs)} to object, and did not.`;
-  return `At ${at} ${who} called it failed.${time}`;
+    return `At ${at} ${who} declared it failed. This node then probed it and got no answer.`;
+  const time =
+    tookMs === undefined ? '' : ` ${node} had ${span(tookMs)} to refute the suspicion and did not.`;
+  return `At ${at} ${who} declared it failed.${time}`;
 }
 
 /** It sends, though it is held for dead. */
@@ -162,46 +163,46 @@ function describeTrafficAfterDeath(
   entry: HistoryEntry,
 ): readonly string[] {
   const last = memberHistory.findLast(({ type, id }) => type === 'speaks' && id > entry.id);
-  return last === undefined ? [] : [`Its packets still arrived here at ${clock(last.at, now)}.`];
+  return last === undefined ? [] : [`Its packets were still arriving here at ${clock(last.at, now)}.`];
 }
 
 /** What to look at, the most likely first. */
 function nextSteps(cause: Cause, { node }: WhyContext, { address }: KnownMember): readonly string[] {
   const host = hostOf(address);
   const port = address.slice(address.lastIndexOf(':') + 1);
-  const back = `It comes back by itself once it answers. If it never will: reeve force-leave ${shellWord(node)}`;
+  const back = `It rejoins automatically once it is reachable. If it is gone permanently: reeve force-leave ${shellWord(node)}`;
   switch (cause) {
     case 'process':
       return [`Start the agent on ${host}: systemctl start reeve`, WHY_ENDED, back];
     case 'apart':
       return [
         askThere(address),
-        'No answer there: the agent hangs, and systemctl restart reeve ends that',
-        `All well there: a firewall drops UDP to port ${port}`,
+        'If that command gets no answer, the agent is hung: systemctl restart reeve',
+        `If it reports no problem, a firewall is dropping UDP to port ${port}`,
         back,
       ];
     case 'one-way':
       return [
-        `On ${host}: let port ${port} in, UDP and TCP. Its agent runs and sends, so look at firewall rules and routes towards it`,
-        `There, reeve members shows whom it hears`,
+        `On ${host}: allow inbound UDP and TCP on port ${port}. Its agent is running and sending, so check the firewall rules and the routes to it`,
+        `Run reeve members there to see which members it can reach`,
         back,
       ];
     case 'this-side':
       return [
-        `Ask from the other side: reeve members on ${host}. If most live there, look at the network of this host and its site`,
+        `Compare with the other side: run reeve members on ${host}. If most members are alive there, check the network of this host and its site`,
         back,
       ];
     case 'together':
       return [
-        `Look at what they share: the line to their site, a switch, a rack, a hypervisor`,
-        `ping ${host} from here, and from a host beside it`,
+        `Check what they have in common: the link to their site, a switch, a rack or a hypervisor`,
+        `ping ${host} from here and from a host near it`,
         back,
       ];
     case 'host':
     case 'unknown':
       return [
-        `ping ${host}. No answer: see whether the host is on, and its network`,
-        `An answer: on ${host}, systemctl status reeve, and a firewall that drops port ${port} (UDP and TCP)`,
+        `ping ${host}. If it does not answer, check the power and network of that host`,
+        `If it answers: on ${host}, run systemctl status reeve, and check for a firewall that drops port ${port} (UDP and TCP)`,
         back,
       ];
   }

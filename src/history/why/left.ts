@@ -11,23 +11,23 @@ export function explainLeft(facts: WhyContext, { address }: KnownMember): Explan
   const { node, self, now, history, members } = facts;
   const entry = history.statusOf(node);
   const own = members.find(({ name }) => name === self)?.address ?? '';
-  const back = `To have it back, start its agent on ${hostOf(address)}. One that knows no address to join: reeve join ${own}`;
+  const back = `To bring it back, start its agent on ${hostOf(address)}. If it has no join address, also run there: reeve join ${own}`;
   if (entry?.type !== 'leave') {
     return {
       verdict: `${node} has left.`,
-      sentences: ['When is not on record here: the history begins later.'],
+      sentences: ['The history on this node does not go back to when it left.'],
       next: [back],
     };
   }
   const when = `${clock(entry.at, now)} (${span(now.getTime() - timeOf(entry))} ago)`;
   const isThere =
     facts.port === 'accepts' && !members.some((one) => one.name !== node && one.address === address);
-  const there = isThere ? ['Something listens at its port again, but is no member.'] : [];
+  const there = isThere ? ['A process is listening on its port again, but it is not a member.'] : [];
   const next = isThere ? [askThere(address), back] : [back];
   if (entry.proof === undefined) {
-    const sentence = 'It said so itself, as an agent does on reeve leave.';
+    const sentence = 'It announced the leave itself, as an agent does on reeve leave.';
     return {
-      verdict: `${node} left the cluster in good order at ${when}.`,
+      verdict: `${node} left the cluster gracefully at ${when}.`,
       sentences: isThere ? [sentence, ...there] : [`${sentence} Nothing is wrong.`],
       next,
     };
@@ -36,17 +36,17 @@ export function explainLeft(facts: WhyContext, { address }: KnownMember): Explan
     ({ type, id }) => ['join', 'leave', 'failed'].includes(type) && id < entry.id,
   );
   const failed = last?.type === 'failed' ? last : undefined;
-  const before = failed && `Before that it was failed, since ${clock(failed.at, now)}: ${failed.text ?? ''}.`;
+  const before = failed && `Before that, it failed at ${clock(failed.at, now)}: ${failed.text ?? ''}.`;
   const isLate = entry.proof === 'told';
   return {
     verdict: isLate
-      ? `${node} has left, as others told this node at ${when}.`
-      : `${node} was declared gone at ${when}: somebody ran reeve force-leave.`,
+      ? `${node} has left, as other members reported to this node at ${when}.`
+      : `${node} was marked as left at ${when}: an operator ran reeve force-leave.`,
     sentences: [
       ...(before === undefined ? [] : [before]),
       isLate
-        ? 'It left in good order, or somebody ran reeve force-leave, while this node did not hear them.'
-        : 'Nobody tries to reach it any longer.',
+        ? 'It left gracefully, or an operator ran reeve force-leave, while this node was out of contact.'
+        : 'Members no longer try to reconnect to it.',
       ...there,
     ],
     next,
@@ -57,8 +57,10 @@ export function explainLeft(facts: WhyContext, { address }: KnownMember): Explan
 export function explainLeaving({ node }: WhyContext): Explanation {
   return {
     verdict: `${node} is leaving the cluster.`,
-    sentences: ['It, or somebody with reeve force-leave, has said so. It is called left once it is gone.'],
-    next: ['Ask again in a few seconds. A member that stays says so, and is alive again'],
+    sentences: [
+      'It announced the leave, or an operator ran reeve force-leave. Its status becomes left once it is gone.',
+    ],
+    next: ['Try again in a few seconds. A member that is not leaving refutes this and becomes alive again'],
   };
 }
 
@@ -71,24 +73,24 @@ export function explainUnknown({ node, memberHistory, members, now }: WhyContext
       members.map(({ name }) => name),
     );
     return {
-      verdict: `No member is called ${node}, and the history knows none either.`,
+      verdict: `No member is called ${node}, and the name is not in the history.`,
       sentences: like === undefined ? [] : [`Did you mean ${like}?`],
       next: ['reeve members lists all names'],
     };
   }
   const end = memberHistory.findLast(({ type }) => type === 'failed' || type === 'leave');
   return {
-    verdict: `${node} is no member now: ${describeLastEntry(last, now)}.`,
+    verdict: `${node} is no longer a member: ${describeLastEntry(last, now)}.`,
     sentences:
       end === undefined
         ? []
-        : [`At ${clock(end.at, now)} it was ${end.type === 'leave' ? 'left' : 'failed'}: ${end.text ?? ''}.`],
-    next: [`See all there is: reeve history -node=${shellWord(node)}`],
+        : [`At ${clock(end.at, now)} it ${end.type === 'leave' ? 'left' : 'failed'}: ${end.text ?? ''}.`],
+    next: [`Show its full history: reeve history -node=${shellWord(node)}`],
   };
 }
 
 function describeLastEntry({ type, at, text }: HistoryEntry, now: Date): string {
   const when = clock(at, now);
-  if (type === 'reap') return `it was forgotten at ${when}, ${text ?? ''}`;
-  return `it was last heard of at ${when}, in an earlier run of this agent, and has not come back`;
+  if (type === 'reap') return `it was removed from the member list at ${when}, ${text ?? ''}`;
+  return `it was last seen at ${when}, in an earlier run of this agent, and has not come back`;
 }

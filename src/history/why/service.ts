@@ -6,24 +6,24 @@ import { hostOf, type KnownMember, type PartialExplanation, type WhyContext } fr
 export function explainService(facts: WhyContext, member: KnownMember): PartialExplanation | undefined {
   const { node, self } = facts;
   const there = node === self ? '' : `on ${hostOf(member.address)}, `;
-  const checks = `Which check, and what it printed: ${there}reeve checks`;
+  const checks = `To see the check and its output: ${there}reeve checks`;
   const why = outOfService(member);
   if (why === 'maintenance') {
     const since = sinceOf(facts, MAINT_TAG);
     return {
       verdict: `${node} is alive, but out of service: it is in maintenance.`,
       sentences: [`In maintenance${since}: ${member.tags.get(MAINT_TAG)}.`],
-      next: [`Back into service: ${there}reeve maint off`],
+      next: [`To return it to service: ${there}reeve maint off`],
     };
   }
   if (why === 'failing')
     return {
-      verdict: `${node} is alive, but out of service: its checks fail.`,
-      sentences: [`Its checks fail${sinceOf(facts, HEALTH_TAG)}.`],
+      verdict: `${node} is alive, but out of service: its checks are failing.`,
+      sentences: [`Its checks have been failing${sinceOf(facts, HEALTH_TAG)}.`],
       next: [checks],
     };
   if (member.tags.get(HEALTH_TAG) !== 'warning') return undefined;
-  const sentence = `Its checks have a warning${sinceOf(facts, HEALTH_TAG)}. It stays in service.`;
+  const sentence = `Its checks have reported a warning${sinceOf(facts, HEALTH_TAG)}. It stays in service.`;
   return { sentences: [sentence], next: [checks] };
 }
 

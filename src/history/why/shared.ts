@@ -46,15 +46,15 @@ export function sharedTrait(
     LOCATION_TAGS.includes(tag) ? LOCATION_TAGS.indexOf(tag) : LOCATION_TAGS.length;
   const tags = [...first.tags].sort(([a], [b]) => rank(a) - rank(b));
   const tag = tags.find(([key, value]) => isOwn((member) => member.tags.get(key) === value));
-  if (tag !== undefined) return `Only they have the tag ${tag[0]}=${tag[1]}.`;
+  if (tag !== undefined) return `Only these members have the tag ${tag[0]}=${tag[1]}.`;
   const network = networkOf(first);
   if (network !== undefined && isOwn((member) => networkOf(member) === network)) {
-    return `Only they are in the network ${network}.0/24.`;
+    return `Only these members are in the network ${network}.0/24.`;
   }
   const [far, near] = [distances(group), distances(living)];
   if (far.length < group.length || near.length < 2) return undefined;
   if (Math.min(...far) < DISTANT_SITE_FACTOR * Math.max(1, ...near)) return undefined;
-  return `Only they are far away, by ${Math.round(Math.min(...far))} ms and more: they are another site.`;
+  return `Only these members are far away, at a round-trip time of ${Math.round(Math.min(...far))} ms or more: they are at another site.`;
 }
 
 function networkOf({ address }: KnownMember): string | undefined {

@@ -24,12 +24,12 @@ export function explain(facts: WhyFacts): Explanation {
     verdict: `${capital(problem)}.`,
     sentences: [
       ...others.map((text) => `${capital(text)}.`),
-      `As far as it knows: ${found.verdict}`,
+      `Last known state: ${found.verdict}`,
       ...found.sentences,
     ],
     next: [
-      `Mend the network of this host first: ip address, ip route, and whether a firewall lets the agent's port in`,
-      `How ${node} is, any other member can tell: there, reeve why ${shellWord(node)}`,
+      `Fix the network of this host first: check ip address, ip route, and that firewalls allow the gossip port`,
+      `For the current status of ${node}, run on any other member: reeve why ${shellWord(node)}`,
     ],
   };
 }
@@ -70,18 +70,18 @@ function withConflict(facts: WhyContext): Explanation {
   const rival = hostOf(last.address);
   const isRenamed = members.some(({ name, address }) => name !== node && address === last.address);
   if (rivalPort === 'refused' || isRenamed) {
-    const then = `At ${clock(last.at, now)} an agent on ${rival} used this name too. It does not any more.`;
+    const then = `At ${clock(last.at, now)} an agent on ${rival} used this name too. It no longer does.`;
     return { ...found, sentences: [then, ...found.sentences] };
   }
   return {
     verdict: `Two nodes are called ${node}: ${member.address}, which is the member, and ${last.address}.`,
     sentences: [
-      `The second was last seen at ${clock(last.at, now)}. The members keep the name for the first, and an agent that loses the vote about it ends.`,
+      `The second was last seen at ${clock(last.at, now)}. The cluster keeps the name for the first, and an agent that loses the name conflict vote exits.`,
       found.verdict,
       ...found.sentences,
     ],
     next: [
-      `On ${rival}: give the agent a name of its own (-node=NAME, or node_name) and start it again`,
+      `On ${rival}: give the agent a unique name (-node=NAME or node_name) and restart it`,
       ...found.next,
     ],
   };

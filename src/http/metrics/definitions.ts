@@ -75,7 +75,7 @@ function memberMetrics(
   return [
     gauge(
       'reeve_members',
-      'Members as this node sees them.',
+      'Members known to this node, by status.',
       ['status'],
       VIEW_STATUSES.map((status) => [members.filter((member) => member.status === status).length, status]),
     ),
@@ -96,7 +96,7 @@ function memberMetrics(
     ),
     gauge(
       'reeve_check_status',
-      'What each check of this node says: 0 passing, 1 warning, 2 failing.',
+      'Status of each check on this node: 0 passing, 1 warning, 2 failing.',
       ['check'],
       checks.flatMap(({ name, verdict }) => (verdict === null ? [] : [[VERDICTS.indexOf(verdict), name]])),
     ),
@@ -108,14 +108,19 @@ function memberMetrics(
     ),
     gauge(
       'reeve_ready',
-      '1 while this node is a member that others can rely on.',
+      '1 if this node is ready: it is an alive member and has its network address.',
       [],
       [[health.ready ? 1 : 0]],
     ),
-    gauge('reeve_health_score', 'Health of this node by Lifeguard: 0 is well.', [], [[health.score]]),
+    gauge(
+      'reeve_health_score',
+      'Lifeguard local health score of this node; 0 is healthy.',
+      [],
+      [[health.score]],
+    ),
     gauge(
       'reeve_problems',
-      'What reeve health would tell.',
+      'Problems that reeve health reports, by severity and kind.',
       ['severity', 'what'],
       counted(health.problems.map(({ severity, what }) => [severity, what])),
     ),
@@ -139,7 +144,7 @@ function protocolMetrics({ counters, stats, loads }: NodeMetrics): readonly Metr
   return [
     counter(
       'reeve_member_events_total',
-      'Changes of members that this node has seen.',
+      'Membership events seen by this node.',
       ['event'],
       ['join', 'left', 'failed', 'update', 'flap'].map((event) => [of(`serf.member.${event}`), event]),
     ),
@@ -147,43 +152,43 @@ function protocolMetrics({ counters, stats, loads }: NodeMetrics): readonly Metr
     counter('reeve_queries_total', 'Queries received.', [], [[of('serf.queries')]]),
     counter(
       'reeve_probes_total',
-      'Members asked whether they are alive.',
+      'Failure detection probes, by result.',
       ['result'],
       ['succeeded', 'failed'].map((result) => [of(`probe:${result}`), result]),
     ),
     counter(
       'reeve_refutations_total',
-      'Times this node was called dead and objected.',
+      'Times this node refuted a report that it had failed.',
       [],
       [[of('refuted')]],
     ),
     counter(
       'reeve_datagrams_total',
-      'Datagrams of gossip.',
+      'Gossip datagrams sent and received.',
       ['direction'],
       ['received', 'sent'].map((direction) => [of(`datagrams-${direction}`), direction]),
     ),
     counter(
       'reeve_datagram_bytes_total',
-      'Bytes of these datagrams.',
+      'Bytes of gossip datagrams sent and received.',
       ['direction'],
       ['received', 'sent'].map((direction) => [of(`datagram-bytes-${direction}`), direction]),
     ),
     counter(
       'reeve_dropped_total',
-      'What was dropped, by reason.',
+      'Items dropped, by reason.',
       ['reason'],
       dropped.map(([name, count]) => [count, name.slice('drop:'.length)]),
     ),
     gauge(
       'reeve_queue_length',
-      'How full queues and tables are.',
+      'Current size of each queue and table.',
       ['queue'],
       loads.map(({ what, size }) => [size, queue(what)]),
     ),
     gauge(
       'reeve_queue_limit',
-      'What they hold at most.',
+      'Capacity of each queue and table.',
       ['queue'],
       loads.map(({ what, limit }) => [limit, queue(what)]),
     ),
@@ -210,37 +215,37 @@ function workMetrics(
   return [
     counter(
       'reeve_runs_total',
-      'Runs of handlers, and renders that changed or failed.',
+      'Handler runs, and renders that changed a file or failed.',
       labels,
       all.map(({ what, name, runs }) => [runs, what, name]),
     ),
     counter(
       'reeve_run_failures_total',
-      'Those that failed.',
+      'Failed handler runs and renders.',
       labels,
       all.map(({ what, name, failures }) => [failures, what, name]),
     ),
     gauge(
       'reeve_last_run_ok',
-      '1 when the last run was a success.',
+      '1 if the last run succeeded.',
       labels,
       ended.map(({ what, name, ok }) => [ok ? 1 : 0, what, name]),
     ),
     gauge(
       'reeve_last_run_duration_seconds',
-      'How long the last run took.',
+      'Duration of the last run.',
       labels,
       ended.map(({ what, name, duration_ms: ms }) => [(ms ?? 0) / MS_PER_SECOND, what, name]),
     ),
     gauge(
       'reeve_held',
-      'Guards that hold a handler or a renderer back.',
+      'Guards that currently hold a handler or renderer.',
       labels,
       all.map(({ what, name, holds }) => [holds.length, what, name]),
     ),
     gauge(
       'reeve_handler_queue_length',
-      'Events that wait for a handler.',
+      'Events queued for a handler.',
       ['name'],
       handlers.map(({ name, queued }) => [queued, name]),
     ),
@@ -260,15 +265,25 @@ function processMetrics(): readonly MetricFamily[] {
   return [
     gauge('reeve_build_info', 'Always 1.', ['version', 'node'], [[1, VERSION, process.versions.node]]),
     gauge('reeve_time_seconds', "This host's clock.", [], [[Date.now() / MS_PER_SECOND]]),
-    counter('process_cpu_seconds_total', 'Processor time used.', [], [[(user + system) / 1e6]]),
+    counter(
+      'process_cpu_seconds_total',
+      'User and system CPU time in seconds.',
+      [],
+      [[(user + system) / 1e6]],
+    ),
     gauge(
       'process_resident_memory_bytes',
-      'Memory in use.',
+      'Resident memory in bytes.',
       [],
       optional(() => process.memoryUsage.rss()),
     ),
-    gauge('process_start_time_seconds', 'When this agent was started.', [], [[startedAt]]),
-    gauge('process_open_fds', 'Open files and sockets.', [], optional(openFiles)),
+    gauge(
+      'process_start_time_seconds',
+      'Start time of the agent in seconds since the Unix epoch.',
+      [],
+      [[startedAt]],
+    ),
+    gauge('process_open_fds', 'Open file descriptors.', [], optional(openFiles)),
   ];
 }
 

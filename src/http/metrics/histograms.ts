@@ -14,17 +14,17 @@ const PROBES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const HISTOGRAMS = {
   'reeve.rtt': {
     name: 'reeve_round_trip_seconds',
-    help: 'Round trips to members that answered a ping themselves.',
+    help: 'Round-trip time of direct pings.',
     buckets: ROUND_TRIPS,
   },
   'memberlist.probeNode': {
     name: 'reeve_probe_duration_seconds',
-    help: 'How long it took to find out whether a member is alive.',
+    help: 'Duration of failure detection probes.',
     buckets: PROBES,
   },
   'reeve.late': {
     name: 'reeve_event_loop_lag_seconds',
-    help: 'How late this process was when it had something to do at a certain time.',
+    help: 'Delay between the scheduled and the actual time of timers.',
     buckets: [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5],
   },
 } as const;

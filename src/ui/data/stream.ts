@@ -11,7 +11,7 @@ const SILENCE_MS = 35_000;
  */
 export async function follow(id: number, take: (entries: readonly HistoryEntry[]) => void): Promise<void> {
   const ended = new AbortController();
-  const giveUp = (): void => ended.abort(new Error('the agent is silent'));
+  const giveUp = (): void => ended.abort(new Error('the agent is not responding'));
   let timer = setTimeout(giveUp, SILENCE_MS);
   let entries: HistoryEntry[] = [];
   let isComplete = true;

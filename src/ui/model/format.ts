@@ -127,7 +127,7 @@ export function describeEntry(entry: HistoryEntry): string {
     case 'failed':
       return 'failed';
     case 'reap':
-      return 'is forgotten';
+      return 'was removed from the member list';
     case 'update':
       return (
         describeServiceChange(entry) || (changed.length === 0 ? 'changed' : `changed ${listOf(changed)}`)
@@ -136,9 +136,9 @@ export function describeEntry(entry: HistoryEntry): string {
     case 'confirm':
       return by === undefined ? 'is suspected' : `is suspected by ${by}`;
     case 'refute':
-      return 'objects: it is alive';
+      return 'refuted the suspicion';
     case 'accused':
-      return 'suspected this node, which objected';
+      return 'suspected this node, which refuted the suspicion';
     case 'conflict':
       return 'is the name of two nodes';
     case 'event':

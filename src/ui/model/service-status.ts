@@ -35,7 +35,7 @@ export function describeServiceChange({
 }: Pick<HistoryEntry, 'changed' | 'tags'>): string {
   const maint = tags[MAINT_TAG] ?? '';
   const verdicts: Readonly<Record<string, string>> = {
-    failing: 'is out of service: checks fail',
+    failing: 'is out of service: checks are failing',
     warning: 'is in service, but checks warn',
     passing: 'is in service: checks pass',
   };
@@ -43,6 +43,6 @@ export function describeServiceChange({
     ...(changed.includes(MAINT_TAG)
       ? [maint === '' ? 'is out of maintenance' : `is in maintenance: ${maint}`]
       : []),
-    ...(changed.includes(HEALTH_TAG) ? [verdicts[tags[HEALTH_TAG] ?? ''] ?? 'is without checks now'] : []),
+    ...(changed.includes(HEALTH_TAG) ? [verdicts[tags[HEALTH_TAG] ?? ''] ?? 'no longer has checks'] : []),
   ].join(', ');
 }

@@ -34,7 +34,7 @@ export function App(): JSX.Element {
           )}
         </div>
       </main>
-      <nav class="tabs" aria-label="Parts of the page">
+      <nav class="tabs" aria-label="Page sections">
         {TABS.map((each) => (
           <button key={each} type="button" aria-current={tab === each} onClick={() => setTab(each)}>
             {each}

@@ -24,7 +24,7 @@ export function Files(): JSX.Element {
       <h2 id="files-title">Files and handlers</h2>
       {files.length + scripts.length === 0 && (
         <p class="quiet">
-          None yet. <code>reeve recipe list</code> shows what can follow the cluster.
+          None yet. <code>reeve recipe list</code> lists ready-made configurations.
         </p>
       )}
       <ul>
@@ -71,7 +71,7 @@ function stateOf(
 ): Pick<Line, 'shape' | 'text' | 'reasons'> {
   if (holds.length > 0) return { shape: 'held', text: `held; ${text}`, reasons: holds };
   if (last?.ok !== false) return { shape, text, reasons: [] };
-  const reason = `Failed ${timeOf(Date.parse(last.at), now.value)}. On the host, \`reeve ${shape === 'file' ? 'render -list' : 'handlers'}\` says why ${name} did.`;
+  const reason = `Failed ${timeOf(Date.parse(last.at), now.value)}. On the host, \`reeve ${shape === 'file' ? 'render -list' : 'handlers'}\` shows why ${name} failed.`;
   return {
     shape: 'failed',
     text: state === 'retrying' ? 'failed, tries again' : 'failed',

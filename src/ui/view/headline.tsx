@@ -22,7 +22,7 @@ export function Headline(): JSX.Element {
       <h1 data-stale={isStale}>
         <span role="status">
           {isKnown && problem !== undefined && <strong>{problem} </strong>}
-          {isKnown ? rest : link.value.state === 'starting' ? 'Asking this agent…' : 'Nothing is known yet.'}
+          {isKnown ? rest : link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.'}
         </span>
       </h1>
       <p class="seen">

@@ -80,13 +80,13 @@ function useWidth(box: RefObject<SVGSVGElement | null>): number {
 }
 
 function titleOf({ sites, unplaced }: Chart, all: readonly MemberRecord[]): string {
-  const where = sites.length > 0 ? countOf(sites.length, 'site') : 'No place is known yet';
+  const where = sites.length > 0 ? countOf(sites.length, 'site') : 'No coordinates yet';
   return unplaced === 0 || unplaced === all.length ? where : `${where}, ${unplaced} not placed yet`;
 }
 
 function describe({ sites }: Chart): string {
   if (sites.length === 0) return 'No coordinates yet';
-  return `By round trip: ${sites.map(({ label, members: { length }, rttMs }) => `${label || 'a site'} with ${countOf(length, 'member')}${rttMs === undefined ? ', where this node is' : `, ${rttOf(rttMs)} away`}`).join('; ')}`;
+  return `By round-trip time: ${sites.map(({ label, members: { length }, rttMs }) => `${label || 'a site'} with ${countOf(length, 'member')}${rttMs === undefined ? ', where this node is' : `, ${rttOf(rttMs)} away`}`).join('; ')}`;
 }
 
 /** Lines from this node's site to the others. */

@@ -28,14 +28,14 @@ export function MemberList(): JSX.Element {
 }
 
 function EmptyList(): JSX.Element {
-  if (members.value.length === 0) return <p class="nobody">The list comes with the agent's first answer.</p>;
+  if (members.value.length === 0) return <p class="nobody">Waiting for the member list from the agent.</p>;
   const clear = (): void => {
     query.value = '';
     status.value = '';
   };
   return (
     <p class="nobody">
-      No member is like that.{' '}
+      No members match.{' '}
       <button type="button" onClick={clear}>
         Show all {members.value.length.toLocaleString('en')}
       </button>
@@ -102,7 +102,7 @@ function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
 function Alone(): JSX.Element {
   return (
     <p class="nobody">
-      Another host joins it with <code>reeve run -join={members.value[0]?.address}</code>
+      To add another host, run there: <code>reeve run -join={members.value[0]?.address}</code>
     </p>
   );
 }

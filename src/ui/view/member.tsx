@@ -69,7 +69,7 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
         setFound(answer);
         setError('');
       },
-      () => isWanted && setError('The agent does not say more about it now.'),
+      () => isWanted && setError('Cannot load the details of this member.'),
     );
     return () => {
       isWanted = false;
@@ -91,7 +91,7 @@ function Why({ answer: { why } }: { answer: MemberDetail }): JSX.Element {
       ))}
       {why.next.length > 0 && (
         <>
-          <h3>Look at next</h3>
+          <h3>Next steps</h3>
           <ul>
             {why.next.map((step) => (
               <li key={step}>
@@ -133,7 +133,7 @@ function Facts({ member }: { member: MemberRecord }): JSX.Element {
           <button
             key={key}
             type="button"
-            title="Find all with this tag"
+            title="Show all members with this tag"
             onClick={() => {
               query.value = withTag(query.value, key, value);
             }}
@@ -153,7 +153,7 @@ function Past({ answer }: { answer: MemberDetail }): JSX.Element | null {
   if (history.length === 0) return null;
   return (
     <>
-      <h3>What was seen</h3>
+      <h3>History</h3>
       <ol class="past">
         {history
           .slice(-MAX_LINES)

@@ -16,8 +16,8 @@ export function ThisNode(): JSX.Element {
         <p>
           <StatusIcon shape="alive" />
           <span>
-            <b>{answer.value?.node}</b> is well{well.score > 0 && `, but slow at times (score ${well.score})`}
-            .
+            <b>{answer.value?.node}</b> is healthy
+            {well.score > 0 && `, but slow at times (score ${well.score})`}.
           </span>
         </p>
       )}

@@ -9,12 +9,12 @@ import { StatusIcon } from './status-icon.tsx';
 export function Notices(): JSX.Element {
   const { state, since, why = '' } = link.value;
   const lines = [...(answer.value?.warnings ?? [])];
-  if (state === 'denied') lines.unshift(`This agent does not tell this browser: ${why}`);
+  if (state === 'denied') lines.unshift(`Access denied: ${why}`);
   if (state === 'lost') {
     const last =
       since === 0
-        ? 'This agent does not answer.'
-        : `This agent has not answered since ${timeOf(since, now.value)}. The page shows what it said last.`;
+        ? 'This agent is not responding.'
+        : `This agent has not answered since ${timeOf(since, now.value)}. The page shows the last data received.`;
     lines.unshift(last);
   }
   return (
@@ -43,7 +43,7 @@ function Lock(): JSX.Element {
   return (
     <form onSubmit={open}>
       <label>
-        This agent tells those who have its token{' '}
+        Enter the access token of this agent{' '}
         <input type="password" name="token" autocomplete="current-password" required />
       </label>
       <button type="submit">Open</button>

@@ -76,7 +76,7 @@ export function CutOff(): JSX.Element {
         <i
           key={from}
           style={{ left: percent(from, time), width: percent(time.from + to - from, time) }}
-          title={`this node was cut off from ${timeOf(from, time.to)}`}
+          title={`this node was isolated starting at ${timeOf(from, time.to)}`}
         />
       ))}
     </div>
@@ -86,7 +86,7 @@ export function CutOff(): JSX.Element {
 function Stretches(): JSX.Element {
   return (
     <fieldset class="choices stretches">
-      <legend class="hidden">How far back</legend>
+      <legend class="hidden">Time range</legend>
       {HOURS.map((length) => (
         <button
           key={length}

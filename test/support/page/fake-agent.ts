@@ -96,10 +96,10 @@ function whyOf(name: string, { members }: FakeCluster, events: readonly HistoryE
   const why = isWell
     ? { verdict: `${name} is alive.`, sentences: ['It answered this node 2 seconds ago.'], next: [] }
     : {
-        verdict: `${name} is ${member?.status}: nobody gets an answer from it.`,
+        verdict: `${name} is ${member?.status}: no member can reach it.`,
         sentences: [
           'fra-web2 asked it at 14:02:11 and got no answer, nor did 3 members that it asked to try.',
-          'Three others confirmed the suspicion. It had 4.2 seconds to object, and did not.',
+          'Three others confirmed the suspicion. It had 4.2 seconds to refute the suspicion and did not.',
         ],
         next: [
           `Look at the host ${name} itself: does it run, does it answer a ping?`,

@@ -111,7 +111,7 @@ describe('the status of an HTTP check', () => {
     const agent = new AbortController();
     const result = probe(url, {}, undefined, agent.signal);
     agent.abort();
-    expect(await result).toMatchObject({ text: 'ended with the agent' });
+    expect(await result).toMatchObject({ text: 'cancelled because the agent is stopping' });
   });
 });
 

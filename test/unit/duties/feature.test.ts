@@ -58,13 +58,13 @@ describe('a duty that is taken by hand', () => {
   it('is refused, and not claimed, where others could not see that: the tags have no room', async () => {
     const { keeper, tags, log } = rig({ note: 'x'.repeat(490) });
     await vi.advanceTimersByTimeAsync(40_000);
-    const next = /^others could not see that this node takes it: No room for .*'reeve tags -delete'$/;
+    const next = /^cannot announce the claim to other members: No room for .*'reeve tags -delete'$/;
     expect(() => keeper.take('vip')).toThrow(next);
     expect(keeper.list().duties[0]?.here).toMatchObject({ phase: 'free', epoch: 0 });
     await tags.replace(new Map());
     await vi.advanceTimersByTimeAsync(10_000);
     expect(keeper.list().duties[0]?.here?.phase).toBe('free');
-    expect(log).toEqual([expect.stringMatching('^ERR Others cannot see the duties')]);
+    expect(log).toEqual([expect.stringMatching('^ERR Cannot announce the duties')]);
     keeper.stop();
   });
 });

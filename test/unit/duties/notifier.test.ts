@@ -82,7 +82,7 @@ describe('the program of a duty', () => {
   it('hears of the loss at once where it was still acquiring, or waited to try again', async () => {
     const first = rig(owned());
     first.teller.wake();
-    first.duty.retire('the agent ends');
+    first.duty.retire('the agent is stopping');
     first.teller.wake();
     expect(first.runs[0]?.stopped).toEqual([5_000]);
     await first.runs[0]?.end(false);
@@ -91,7 +91,7 @@ describe('the program of a duty', () => {
     const second = rig(owned());
     second.teller.wake();
     await second.runs[0]?.end(false);
-    second.duty.retire('the agent ends');
+    second.duty.retire('the agent is stopping');
     second.teller.wake();
     await vi.advanceTimersByTimeAsync(0);
     expect(second.said()).toEqual(['duty-acquired', 'duty-lost']);
@@ -99,7 +99,7 @@ describe('the program of a duty', () => {
 
   it('that cannot hear of a loss does not hold the duty for ever, and that is an error', async () => {
     const { duty, teller, runs, log } = rig(owned());
-    duty.retire('the agent ends');
+    duty.retire('the agent is stopping');
     teller.wake();
     for (const run of [0, 1, 2]) {
       expect(duty.phase).toBe('releasing');
@@ -108,7 +108,7 @@ describe('the program of a duty', () => {
     }
     expect([duty.phase, runs.length]).toEqual(['free', 3]);
     expect(log).toEqual([
-      "ERR Duty 'vip': 'lost' was not heard 3 times; what was begun for it may go on here",
+      "ERR Duty 'vip': the 'lost' notification failed 3 times; work started for the duty may still be running on this node",
     ]);
   });
 

@@ -31,6 +31,6 @@ describe('a duty with a quorum', () => {
       }),
     };
     expect(me.run(5 * SECOND).phase).toBe('free');
-    expect(me.why).toBe('2 of the 5 members lately seen are there: too few');
+    expect(me.why).toBe('2 of the 5 members seen recently are reachable: no quorum');
   });
 });

@@ -49,7 +49,7 @@ describe('what an agent remembers of its duties', () => {
     file.write(MEMORY);
     file.write(MEMORY);
     expect(warnings).toHaveLength(1);
-    expect(warnings[0]).toMatch(/duties\.json: .*; after a restart this node gives its duties away$/);
+    expect(warnings[0]).toMatch(/duties\.json: .*; this node will release its duties after a restart$/);
   });
 
   it('is kept nowhere without a state directory', () => {

@@ -87,7 +87,7 @@ describe('a member that comes and goes', () => {
     const { given, health } = node();
     given.flapping.add('other');
     expect(whats(health())).toEqual(['warning flapping']);
-    expect(health().problems[0]?.text).toContain('the link to other comes and goes');
+    expect(health().problems[0]?.text).toContain('the link to other is flapping');
   });
 });
 
@@ -140,7 +140,7 @@ describe('the health of an agent', () => {
     const { given, health } = node();
     Object.assign(given, { score: '2', suspects: new Set(['other']) });
     expect(health().problems[0]).toMatchObject({
-      text: expect.stringMatching(/^other gave no answer, or this node is too slow/),
+      text: expect.stringMatching(/^other did not respond, or this node is too slow/),
       next: expect.stringContaining('reeve why'),
     });
     Object.assign(given, { score: '0', detours: new Map([['other', 'others']]) });

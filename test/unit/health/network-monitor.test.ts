@@ -84,7 +84,7 @@ describe("a node's own network", () => {
   it('is named when only its address went, also where the node listens everywhere', () => {
     const { state, said } = node('0.0.0.0');
     state.addresses = [{ name: 'eth0', ip: '10.0.0.9', prefix: 24 }];
-    expect(said()[0]).toContain('10.0.0.5: eth0 does not have it any more');
+    expect(said()[0]).toContain('10.0.0.5: eth0 no longer has that address');
   });
 
   it('is taken to be as it was while the system does not tell, as without a free descriptor', () => {
@@ -108,10 +108,10 @@ describe("a node's own network", () => {
     const { state, said } = node();
     state.silentMs = 65_000;
     expect(said()).toEqual([
-      'this node hears nobody since 14:01, and what it knows of others is of that time',
+      'this node has received no gossip since 14:01, so its member list may be out of date',
     ]);
     state.unreachable = 3;
-    expect(said()[0]).toContain('of that time; this host has no route to');
+    expect(said()[0]).toContain('out of date; this host has no route to');
     state.silentMs = 86_400_000;
     expect(said()[0]).toContain('since 2026/11/19 14:03');
   });

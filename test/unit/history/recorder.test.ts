@@ -50,12 +50,12 @@ describe('the history over restarts', () => {
     second.finding({ type: 'join', member: member('web1') });
     second.finding({ type: 'join', member: member('web2') });
     expect(types(second)).toEqual(['start', 'join web1', 'stop', 'start', 'join web2']);
-    expect(second.journal.entries().at(-2)?.text).toMatch(/^the last run ended in order at /);
+    expect(second.journal.entries().at(-2)?.text).toMatch(/^the previous run stopped gracefully at /);
     // Written without an end, as kill -9 leaves it.
     await second.journal.close();
     now += 5_000;
     const third = recorder();
-    expect(third.journal.entries().at(-1)?.text).toMatch(/^the last run ended without a word after /);
+    expect(third.journal.entries().at(-1)?.text).toMatch(/^the previous run ended unexpectedly after /);
     expect(warnings).toEqual([]);
     await third.stop();
   });
@@ -147,6 +147,6 @@ it('tells what changed in a member, and holds that begin and end', () => {
   expect(update?.text).toMatch(/^tag v; address .*:7000$/);
   expect(holds.map(({ type, text }) => `${type} ${text}`)).toEqual([
     'hold renderer: min_members: 1 member in view',
-    'release renderer goes on',
+    'release renderer resumed',
   ]);
 });

@@ -27,21 +27,23 @@ describe('why a member is failed', () => {
       world.run(30_000);
     });
     expect(at('web2').why('db1')).toEqual({
-      verdict: 'db1 is failed since 14:01:01 (29s ago): its host is up, but no agent runs there.',
+      verdict: 'db1 failed at 14:01:01 (29s ago): its host is up, but the agent is not running.',
       sentences: [
         expect.stringMatching(
-          /^At 14:01:01 its host refused connections to the agent's port, and \d+ pings by way of others failed: nothing listens there\.$/,
+          /^At 14:01:01 its host refused connections to the agent's port, and \d+ indirect pings failed: nothing is listening there\.$/,
         ),
       ],
       next: [
         'Start the agent on 127.0.0.6: systemctl start reeve',
-        "Why it ended: journalctl -u reeve -n 50. A log that just stops: journalctl -k | grep -i 'out of memory'",
-        'It comes back by itself once it answers. If it never will: reeve force-leave db1',
+        "To see why it exited: journalctl -u reeve -n 50. If the log ends abruptly: journalctl -k | grep -i 'out of memory'",
+        'It rejoins automatically once it is reachable. If it is gone permanently: reeve force-leave db1',
       ],
     });
     expect(at('web1').why('db1')).toMatchObject({
-      verdict: 'db1 is failed since 14:01:01 (29s ago): its host is up, but no agent runs there.',
-      sentences: [expect.stringMatching(/^At 14:01:01 web\d called it failed at once, without suspecting/)],
+      verdict: 'db1 failed at 14:01:01 (29s ago): its host is up, but the agent is not running.',
+      sentences: [
+        expect.stringMatching(/^At 14:01:01 web\d declared it failed immediately, without suspecting/),
+      ],
     });
   });
 
@@ -51,9 +53,9 @@ describe('why a member is failed', () => {
       world.run(30_000);
     });
     expect(at('web1').why('db1', [], 'refused')).toMatchObject({
-      verdict: expect.stringContaining('its host is up, but no agent runs there'),
+      verdict: expect.stringContaining('its host is up, but the agent is not running'),
       sentences: expect.arrayContaining([
-        "Its host refuses connections to the agent's port just now: nothing listens there.",
+        "Its host now refuses connections to the agent's port: nothing is listening there.",
       ]),
     });
     expect(words(at('web1').why('db1', [], 'silent'))).toContain('nothing on its host answers');
@@ -78,7 +80,7 @@ describe('why a member is failed', () => {
     history.add({ type: 'leave', node: 'web2', proof: 'force-leave' });
     const members = [{ name: 'web2', status: 'left', address: '10.0.0.2:7946', tags: new Map() }] as const;
     const found = explain({ node: 'web2', self: 'web1', now: new Date(), members, history, problems: [] });
-    expect(found.sentences).toEqual(['Nobody tries to reach it any longer.']);
+    expect(found.sentences).toEqual(['Members no longer try to reconnect to it.']);
   });
 
   it('puts a name into a command so that a shell takes it for a name', () => {
@@ -96,12 +98,12 @@ describe('why a member is failed', () => {
     });
     const { verdict, sentences, next } = at('web1').why('db1');
     // When exactly, and by whom, is the protocol's business.
-    expect(verdict).toMatch(/^db1 is failed since 14:01:0\d \(2\ds ago\): nothing on its host answers\.$/);
+    expect(verdict).toMatch(/^db1 failed at 14:01:0\d \(2\ds ago\): nothing on its host answers\.$/);
     expect(sentences.join('\n')).toMatch(/^At 14:01:0\d web\d.* got no answer from it\.$/m);
     expect(sentences.at(-1)).toMatch(
-      /^At 14:01:0\d .* called it failed\. db1 had \d(?:\.\d)?s to object, and did not\.$/,
+      /^At 14:01:0\d .* declared it failed\. db1 had \d(?:\.\d)?s to refute the suspicion and did not\.$/,
     );
-    expect(next[0]).toBe('ping 127.0.0.6. No answer: see whether the host is on, and its network');
+    expect(next[0]).toBe('ping 127.0.0.6. If it does not answer, check the power and network of that host');
   });
 
   it('sees that a member still sends which hears nobody', () => {
@@ -111,14 +113,15 @@ describe('why a member is failed', () => {
     });
     const { verdict, sentences, next } = at('web1').why('db1');
     expect(verdict).toContain('its packets arrive, but it does not answer');
-    expect(sentences.at(-1)).toMatch(/^Its packets still arrived here at 14:01:\d\d\.$/);
-    expect(next[0]).toMatch(/^On 127\.0\.0\.6: let port 7946 in/);
+    expect(sentences.at(-1)).toMatch(/^Its packets were still arriving here at 14:01:\d\d\.$/);
+    expect(next[0]).toMatch(/^On 127\.0\.0\.6: allow inbound UDP and TCP on port 7946/);
     // db1 suspects the members that it happens to probe, and each of them refutes the suspicion.
     const suspected = NAMES.filter((name) => name !== 'db1')
       .map((name) => words(at('web1').why(name)))
       .filter((text) => text.includes('got no answer from it'));
     expect(suspected.length).toBeGreaterThanOrEqual(3);
-    for (const text of suspected) expect(text).toContain('db1 is failed now, so the fault was there.');
+    for (const text of suspected)
+      expect(text).toContain('db1 has since failed, so the problem was on that member.');
   });
 
   it('finds the site that several share, and on the other side doubts itself', () => {
@@ -130,13 +133,16 @@ describe('why a member is failed', () => {
       (name) => ({ role: 'any', dc: name.startsWith('db') ? 'fra' : 'ber' }),
     );
     const seen = at('web1').why('db1');
-    expect(seen.verdict).toContain('others went with it, so look for what they share');
+    expect(seen.verdict).toContain('other members failed at the same time, so look for a common cause');
     expect(seen.sentences).toEqual(
-      expect.arrayContaining(['db2 failed within half a minute of it.', 'Only they have the tag dc=fra.']),
+      expect.arrayContaining([
+        'db2 failed within 30 seconds of it.',
+        'Only these members have the tag dc=fra.',
+      ]),
     );
-    expect(at('db2').why('web1').verdict).toContain('so it may be this side that is cut off');
+    expect(at('db2').why('web1').verdict).toContain('so this node may be the one that is partitioned');
     expect(at('db2').why('db2').verdict).toBe(
-      'db2 is this node, and alive, but it reaches only 1 of 6 other members.',
+      'db2 is this node and is alive, but it reaches only 1 of 6 other members.',
     );
   });
 
@@ -148,7 +154,7 @@ describe('why a member is failed', () => {
     expect(at('web1').why('db1').verdict).toContain('nothing on its host answers');
     const own = at('db1').why('db1');
     expect(own.verdict).toMatch(/but it reaches only \d of 6 other members/);
-    expect(own.next.join('\n')).toContain('whether packets get out');
+    expect(own.next.join('\n')).toContain('allows UDP and TCP on the gossip port');
   });
 });
 
@@ -161,18 +167,18 @@ describe('why a member is alive', () => {
       world.run(10_000);
     });
     const { verdict, sentences, next } = at('web1').why('db1');
-    expect(verdict).toBe('db1 is alive since 14:01:25.');
+    expect(verdict).toBe('db1 has been alive since 14:01:25.');
     // Who calls it failed first, and when exactly, is the protocol's business.
     expect(sentences).toEqual([
       expect.stringMatching(
-        /^It was failed from 14:01:0\d to 14:01:25, for 1\ds: (?:no sign of life for \S+ after the first doubt, .*|web\d says so)\.$/,
+        /^It was marked failed from 14:01:0\d to 14:01:25, for 1\ds: (?:no response for \S+ after it was first suspected, .*|reported by web\d)\.$/,
       ),
     ]);
     expect(next).toEqual([
-      'Its own agent knows whether it was restarted, paused or cut off: on 127.0.0.6, reeve why db1',
+      'To see whether it was restarted, paused or partitioned: on 127.0.0.6, reeve why db1',
     ]);
     expect(at('db1').why('db1')).toMatchObject({
-      verdict: 'db1 is this node, and alive, but it was kept from running.',
+      verdict: 'db1 is this node and is alive, but its process stalled.',
       sentences: ['Until 14:01:25 this agent did not run for 25s.', expect.any(String)],
     });
   });
@@ -186,7 +192,9 @@ describe('why a member is alive', () => {
         world.run(100);
       }
     });
-    expect(words(at('web1').why('db1'))).toMatch(/It said each time that it lives\.\nSeveral had trouble/);
+    expect(words(at('web1').why('db1'))).toMatch(
+      /It refuted the suspicion each time\.\nSeveral members had trouble/,
+    );
   });
 
   it('tells of a doubt that is not settled', () => {
@@ -194,29 +202,29 @@ describe('why a member is alive', () => {
       world.kill(at('db1').address, { powerLoss: true });
       world.run(3_000);
     });
-    expect(at('web1').why('db1').verdict).toMatch(/^db1 is alive, but suspected since 14:01:0\d/);
+    expect(at('web1').why('db1').verdict).toMatch(/^db1 is alive, but has been suspected since 14:01:0\d/);
   });
 
   it('has nothing to say against a healthy one', () => {
     const { at } = having(() => {});
     expect(at('web1').why('db1')).toEqual({
-      verdict: 'db1 is alive since 14:00:00.',
-      sentences: ['Nothing on record speaks against it.'],
-      next: ['Its own agent knows whether it was restarted: on 127.0.0.6, reeve why db1'],
+      verdict: 'db1 has been alive since 14:00:00.',
+      sentences: ['The history shows no problems with it.'],
+      next: ['To see whether it was restarted: on 127.0.0.6, reeve why db1'],
     });
   });
 
   it('says that this very agent was restarted, how its last run ended, and where to see why', () => {
     const { at } = having(() => {});
     const { journal } = at('db1').recorder;
-    journal.add({ type: 'start', text: 'the last run ended without a word after 13:59:59' });
+    journal.add({ type: 'start', text: 'the previous run ended unexpectedly after 13:59:59' });
     const { sentences, next } = at('db1').why('db1');
     expect(sentences).toEqual([
-      'This agent was started at 14:01:00, and 2 times within the last hour. The last run ended without a word after 13:59:59.',
+      'This agent was started at 14:01:00, and 2 times within the last hour. The previous run ended unexpectedly after 13:59:59.',
     ]);
-    expect(next[0]).toMatch(/^Why it ended: journalctl/);
+    expect(next[0]).toMatch(/^To see why it exited: journalctl/);
     journal.add({ type: 'stop' });
-    journal.add({ type: 'start', text: 'the last run ended in order at 14:01:00' });
+    journal.add({ type: 'start', text: 'the previous run stopped gracefully at 14:01:00' });
     expect(at('db1').why('db1').next).toEqual([]);
   });
 
@@ -232,17 +240,19 @@ describe('why a member is alive', () => {
     expect(at('web1').why('db1')).toEqual({
       verdict: 'db1 is alive, but out of service: it is in maintenance.',
       sentences: [expect.stringMatching(/^In maintenance since 14:01:0\d: new disk \(anna\)\.$/)],
-      next: ['Back into service: on 127.0.0.6, reeve maint off'],
+      next: ['To return it to service: on 127.0.0.6, reeve maint off'],
     });
     at('db1').recorder.maint('begins, by anna: new disk', 'anna');
     expect(at('db1').why('db1')).toMatchObject({
       sentences: ['In maintenance since 14:01:10: new disk (anna).'],
-      next: ['Back into service: reeve maint off'],
+      next: ['To return it to service: reeve maint off'],
     });
     const { verdict, next } = at('web1').why('db2');
-    expect(verdict).toBe('db2 is alive, but out of service: its checks fail.');
-    expect(next).toEqual(['Which check, and what it printed: on 127.0.0.7, reeve checks']);
-    expect(words(at('web1').why('web2'))).toMatch(/^web2 is alive since .*\nIts checks have a warning since/);
+    expect(verdict).toBe('db2 is alive, but out of service: its checks are failing.');
+    expect(next).toEqual(['To see the check and its output: on 127.0.0.7, reeve checks']);
+    expect(words(at('web1').why('web2'))).toMatch(
+      /^web2 has been alive since .*\nIts checks have reported a warning since/,
+    );
   });
 
   it('names the second node of its name', () => {
@@ -254,13 +264,13 @@ describe('why a member is alive', () => {
     expect(verdict).toBe(
       'Two nodes are called db1: 127.0.0.6:7946, which is the member, and 127.0.0.50:7946.',
     );
-    expect(next[0]).toMatch(/^On 127\.0\.0\.50: give the agent a name of its own/);
+    expect(next[0]).toMatch(/^On 127\.0\.0\.50: give the agent a unique name/);
     const over = at('web1').why('db1', [], undefined, 'refused');
-    expect(over.verdict).toMatch(/^db1 is alive since/);
+    expect(over.verdict).toMatch(/^db1 has been alive since/);
     expect(over.sentences[0]).toMatch(
-      /^At 14:01:0\d an agent on 127\.0\.0\.50 used this name too\. It does not any more\.$/,
+      /^At 14:01:0\d an agent on 127\.0\.0\.50 used this name too\. It no longer does\.$/,
     );
-    expect(over.next.join()).not.toContain('a name of its own');
+    expect(over.next.join()).not.toContain('a unique name');
   });
 });
 
@@ -273,12 +283,12 @@ describe('why a member is gone', () => {
       at('web1').run((now, id) => at('web1').serf.forceLeave(now, id, 'db2', false));
       world.run(5_000);
     });
-    expect(at('web2').why('db1').verdict).toBe('db1 left the cluster in good order at 14:01:00 (35s ago).');
+    expect(at('web2').why('db1').verdict).toBe('db1 left the cluster gracefully at 14:01:00 (35s ago).');
     const forced = at('web2').why('db2');
     expect(forced.verdict).toBe(
-      'db2 was declared gone at 14:01:30 (5s ago): somebody ran reeve force-leave.',
+      'db2 was marked as left at 14:01:30 (5s ago): an operator ran reeve force-leave.',
     );
-    expect(forced.sentences[0]).toMatch(/^Before that it was failed, since 14:01:0\d: /);
+    expect(forced.sentences[0]).toMatch(/^Before that, it failed at 14:01:0\d: /);
   });
 
   it('asks why an agent that runs again is no member', () => {
@@ -289,7 +299,7 @@ describe('why a member is gone', () => {
     expect(words(at('web1').why('db1'))).toContain('Nothing is wrong.');
     const parted = words(at('web1').why('db1', [], 'accepts'));
     expect(parted).toContain(
-      'Something listens at its port again, but is no member.\nOn 127.0.0.6: reeve health',
+      'A process is listening on its port again, but it is not a member.\nOn 127.0.0.6: reeve health',
     );
     expect(parted).not.toContain('Nothing is wrong');
   });
@@ -304,9 +314,9 @@ describe('why a member is gone', () => {
       world.run(60_000);
     });
     const { verdict, sentences } = at('web1').why('db1');
-    expect(verdict).toMatch(/^db1 has left, as others told this node at 14:01:\d\d/);
+    expect(verdict).toMatch(/^db1 has left, as other members reported to this node at 14:01:\d\d/);
     expect(sentences[0]).toMatch(
-      /^Before that it was failed, since 14:01:\d\d: it said itself that it stops\.$/,
+      /^Before that, it failed at 14:01:\d\d: it announced that it was stopping\.$/,
     );
   });
 
@@ -318,7 +328,7 @@ describe('why a member is gone', () => {
       world.run(5_000);
     });
     expect(at('web1').why('db2').verdict).toBe(
-      'db2 is no member now: it was forgotten at 14:01:30, by force-leave with -prune.',
+      'db2 is no longer a member: it was removed from the member list at 14:01:30, by force-leave with -prune.',
     );
     expect(at('web1').why('bd1').sentences).toEqual(['Did you mean db1?']);
   });
@@ -341,15 +351,17 @@ it('finds the one at fault that doubted others without reason, and counts those'
   };
   doubt('b');
   doubt('c');
-  expect(told()).toContain('it got no answer from b and c, who both said that they live.');
+  expect(told()).toContain('it got no answer from b and c, which both refuted the suspicion.');
   doubt('d');
-  expect(told()).toContain('from b, c and d, who all said that they live.');
+  expect(told()).toContain('from b, c and d, which all refuted the suspicion.');
 });
 
 it('says first that this node hears nobody, whoever is asked about', () => {
   const { at } = having(() => {});
-  const { verdict, sentences, next } = at('web1').why('db1', ['this node hears nobody since 14:00']);
-  expect(verdict).toBe('This node hears nobody since 14:00.');
-  expect(sentences[0]).toBe('As far as it knows: db1 is alive since 14:00:00.');
-  expect(next[0]).toMatch(/^Mend the network of this host first/);
+  const { verdict, sentences, next } = at('web1').why('db1', [
+    'this node has received no gossip since 14:00',
+  ]);
+  expect(verdict).toBe('This node has received no gossip since 14:00.');
+  expect(sentences[0]).toBe('Last known state: db1 has been alive since 14:00:00.');
+  expect(next[0]).toMatch(/^Fix the network of this host first/);
 });

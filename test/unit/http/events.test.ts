@@ -54,10 +54,10 @@ describe('the list of events', () => {
   });
 
   it.each([
-    ['type=nonsense', 'give some of start, stop'],
-    ['since=yesterday', 'or how long ago'],
-    ['since=-2h', 'or how long ago'],
-    ['since=9999999999999h', 'or how long ago'],
+    ['type=nonsense', 'use one or more of start, stop'],
+    ['since=yesterday', 'or a duration before now'],
+    ['since=-2h', 'or a duration before now'],
+    ['since=9999999999999h', 'or a duration before now'],
     ['after=-1', 'a whole number'],
     ['limit=1e3', 'a whole number'],
   ])('?%s is refused, and it says what to write', async (search, next) => {

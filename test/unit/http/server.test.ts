@@ -34,7 +34,7 @@ describe('the HTTP server', () => {
     await using rigged = await rig();
     const { status, text } = await rigged.get(path);
     expect(status).toBe(404);
-    expect(JSON.parse(text).error).toContain('no such page');
+    expect(JSON.parse(text).error).toContain('no such endpoint');
   });
 
   it('keeps other sites from showing, loading or reading an answer, whatever it is', async () => {

@@ -88,7 +88,7 @@ describe('maintenance', () => {
     expect([maintenance.record.on, tags.current.size, told.at(-1)]).toEqual([
       false,
       0,
-      'ends: its time has passed',
+      'ends: its duration has expired',
     ]);
     await maintenance.set({ ...ASK, forMs: 2 * HOUR });
     vi.setSystemTime(new Date('2026-05-01T20:00:00Z'));
@@ -103,7 +103,7 @@ describe('maintenance', () => {
       0,
       false,
     ]);
-    expect(later.told).toEqual(['has ended while the agent did not run: its time has passed']);
+    expect(later.told).toEqual(['expired while the agent was not running']);
   });
 
   it('begun again has the new reason and end, and is as old as it was', async () => {
@@ -141,7 +141,7 @@ describe('maintenance', () => {
   it('says where a restart would forget it, and who else set the tag', async () => {
     const { maintenance, tags } = start('');
     expect((await maintenance.set(ASK)).notes).toEqual([
-      "a restart of the agent forgets it: there is no 'state_dir'",
+      "maintenance will not survive an agent restart: there is no 'state_dir'",
     ]);
     await maintenance.set({ ...ASK, on: false });
     tags.current = new Map([['maint', 'by hand']]);
@@ -153,7 +153,7 @@ describe('maintenance', () => {
     const { maintenance, warnings } = start();
     expect(maintenance.record.on).toBe(false);
     expect(warnings).toEqual([
-      `${path}: it is no record of a maintenance; this node starts without maintenance`,
+      `${path}: the file is not a valid maintenance record; this node starts without maintenance`,
     ]);
     expect(readFileSync(path, 'utf8')).toBe('{"reason": 7}');
   });

@@ -72,7 +72,9 @@ describe('members out of service', () => {
 
   it('are told of with their checks', () => {
     const entry = { id: 1, at: '', type: 'update', node: 'm1', changed: ['health'] } as const;
-    expect(describeEntry({ ...entry, tags: { health: 'failing' } })).toBe('is out of service: checks fail');
+    expect(describeEntry({ ...entry, tags: { health: 'failing' } })).toBe(
+      'is out of service: checks are failing',
+    );
     expect(describeEntry({ ...entry, changed: ['role'], tags: { health: 'failing' } })).toBe('changed role');
   });
 });

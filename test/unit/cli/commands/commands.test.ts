@@ -109,7 +109,7 @@ describe('members', () => {
   });
 
   it('why the agent may be wrong about the others stands on stderr, apart from what scripts read', async () => {
-    const text = 'this node hears nobody since 14:02';
+    const text = 'this node has received no gossip since 14:02';
     const membersFiltered: AgentClient['membersFiltered'] = async (_filter, onWarning) => {
       onWarning?.(text);
       return [member('a')];

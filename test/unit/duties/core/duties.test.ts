@@ -45,7 +45,7 @@ describe('a duty without an owner', () => {
     // Of these names `b` comes before `me` for this duty.
     const me = new Subject([host('b')]);
     expect(me.run(2 * GRACE_MS).phase).toBe('free');
-    expect(me.why).toBe('b should do it');
+    expect(me.why).toBe('b should own it');
     // That one may be unsure of its cluster for reasons that others do not see.
     expect(me.run(3 * SECOND).phase).toBe('owning');
     expect(new Subject([host('b', { duties: 'nightly' })]).run(60 * SECOND).phase).toBe('owning');
@@ -138,7 +138,7 @@ describe('an owner', () => {
     me.members = [host('b')];
     me.now += SECOND;
     me.look({ isHeard: false });
-    expect([me.phase, me.told, me.why]).toEqual(['releasing', ['lost vip'], 'b should do it']);
+    expect([me.phase, me.told, me.why]).toEqual(['releasing', ['lost vip'], 'b should own it']);
     expect(me.duties.tags.has('duty.vip')).toBe(true);
     me.duties.get('vip')?.endNotify('lost');
     expect(me.duties.tags.has('duty.vip')).toBe(false);
@@ -161,7 +161,7 @@ describe('an owner', () => {
       expect(me.run(SECOND).phase).toBe('owning');
       me.sight = sight;
       expect(me.run(SECOND).told).toEqual(['lost vip']);
-      expect(me.why).toMatch('of the 5 members lately seen are there: too few');
+      expect(me.why).toMatch('of the 5 members seen recently are reachable: no quorum');
     }
   });
 
@@ -177,7 +177,7 @@ describe('an owner', () => {
     expect(whyWith(failed, { ...a, name: 'new' })).toBe('it had no owner');
     expect(whyWith([], { ...a, name: 'new' })).toBe('it had no owner');
     expect(whyWith(failed, host('new', { duties: '' }))).toBe(
-      '3 of the 4 members lately seen are there: too few',
+      '3 of the 4 members seen recently are reachable: no quorum',
     );
   });
 
@@ -196,7 +196,7 @@ describe('an owner', () => {
     me.now += GRACE_MS;
     me.look();
     expect([me.phase, me.told]).toEqual(['free', ['lost vip']]);
-    expect(me.why).toMatch('nothing ran here for 5s');
+    expect(me.why).toMatch('this agent stalled for 5s');
     // Nobody waits for it meanwhile.
     expect(me.duties.tags.has('duties')).toBe(false);
     me.members = [host('a', { duties: '' })];

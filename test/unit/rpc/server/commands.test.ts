@@ -59,7 +59,7 @@ describe('simple commands', () => {
 
   it('filtered members tell why the agent may be wrong, to those who ask for it alone', async () => {
     const backend = new FakeBackend();
-    backend.problems = ['this node hears nobody since 14:02'];
+    backend.problems = ['this node has received no gossip since 14:02'];
     expect(await ask(backend, 'members-filtered', {}, 2)).toEqual([ok(1), { Members: [] }]);
     const Warnings = backend.problems;
     expect(await ask(backend, 'members-filtered', { Warn: true }, 2)).toEqual([
