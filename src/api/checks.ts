@@ -1,28 +1,27 @@
 import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
 
-/** Checks as an agent reports them; `reeve checks -json` prints these shapes. */
+/** Check records. `reeve checks -json` prints these shapes. */
 
-/** What is looked at. */
 export const CHECK_KINDS = ['command', 'http', 'tcp', 'unit'] as const;
 export type CheckKind = (typeof CHECK_KINDS)[number];
 
-/** One look. */
+/** The result of one probe. */
 const CHECK_RESULT_FIELDS = {
   verdict: s.oneOf(VERDICTS),
-  /** One phrase, such as `HTTP 503` or `exit status 2`; nothing that a program printed is in it. */
+  /** A short phrase, such as `HTTP 503` or `exit status 2`. It never contains program output. */
   text: s.text,
-  /** The end of what was printed or answered. */
+  /** The end of the program's output or of the response. */
   output: s.text,
 };
 const CHECK_RESULT = s.object(CHECK_RESULT_FIELDS);
 export type CheckResult = s.Infer<typeof CHECK_RESULT>;
 
-/** The last look, with its time. */
+/** A probe result with its start time and duration. */
 const CHECK_RUN = s.object({ ...CHECK_RESULT_FIELDS, at: s.time, duration_ms: s.count });
 export type CheckRun = s.Infer<typeof CHECK_RUN>;
 
-/** Where a check stands. */
+/** The current status of a check. */
 export const CHECK_RECORD = s.object({
   name: s.text,
   kind: s.oneOf(CHECK_KINDS),
@@ -35,7 +34,7 @@ export const CHECK_RECORD = s.object({
   /** When the verdict last changed. */
   since: s.nullable(s.time),
   last: s.nullable(CHECK_RUN),
-  /** Results in a row that speak for another verdict, and how many it takes. */
+  /** Consecutive results that differ from the verdict, and how many are needed to change it. */
   against: s.count,
   needed: s.count,
 });

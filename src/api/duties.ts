@@ -2,22 +2,22 @@ import { byName } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import * as s from './schema.ts';
 
-/** Duties: what members say of them by ordinary tags, and what operators see; `reeve duty list -json` prints the records. */
+/** The tags with which members announce duties, and the records that `reeve duty list -json` prints. */
 
-/** Names the duties that a member offers, each with its weight where that is not 1: `nightly,vip:3`. */
+/** Lists the duties that a member offers, each with its weight unless that is 1: `nightly,vip:3`. */
 const OFFERS_TAG = 'duties';
-/** `duty.NAME` is there while a member owns NAME, and holds the epoch. */
+/** The tag `duty.NAME` exists while a member owns NAME. Its value is the epoch. */
 const OWNED_PREFIX = 'duty.';
 
-/** A larger number could not be followed by another one. */
+/** At most 15 digits, so that the next epoch is still a safe integer. */
 const EPOCH = /^[1-9]\d{0,14}$/;
-/** What an epoch takes at most. */
+/** The largest epoch, used to reserve space in the tags. */
 export const MAX_EPOCH_LENGTH = 999_999_999_999_999;
 export const MAX_WEIGHT = 1_000;
 
 type Tagged = Pick<MemberInfo, 'tags' | 'agent'>;
 
-/** What is wrong with tags that people set and only duties should; undefined where there are none. */
+/** A warning about manually set tags that are reserved for duties; undefined if there are none. */
 export function strayDutyTags(names: Iterable<string>): string | undefined {
   const stray = [...names].filter((name) => name === OFFERS_TAG || name.startsWith(OWNED_PREFIX));
   if (stray.length === 0) return undefined;
@@ -25,7 +25,7 @@ export function strayDutyTags(names: Iterable<string>): string | undefined {
   return `set by hand: ${which}. Other members treat such a tag as a duty of this node, so no member does the work. Delete the tag, and configure duties under the key 'duties'`;
 }
 
-/** The tags of a member that offers some duties, with their weights, and owns some, with their epochs. */
+/** The tags that announce a member's offered duties with their weights, and its owned duties with their epochs. */
 export function dutyTags(
   offers: ReadonlyMap<string, number>,
   owned: ReadonlyMap<string, number>,
@@ -37,7 +37,7 @@ export function dutyTags(
   ]);
 }
 
-/** The duties that a member offers, with their weights. An agent of Serf can do none, whatever its tags say. */
+/** The duties that a member offers, with their weights. A Serf agent offers none, regardless of its tags. */
 export function offersOf({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   const text = agent === undefined ? '' : (tags.get(OFFERS_TAG) ?? '');
   const offers = new Map<string, number>();
@@ -49,7 +49,7 @@ export function offersOf({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   return offers;
 }
 
-/** The duties that a member says it owns, with their epochs. */
+/** The duties that a member claims to own, with their epochs. */
 export function ownedBy({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   const owned = new Map<string, number>();
   if (agent === undefined) return owned;
@@ -60,32 +60,33 @@ export function ownedBy({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   return owned;
 }
 
-/** A query by which one member asks another to take a duty over; its payload is the name of the duty. */
+/** The query that asks another member to take over a duty. Its payload is the duty's name. */
 export const DUTY_QUERY = 'reeve:duty';
 
 /**
- * `free`: not ours. `claiming`: our epoch is announced; we own the duty once no one else does. `owning`. `releasing`: ours
- * until the program has been told that it is lost.
+ * `free`: this node does not own the duty. `claiming`: this node has announced an epoch, and owns the duty once no
+ * other member does. `owning`: this node owns it. `releasing`: this node keeps it until the program has been notified
+ * of the loss.
  */
 export const DUTY_PHASES = ['free', 'claiming', 'owning', 'releasing'] as const;
 export type DutyPhase = (typeof DUTY_PHASES)[number];
 
-/** How this agent stands to a duty that it offers. */
+/** This agent's status for a duty that it offers. */
 const LOCAL_DUTY_STATUS = s.object({
   phase: s.oneOf(DUTY_PHASES),
-  /** Grows with each owner, so that what is written to can refuse an old one; 0 where it is `free`. */
+  /** Increases with each owner, so it can serve as a fencing token. 0 in the phase `free`. */
   epoch: s.count,
-  /** Why it is so, in words. */
+  /** A human-readable reason for the phase. */
   why: s.text,
 });
 
 export const DUTY_RECORD = s.object({
   name: s.text,
-  /** Live members that say they own it, the newest first. */
+  /** Alive members that claim the duty, newest first. */
   owners: s.list(s.object({ node: s.text, epoch: s.count })),
-  /** Live members that offer it, by name. */
+  /** Alive members that offer the duty, sorted by name. */
   offered: s.list(s.object({ node: s.text, weight: s.count })),
-  /** Absent where this agent does not offer it. */
+  /** Absent if this agent does not offer the duty. */
   here: s.optional(LOCAL_DUTY_STATUS),
 });
 export type DutyRecord = s.Infer<typeof DUTY_RECORD>;

@@ -1,31 +1,29 @@
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 import * as s from './schema.ts';
 
-/** What an agent says of itself and of the members; `reeve health -json` and the HTTP server print these shapes. */
+/** Health and member records. `reeve health -json` and the HTTP server return these shapes. */
 
-/** Something that a person should know of. */
 const HEALTH_PROBLEM = s.object({
-  /** One word or two for programs, such as `peers` or `renderer`. */
+  /** A short machine-readable kind, such as `peers` or `renderer`. */
   what: s.text,
-  /** `critical`: the agent does not do its work. */
+  /** `critical`: the agent cannot do its job. */
   severity: s.oneOf(['warning', 'critical']),
   /** One plain sentence, without a full stop. */
   text: s.text,
-  /** What to do or to look at. */
+  /** The suggested next step. */
   next: s.text,
 });
 export type HealthProblem = s.Infer<typeof HEALTH_PROBLEM>;
 
-/** How an agent is. */
 export const HEALTH_RECORD = s.object({
   node: s.text,
-  /** The worst of its problems. */
+  /** The highest severity among the problems. */
   status: s.oneOf(['ok', 'warning', 'critical']),
-  /** False when only a restart helps. */
+  /** False if the agent needs a restart. */
   live: s.flag,
-  /** False while the node is no member that others can rely on. */
+  /** False unless the node is an alive member and has its network address. */
   ready: s.flag,
-  /** Lifeguard's: 0 is well, higher values mean that this node is too slow to judge others. */
+  /** Lifeguard's local health score. 0 is healthy; higher values mean that this node's probes are less reliable. */
   score: s.count,
   problems: s.list(HEALTH_PROBLEM),
 });
@@ -37,9 +35,9 @@ export const MEMBER_RECORD = s.object({
   address: s.text,
   port: s.count,
   status: s.oneOf<MemberStatus>(VIEW_STATUSES),
-  /** Since when it has this status. Absent where that is not known. */
+  /** When the member got this status. Absent if unknown. */
   since: s.optional(s.time),
-  /** Who told this node of it. */
+  /** The member that reported the status to this node. */
   reported_by: s.optional(s.text),
   tags: s.map(s.text),
   /** `reeve 0.2.0`; empty for other programs. */
@@ -47,14 +45,14 @@ export const MEMBER_RECORD = s.object({
   self: s.flag,
   /** Estimated round trip from this node, in milliseconds. */
   rtt_ms: s.optional(s.number),
-  /** Where it is on a plane whose unit is a millisecond of round trip. */
+  /** Coordinates on a plane where one unit is one millisecond of round-trip time. */
   position: s.optional(s.point),
 });
 export type MemberRecord = s.Infer<typeof MEMBER_RECORD>;
 
 /** Every known member. */
 export const MEMBER_LIST_RECORD = s.object({
-  /** The node that tells. */
+  /** The reporting node. */
   node: s.text,
   now: s.time,
   /** Why the list may be wrong. */

@@ -1,9 +1,9 @@
 import { MEMBER_RECORD } from './health.ts';
 import * as s from './schema.ts';
 
-/** What an agent remembers of its cluster; `reeve history -json` prints these shapes. */
+/** History records. `reeve history -json` prints these shapes. */
 
-/** The kinds of entries. Members have an entry each, however many changed at once. */
+/** The entry types. Each member gets its own entry, even if many change at once. */
 export const HISTORY_TYPES = [
   'start',
   'stop',
@@ -33,59 +33,68 @@ export const HISTORY_TYPES = [
 ] as const;
 export type HistoryType = (typeof HISTORY_TYPES)[number];
 
-/** How it is known that a member is gone. `told`: another member said so; `silent`: it was asked then, and gave no answer. */
+/**
+ * The evidence that a member is gone. `told`: another member reported it. `silent`: after such a report, this node
+ * probed the member and got no answer.
+ */
 const PROOFS = ['timeout', 'process-gone', 'silent', 'told', 'force-leave'] as const;
 
 /** Something that this node saw or did. */
 export const HISTORY_ENTRY = s.object({
-  /** Counts up, also over restarts. */
+  /** Increases monotonically, including across restarts. */
   id: s.count,
   at: s.time,
   type: s.oneOf(HISTORY_TYPES),
   /** The member it is about. */
   node: s.optional(s.text),
-  /** Who told, accused or asked. */
+  /** The member that reported, suspected or queried. */
   by: s.optional(s.text),
-  /** Of an event, a query, a handler or a renderer. */
+  /** The name of the event, query, handler or renderer. */
   name: s.optional(s.text),
-  /** For people: a phrase on one line. */
+  /** A human-readable, one-line description. */
   text: s.optional(s.text),
-  /** Of `failed` and `leave`. */
+  /** Set for `failed` and `leave`. */
   proof: s.optional(s.oneOf(PROOFS)),
-  /** Of `failed`: how many others confirmed the suspicion, and how long it lasted; of `stalled`: how long nothing ran. */
+  /**
+   * For `failed`: the number of confirmations and the duration of the suspicion. For `stalled`: the duration of the
+   * stall.
+   */
   confirmations: s.optional(s.count),
   tookMs: s.optional(s.number),
-  /** Of `suspect` and `confirm` by this node: others asked to ping the member, and how many said that they got no answer. */
+  /**
+   * For this node's `suspect` and `confirm`: how many members were asked for an indirect ping, and how many reported no
+   * answer.
+   */
   asked: s.optional(s.count),
   unreached: s.optional(s.count),
-  /** What came of a TCP connection to it, if one was tried. */
+  /** The result of the TCP connection attempt, if there was one. */
   tcp: s.optional(s.oneOf(['refused', 'silent'])),
-  /** The ping could not leave this host. */
+  /** This host could not send the ping. */
   unsent: s.optional(s.flag),
-  /** `IP:PORT` of `join`, of `update` when it changed, and of the other node of a `conflict`. */
+  /** `IP:PORT`. Set for `join`, for an `update` that changed it, and for the other node in a `conflict`. */
   address: s.optional(s.text),
-  /** Of `join` and `update`: the new ones. */
+  /** For `join` and `update`: the new tags. */
   tags: s.optional(s.map(s.text)),
-  /** Of `update`: names of the tags that changed. */
+  /** For `update`: the names of the changed tags. */
   changed: s.optional(s.texts),
-  /** Of a run of a handler or renderer. */
+  /** For handler and renderer runs. */
   ok: s.optional(s.flag),
   exit: s.optional(s.text),
   duration_ms: s.optional(s.number),
-  /** What it ran on, in Serf's words. */
+  /** The event that triggered the run, in Serf's format. */
   event: s.optional(s.text),
-  /** Bytes of the payload of an event or query. */
+  /** The payload size of an event or query, in bytes. */
   size: s.optional(s.count),
 });
 export type HistoryEntry = s.Infer<typeof HISTORY_ENTRY>;
 
-/** Why a member has the status it has, in plain words. */
+/** A human-readable explanation of a member's status. */
 const EXPLANATION_FIELDS = {
   /** One sentence. */
   verdict: s.text,
-  /** What was seen, in the order it happened. */
+  /** Observations in chronological order. */
   sentences: s.texts,
-  /** What to look at, the most likely first. */
+  /** Troubleshooting steps, starting with the most likely cause. */
   next: s.texts,
 };
 const EXPLANATION = s.object(EXPLANATION_FIELDS);
@@ -102,7 +111,7 @@ export type WhyAnswer = s.Infer<typeof WHY_ANSWER>;
 
 /** The answer to `reeve history`. */
 export const HISTORY_PAGE = s.object({
-  /** Why it may be out of date: problems of this node's own network. */
+  /** Problems with this node's own network, which may make the history out of date. */
   warnings: s.texts,
   /** As in `History`. */
   first: s.count,
@@ -111,7 +120,7 @@ export const HISTORY_PAGE = s.object({
 });
 export type HistoryPage = s.Infer<typeof HISTORY_PAGE>;
 
-/** All about one member: `GET v1/members/NAME`. */
+/** The response of `GET v1/members/NAME`. */
 export const MEMBER_DETAIL = s.object({
   member: MEMBER_RECORD,
   why: EXPLANATION,

@@ -1,18 +1,18 @@
 import * as s from './schema.ts';
 
-/** Maintenance of a node as operators ask for it and see it; `reeve maint -json` prints the record. */
+/** Maintenance requests and records. `reeve maint -json` prints the record. */
 
-/** A query by which one member asks another to begin or end its maintenance; a `MaintRequest` as JSON. */
+/** The query that asks another member to start or end maintenance. Its payload is a `MaintRequest` as JSON. */
 export const MAINT_QUERY = 'reeve:maint';
 
-/** A new field must be `optional` if members that run an older release are to keep asking for maintenance. */
+/** New fields must be `optional`, so that requests from older releases remain valid. */
 export const MAINT_REQUEST = s.request({
   on: s.flag,
   /** Empty for none. */
   reason: s.text,
-  /** Who asks: a name for people, not proved. */
+  /** The requester's name, for display only. It is not authenticated. */
   by: s.text,
-  /** Ends by itself after this time; 0 for never. */
+  /** Maintenance ends automatically after this duration; 0 means never. */
   forMs: s.duration,
 });
 export type MaintRequest = s.Infer<typeof MAINT_REQUEST>;
@@ -23,9 +23,9 @@ export const MAINT_RECORD = s.object({
   reason: s.optional(s.text),
   by: s.optional(s.text),
   since: s.optional(s.time),
-  /** When it ends by itself. */
+  /** When the maintenance ends automatically. */
   until: s.optional(s.time),
-  /** What else an operator should know, in sentences. */
+  /** Additional messages for the operator. */
   notes: s.texts,
 });
 export type MaintRecord = s.Infer<typeof MAINT_RECORD>;
@@ -33,10 +33,12 @@ export type MaintRecord = s.Infer<typeof MAINT_RECORD>;
 /** The answer to a `MAINT_QUERY`. */
 export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: string };
 
-/** What is kept of a reason, or of a name. */
+/** Longer reasons and names are truncated. */
 const MAX_TEXT_CHARS = 200;
 
-/** One line without control characters, in whole characters: it goes into files, packets and onto screens. */
+/**
+ * Reduces the text to one line of whole characters without control characters, safe for files, packets and terminals.
+ */
 export function sanitizeReason(text: string): string {
   return text
     .replace(/[\p{C}\p{Z}]+/gu, ' ')

@@ -19,8 +19,8 @@ export interface Operation {
   readonly request: s.RequestSchema;
   readonly reply: s.Schema;
   /**
-   * The lowest `rpc_others` with which any user may call it. `never` is for operations that run programs, change files or
-   * show program output. Absent if the operation is not an RPC command.
+   * The lowest `rpc_others` with which any user may call it. `never` is for operations that run programs, change files
+   * or show program output. Absent if the operation is not an RPC command.
    */
   readonly access?: 'read' | 'use' | 'all' | 'never';
   /** The client waits for `longTimeoutMs`. */
@@ -36,7 +36,10 @@ export interface Operation {
 const NOTHING = s.request({});
 const NAME = s.request({ name: s.text });
 
-/** reeve's own operations. RPC dispatch, `RpcClient.call`, the JSON endpoints and the OpenAPI document derive from this table. */
+/**
+ * reeve's own operations. RPC dispatch, `RpcClient.call`, the JSON endpoints and the OpenAPI document derive from this
+ * table.
+ */
 export const OPERATIONS = {
   'member-list': {
     request: NOTHING,

@@ -5,28 +5,28 @@ import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
 
 /**
- * Checks, handlers and renderers as the HTTP server shows them to anyone who may list members. Commands and their output
- * are left out, because they may contain passwords.
+ * Checks, handlers and renderers as the HTTP server shows them to anyone who may list members. Commands and their
+ * output are left out, because they may contain passwords.
  */
 
 /** The last run of a handler or renderer. */
 export const LAST_RUN = s.object({ at: s.time, ok: s.flag, duration_ms: s.optional(s.number) });
 export type LastRun = s.Infer<typeof LAST_RUN>;
 
-/** What both have. */
+/** Fields shared by handlers and renderers. */
 const SHOWN_RECORD_FIELDS = {
   name: s.text,
   state: s.text,
   runs: s.count,
   failures: s.count,
-  /** What holds it back, in sentences. */
+  /** A message for each active hold. */
   holds: s.texts,
   last: s.nullable(LAST_RUN),
 };
 const SHOWN_RECORD = s.object(SHOWN_RECORD_FIELDS);
 export type ShownRecord = s.Infer<typeof SHOWN_RECORD>;
 
-/** One of `GET v1/checks`. */
+/** An item of `GET v1/checks`. */
 export const PUBLIC_CHECK_STATUS = s.object({
   name: s.text,
   kind: s.oneOf(CHECK_KINDS),
@@ -39,7 +39,7 @@ export const PUBLIC_CHECK_STATUS = s.object({
 });
 type PublicCheckStatus = s.Infer<typeof PUBLIC_CHECK_STATUS>;
 
-/** One of `GET v1/handlers`. */
+/** An item of `GET v1/handlers`. */
 export const PUBLIC_HANDLER_STATUS = s.object({
   ...SHOWN_RECORD_FIELDS,
   kind: s.text,
@@ -48,14 +48,14 @@ export const PUBLIC_HANDLER_STATUS = s.object({
 });
 export type PublicHandlerStatus = s.Infer<typeof PUBLIC_HANDLER_STATUS>;
 
-/** One of `GET v1/renderers`. */
+/** An item of `GET v1/renderers`. */
 export const PUBLIC_RENDERER_STATUS = s.object({
   ...SHOWN_RECORD_FIELDS,
-  /** The file it keeps. */
+  /** The path of the rendered file. */
   target: s.text,
   /** Members in the file. */
   members: s.count,
-  /** Members that pass its filter and are still not in the file. */
+  /** Members that match the filter but are left out of the file. */
   left_out: s.list(LEFT_OUT),
   held_ms: s.optional(s.number),
 });
@@ -105,7 +105,7 @@ export function redactHandlers(handlers: readonly HandlerRecord[]): readonly Pub
   }));
 }
 
-/** Their names, but for those of `event_handlers`, which are commands: these go by their program, each by another name. */
+/** Handler names. Entries of `event_handlers` are named by commands, so each is shown as its program, made unique. */
 function namesOf(handlers: readonly HandlerRecord[]): readonly string[] {
   const names: string[] = [];
   for (const { name, kind } of handlers) {

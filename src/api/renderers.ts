@@ -1,24 +1,24 @@
 import * as s from './schema.ts';
 
-/** What an agent reports about its renderers; `reeve render -json` prints these shapes. */
+/** Renderer records. `reeve render -json` prints these shapes. */
 
-/** A member that passes the filter and is still not in the file. */
+/** A member that matches the filter but is left out of the file. */
 export const LEFT_OUT = s.object({ name: s.text, why: s.text });
 export type LeftOut = s.Infer<typeof LEFT_OUT>;
 
-/** What keeps a renderer from acting. */
+/** A guard that currently blocks a renderer. */
 const HOLD_RECORD = s.object({ guard: s.text, text: s.text });
 
-/** How a command of a renderer went. */
+/** The result of one of a renderer's commands. */
 const COMMAND_RECORD = s.object({
   /** `check`, `reload` or `verify`. */
   step: s.text,
   argv: s.texts,
   ok: s.flag,
-  /** `exit 1`, `signal SIGKILL`, `timeout after 30s`, or why it did not start; `ok` when all went well. */
+  /** `ok`, `exit 1`, `signal SIGKILL`, `timeout after 30s`, or the reason why the command did not start. */
   outcome: s.text,
   durationMs: s.number,
-  /** The last bytes of each, as text. */
+  /** The end of each output stream. */
   stdout: s.text,
   stderr: s.text,
 });
@@ -32,7 +32,7 @@ const RENDER_ATTEMPT = s.object({
   reason: s.text,
   /** `unchanged`, `confirmed`, `created`, `replaced`, `in-place`, or `failed`. */
   outcome: s.text,
-  /** Of a failure: its code and text. */
+  /** The error code and message of a failure. */
   code: s.optional(s.text),
   error: s.optional(s.text),
   members: s.count,
@@ -54,7 +54,7 @@ export const RENDERER_RECORD = s.object({
   leftOut: s.list(LEFT_OUT),
   damped: s.texts,
   holds: s.list(HOLD_RECORD),
-  /** Members that are gone and still in the file, because it is held; absent where there are none. */
+  /** Members that are gone but remain in the file because of a hold. Absent if there are none. */
   kept: s.optional(s.texts),
   /** How long it has been held, in milliseconds; absent when it is not. */
   heldMs: s.optional(s.number),
@@ -64,7 +64,7 @@ export const RENDERER_RECORD = s.object({
 });
 export type RendererRecord = s.Infer<typeof RENDERER_RECORD>;
 
-/** What a render would do. Nothing is run or changed to find out. */
+/** The result of a dry run, which runs no command and changes no file. */
 const PREVIEW_FIELDS = {
   target: s.text,
   same: s.flag,
@@ -82,11 +82,11 @@ const PREVIEW_FIELDS = {
 export const PREVIEW = s.object(PREVIEW_FIELDS);
 export type Preview = s.Infer<typeof PREVIEW>;
 
-/** The same with what would hold it back. */
+/** A preview, with the holds that would block the render. */
 export const PREVIEW_RECORD = s.object({ ...PREVIEW_FIELDS, holds: s.list(HOLD_RECORD) });
 export type PreviewRecord = s.Infer<typeof PREVIEW_RECORD>;
 
-/** The result of a render that was asked for; `attempt` is absent when a guard holds it back. */
+/** The result of a manually requested render. `attempt` is absent if a guard blocked it. */
 export const RENDER_RUN_RECORD = s.object({
   attempt: s.optional(RENDER_ATTEMPT),
   holds: s.list(HOLD_RECORD),

@@ -1,21 +1,23 @@
 import type { MemberInfo } from '../events/event.ts';
 
-/** What members say of their own fitness, by ordinary tags. Any node can have these, also one of Serf's. */
+/**
+ * The ordinary tags with which members announce their service status. Any node can set them, including a Serf agent.
+ */
 
 /** Holds a `Verdict`. Only `failing` takes a member out of service. */
 export const HEALTH_TAG = 'health';
 
-/** Holds the reason of a maintenance, and is there only while that lasts. */
+/** Exists only during maintenance. Its value is the reason. */
 export const MAINT_TAG = 'maint';
 
-/** What the checks of a member come to, the best first. */
+/** The possible results of a member's checks, best first. */
 export const VERDICTS = ['passing', 'warning', 'failing'] as const;
 export type Verdict = (typeof VERDICTS)[number];
 
-/** Why nothing should be sent to a member: it is not alive, its operator took it out, or its checks fail. */
+/** Why a member should receive no traffic: it is not alive, it is in maintenance, or its checks fail. */
 export type OutOfService = 'gone' | 'maintenance' | 'failing';
 
-/** Undefined for a member in service, which each one is that is alive and says nothing else. */
+/** Undefined for a member in service. An alive member is in service unless its tags say otherwise. */
 export function outOfService({
   status,
   tags,

@@ -5,42 +5,46 @@ import type { CheckSpec } from './spec.ts';
 import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './status.ts';
 
 /**
- * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never queued,
- * so that unresponsive services do not delay the checks of other services.
+ * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never
+ * queued, so that unresponsive services do not delay the checks of other services.
  */
 const MAX_RUNNING_PROGRAMS = 32;
-/** Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst. */
+/**
+ * Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst.
+ */
 const START_GAP_MS = 2;
-/** The first look is soon, for others wait for it, and not at the same moment on all hosts. */
+/** The first probe runs soon, because other members wait for it, and at a random time, so that hosts differ. */
 const FIRST_RUN_MS = 1_000;
-/** What cannot be ended, such as a program that waits for a dead disk, is started ever more rarely: up to so many intervals. */
+/**
+ * A probe that cannot be killed, such as one blocked on a dead disk, is retried with exponential backoff up to this
+ * limit.
+ */
 const MAX_STUCK_DOUBLINGS = 8;
 
-/** One look, and whether something of it is still there that nobody can end. */
+/** A probe result, and whether the probe left a process that cannot be killed. */
 export interface Probed extends CheckResult {
   readonly isStuck?: boolean;
 }
 
-/** What checks need of the agent. */
 export interface ChecksParts {
-  /** Carries out one look. Ends within the timeout and a moment, or soon after the abort; never rejects. */
+  /** Runs one probe. Resolves shortly after the timeout or the abort at the latest, and never rejects. */
   readonly probe: (spec: CheckSpec, until: AbortSignal) => Promise<Probed>;
   readonly clock: Clock;
   readonly date: () => Date;
   /** From 0 to 1. */
   readonly random: () => number;
-  /** The tags are other ones. */
+  /** Called when the tags change. */
   readonly onTags: (tags: ReadonlyMap<string, string>) => void;
-  /** A verdict has changed. */
+  /** Called when a verdict changes. */
   readonly onVerdict: (name: string, verdict: Verdict, text: string) => void;
-  /** A look came to something else than the one before. */
+  /** Called when a probe's result differs from the previous result. */
   readonly onRun: (spec: CheckSpec, run: CheckRun) => void;
 }
 
 interface Entry {
   readonly spec: CheckSpec;
   status: CheckStatus;
-  /** What others are told until the first result. */
+  /** The verdict announced until the first result. */
   presumed: Verdict | undefined;
   since: string | null;
   last: CheckRun | null;
@@ -50,7 +54,7 @@ interface Entry {
   readonly ended: AbortController;
 }
 
-/** Looks after the services of this node. Each check has one look at a time, and nothing waits for any of them. */
+/** Runs this node's health checks. Each check has at most one probe in progress, and no caller waits for a probe. */
 export class Checks {
   readonly #parts: ChecksParts;
   #entries: readonly Entry[] = [];
@@ -59,7 +63,7 @@ export class Checks {
   readonly #waiting: Entry[] = [];
   readonly #inFlight = new Set<Promise<void>>();
 
-  /** @param presumed what the node says of each check before its first result */
+  /** @param presumed the verdict to announce for each check before its first result */
   constructor(
     parts: ChecksParts,
     specs: readonly CheckSpec[],
@@ -70,14 +74,13 @@ export class Checks {
     parts.onTags(this.#tags());
   }
 
-  /** Begins to look. */
   start(): void {
     for (const entry of this.#entries) this.#plan(entry, this.#parts.random() * FIRST_RUN_MS);
   }
 
   /**
-   * Swaps the set. A check that stays as it is keeps its standing. One that was changed says before its first result what it
-   * said last: a service that fails must not be in use again for that moment. A new one says nothing until then.
+   * Replaces the set of checks. An unchanged check keeps its status. A changed check keeps its last verdict until its
+   * first result, so that a failing service is not briefly returned to service. A new check has no verdict until then.
    */
   replace(specs: readonly CheckSpec[]): void {
     const previousTags = new Map(
@@ -114,7 +117,7 @@ export class Checks {
     }));
   }
 
-  /** Ends what runs, and begins nothing more. What the node says of itself stays. */
+  /** Aborts running probes and starts no more. The tags stay unchanged. */
   async stop(): Promise<void> {
     for (const entry of this.#entries) end(entry);
     this.#waiting.length = 0;
@@ -173,7 +176,7 @@ export class Checks {
     const now = clock.now();
     this.#take(entry, { ...result, at, duration_ms: Math.round(now - beganAt) }, now);
     entry.stuck = isStuck ? Math.min(entry.stuck + 1, MAX_STUCK_DOUBLINGS) : 0;
-    // The second look comes at any time within the interval, so that hosts that were started together part.
+    // The second probe runs at a random point in the interval, to desynchronize hosts that started together.
     const share = entry.isFirst ? random() : 1;
     entry.isFirst = false;
     this.#plan(entry, Math.max(0, beganAt + share * spec.intervalMs * 2 ** entry.stuck - now));

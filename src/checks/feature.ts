@@ -22,14 +22,17 @@ import { unitProbe } from './probes/unit.ts';
 import { checkProblems } from './problems.ts';
 import type { CheckSpec } from './spec.ts';
 
-/** In the state directory: what each check said last, for the first word of the next agent. */
+/** In the state directory. Stores each check's last verdict, which the agent announces after a restart. */
 const FILE = 'checks.json';
 /** Each save syncs the disk and blocks gossip, so a burst of changes is saved at most this often. */
 const SAVE_INTERVAL_MS = 250;
 
 const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
 
-/** The checks of an agent. They are there before the node, so that its first word says how it is, and look once it runs. */
+/**
+ * The agent's checks. They are created before the node, so that its first announcement includes their status. Probing
+ * begins when the node starts.
+ */
 export class AgentChecks implements Feature {
   readonly operations = {
     checks: (): readonly CheckRecord[] => this.#checks.list(),
@@ -79,7 +82,7 @@ export class AgentChecks implements Feature {
         },
       },
       settings.checks.map(({ spec }) => spec),
-      // A service that nobody has looked at yet is not one to rely on.
+      // A service that has not been checked yet is treated as failing.
       (name) => before.get(name) ?? 'failing',
     );
   }
@@ -97,7 +100,7 @@ export class AgentChecks implements Feature {
     return checkProblems(this.#checks.list());
   }
 
-  /** Ends what runs; the tags stay as they are, for the node may come back. */
+  /** Aborts running probes. The tags stay unchanged, because the node may come back. */
   stop(): Promise<void> {
     clearTimeout(this.#saveTimer);
     if (this.#isUnsaved) this.#save();
@@ -120,7 +123,7 @@ export class AgentChecks implements Feature {
     }
   }
 
-  /** Runs a program as a handler's: its user, environment, limits, and nothing left of it after its timeout. */
+  /** Runs the program like a handler: with its user, environment and limits, and killed completely on timeout. */
   async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
     const program = this.#host.settings().checks.find((check) => check.spec.name === spec.name)?.program;
     if (program === undefined || this.#handlers === undefined)
@@ -173,7 +176,7 @@ export class AgentChecks implements Feature {
     }
   }
 
-  /** Nothing from before the host was started: its services were started anew as well. */
+  /** Ignores verdicts from before the last boot, because the services have restarted since. */
   #read(): ReadonlyMap<string, Verdict> {
     const none = new Map<string, Verdict>();
     try {

@@ -1,23 +1,23 @@
 import type { CheckKind } from '../api/checks.ts';
 
-/** One check, ready to be carried out. Times in milliseconds. */
+/** A validated check. Times are in milliseconds. */
 export interface CheckSpec {
   readonly name: string;
   readonly kind: CheckKind;
-  /** The URL, `host:port`, or name of the unit; of a command what people wrote. A URL's password is masked. */
+  /** The URL, `host:port`, unit name, or command as configured. A URL's password is masked. */
   readonly target: string;
   /** Set exactly if the kind is `http`. May contain secrets. */
   readonly http?: HttpOptions;
   readonly intervalMs: number;
   readonly timeoutMs: number;
-  /** Bad results in a row that make it worse, and good ones that make it better again. */
+  /** The consecutive bad results needed to worsen the verdict, and the good results needed to improve it. */
   readonly failures: number;
   readonly passes: number;
   /** The exit status or HTTP status that is only a warning. */
   readonly warning: number | undefined;
-  /** With `word` the tag has that value unless the check fails, and is gone while it does. */
+  /** If `word` is set, the tag has that value, and is removed while the check fails. */
   readonly tag: CheckTag;
-  /** Equal for two specs exactly if they mean the same. */
+  /** Equal for two specs if and only if they are equivalent. */
   readonly fingerprint: string;
 }
 

@@ -2,24 +2,25 @@ import { VERDICTS, type Verdict } from '../api/service.ts';
 import type { Millis } from '../base/machine.ts';
 import type { CheckSpec, CheckTag } from './spec.ts';
 
-/** From single results to what a node says of itself. */
+/** Derives verdicts and tags from individual probe results. */
 
-/** A service that fails again within this time has to pass for longer before it is believed. */
+/** A service that fails again within this time is flapping, and needs more passes to recover. */
 const FLAP_WINDOW_MS: Millis = 10 * 60_000;
-/** Each relapse doubles that, up to so many times: at 10 seconds and 2 passes this is 5 minutes. */
+/**
+ * Each relapse doubles the required passes, up to this many times. With a 10s interval and 2 passes, that is 5 minutes.
+ */
 const MAX_DOUBLINGS = 4;
 
-/** What is known of a check. */
 export interface CheckStatus {
   /** Undefined before the first result. */
   readonly verdict: Verdict | undefined;
   /** Results in a row that are all worse than the verdict, or all better. */
   readonly against: number;
-  /** Of those, the one nearest to the verdict. */
+  /** Among those results, the one closest to the verdict. */
   readonly towards: Verdict | undefined;
-  /** How often it began to fail, until it did not for a while. */
+  /** How often the check has started failing. Reset after a period without failures. */
   readonly falls: number;
-  /** When it failed last, whatever its verdict. */
+  /** The time of the last failing result, regardless of the verdict. */
   readonly failedAt: Millis;
 }
 
@@ -33,7 +34,7 @@ export const UNKNOWN: CheckStatus = {
 
 type Rule = Pick<CheckSpec, 'failures' | 'passes'>;
 
-/** How many results in a row it takes to leave the verdict for `result`. */
+/** The number of consecutive results needed to change the verdict to `result`. */
 export function needed(
   { verdict, falls, failedAt }: CheckStatus,
   result: Verdict,
@@ -46,7 +47,7 @@ export function needed(
   return rule.passes * 2 ** Math.min(repeatedFailures, MAX_DOUBLINGS);
 }
 
-/** The standing after one more result. The first one decides alone. */
+/** The status after another result. The first result sets the verdict immediately. */
 export function after(before: CheckStatus, result: Verdict, now: Millis, rule: Rule): CheckStatus {
   const { verdict } = before;
   const failedAt = result === 'failing' ? now : before.failedAt;
@@ -70,7 +71,9 @@ function rank(verdict: Verdict): number {
   return VERDICTS.indexOf(verdict);
 }
 
-/** The tags that checks make together. Of those with one tag the worst counts; one without a verdict says nothing. */
+/**
+ * The tags for a set of checks. If checks share a tag, the worst verdict wins. Checks without a verdict are ignored.
+ */
 export function tagsOf(
   checks: Iterable<{ readonly tag: CheckTag; readonly verdict: Verdict | undefined }>,
 ): ReadonlyMap<string, string> {

@@ -16,27 +16,26 @@ import type { Duty } from './core/duty.ts';
 import { DutyNotifier } from './notifier.ts';
 import { DutyStateFile } from './state-file.ts';
 
-/** Who was seen lately is written down so often: a restart in a partition must know how large the cluster is. */
+/** How often recently seen members are saved. An agent that restarts during a partition needs the cluster size. */
 const SAVE_INTERVAL_MS = 60_000;
-/** How long an agent that ends waits for its programs, and for others to hear that the duties are free. */
+/** How long a stopping agent waits for its programs, and for the release to reach other members. */
 const RELEASE_MS = 10_000;
 const RELEASE_POLL_MS = 50;
 const TAG_OWNER = "by the duties of this agent: see 'reeve duty list'";
 
-/** What there is once the node runs. */
+/** Dependencies that exist only after the node has started. */
 interface Running {
   readonly host: FeatureHost;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
 }
 
-/** What the agent has for each duty. */
 interface DutyEntry {
   readonly notifier: DutyNotifier;
-  /** As it was last noted. */
+  /** The last recorded phase. */
   phase: DutyPhase;
 }
 
-/** The duties of this agent: looks at the cluster, tells the programs, announces the tags, and remembers over a restart. */
+/** Drives this agent's duties: evaluates the cluster, notifies programs, announces tags and persists the state. */
 export class DutyManager implements Feature {
   readonly operations = {
     duties: () => this.list(),
@@ -49,7 +48,7 @@ export class DutyManager implements Feature {
   readonly #duties: Duties;
   readonly #host: StartupHost;
   readonly #file: DutyStateFile;
-  /** By name; that of a duty no longer configured still hears of its loss. */
+  /** Programs by duty name. The program of a removed duty stays, so that it still receives `lost`. */
   readonly #programs = new Map<string, SupervisedSpec | undefined>();
   readonly #entries = new Map<Duty, DutyEntry>();
   readonly #abortController = new AbortController();
@@ -57,11 +56,11 @@ export class DutyManager implements Feature {
   #isPolling = false;
   #written = '';
   #writtenAt = 0;
-  /** Why others cannot see the tags, where there was no room for them. */
+  /** The error from announcing the tags, if they did not fit. */
   #unseen = '';
   #released: Promise<void> | undefined;
 
-  /** Made before the node runs, so that its first word says what it goes on with. */
+  /** Created before the node starts, so that the node's first announcement includes the duties it still holds. */
   constructor(host: StartupHost) {
     const { now, log } = host;
     const settings = host.settings();
@@ -73,13 +72,12 @@ export class DutyManager implements Feature {
     this.#announce();
   }
 
-  /** The node runs. */
   start(running: Running): void {
     this.#running = running;
     this.#startPolling();
   }
 
-  /** An agent without duties need not wake for them. */
+  /** An agent without duties starts no timer. */
   #startPolling(): void {
     if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
     this.#isPolling = true;
@@ -90,7 +88,7 @@ export class DutyManager implements Feature {
     this.#evaluate();
   }
 
-  /** Costs nothing without duties. */
+  /** Does nothing if there are no duties. */
   #evaluate(): void {
     if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
       return;
@@ -112,7 +110,7 @@ export class DutyManager implements Feature {
     this.#follow();
   }
 
-  /** Every duty of the cluster, and how this agent stands to those that it offers. It looks before it answers. */
+  /** Evaluates, then lists all duties in the cluster, with this agent's status for those it offers. */
   list(): DutyList {
     this.#evaluate();
     const { cluster } = this.#running?.host ?? {};
@@ -126,9 +124,9 @@ export class DutyManager implements Feature {
   }
 
   /**
-   * Takes a duty over from whoever owns it: that one sees the claim, lets go, and then it is ours.
+   * Takes over a duty. The current owner sees the claim and releases the duty, and then this node acquires it.
    *
-   * @throws CodedError `ERR_DUTY` when that cannot be
+   * @throws CodedError `ERR_DUTY` if that is not possible
    */
   take(name: string): void {
     this.#evaluate();
@@ -137,13 +135,13 @@ export class DutyManager implements Feature {
     this.#follow();
     if (this.#unseen === '') return;
     const text = `cannot announce the claim to other members: ${this.#unseen}`;
-    // Nobody would let go for it, and it would come into force at any time later.
+    // The owner would never see the claim, and it could take effect unexpectedly later.
     this.#duties.get(name)?.withdraw(text);
     this.#follow();
     throw new CodedError('ERR_DUTY', text);
   }
 
-  /** Another member asks this one to take a duty over. */
+  /** Handles another member's request that this node take over a duty. */
   #answer({ payload, sourceNode }: QueryEvent): { readonly error: string } {
     const name = textOfBytes(payload ?? new Uint8Array());
     const { log } = this.#host;
@@ -158,13 +156,13 @@ export class DutyManager implements Feature {
     return { error };
   }
 
-  /** Gives every duty up, because the agent leaves or ends; resolves when others know, or time is up. */
+  /** Releases all duties before the agent leaves or stops. Resolves when that has been announced, or on timeout. */
   release(): Promise<void> {
     this.#released ??= this.#release();
     return this.#released;
   }
 
-  /** Waits for no program any more. */
+  /** Stops waiting for programs. */
   stop(): void {
     this.#abortController.abort();
     for (const { notifier } of this.#entries.values()) notifier.abandon();
@@ -194,11 +192,11 @@ export class DutyManager implements Feature {
     return duties.map(({ rule }) => rule);
   }
 
-  /** Does what follows from the state of the duties. */
+  /** Performs the side effects that the current state of the duties requires. */
   #follow(): void {
     if (this.#running === undefined) return;
     const { all } = this.#duties;
-    // First, so that a claim is remembered before anything is done for it.
+    // Save first, so that a claim is persisted before it has any effect.
     this.#saveState();
     for (const duty of all) {
       const entry = this.#entries.get(duty) ?? this.#newEntry(duty, this.#running);
@@ -224,7 +222,7 @@ export class DutyManager implements Feature {
     return entry;
   }
 
-  /** Tells log and history who begins and ends to own what. */
+  /** Writes acquisitions and losses to the log and the history. */
   #recordChange({ rule: { name }, phase, epoch, why }: Duty, entry: DutyEntry): void {
     const before = entry.phase;
     if (before === phase) return;

@@ -7,9 +7,9 @@ import type { SupervisedSpec } from '../handlers/supervised.ts';
 import { sleep } from '../system/timers.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
 
-/** A program that cannot hear of a loss is not waited for any longer: the duty must go on elsewhere. */
+/** After this many failed `lost` notifications the duty is released anyway, so that another member can take over. */
 const MAX_LOSS_ATTEMPTS = 3;
-/** Between TERM and KILL when the agent has to end at once. */
+/** The time between SIGTERM and SIGKILL when the agent must exit immediately. */
 const ABANDON_GRACE_MS = 500;
 const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 };
 
@@ -18,30 +18,30 @@ export interface NotifierParts {
   readonly self: () => MemberInfo;
   readonly logError: (text: string) => void;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
-  /** The program as it is configured now. */
+  /** The currently configured program. */
   readonly program: () => SupervisedSpec | undefined;
-  /** The program has heard something. */
+  /** Called after the program has received a notification. */
   readonly onNotified: () => void;
 }
 
-/** Tells the program of one duty what is so, one thing at a time, again and again until it has heard. */
+/** Delivers a duty's transitions to its program one at a time, and retries failed notifications. */
 export class DutyNotifier {
   readonly #parts: NotifierParts;
   #isNotifying = false;
   #run:
     | { readonly transition: DutyTransition; readonly run: HandlerRun; readonly graceMs: number }
     | undefined;
-  /** Ends the pause before another try. */
+  /** Interrupts the backoff before a retry. */
   #wake = new AbortController();
   #backoffFor: DutyTransition | undefined;
-  /** The agent cannot wait. */
+  /** True if the agent must exit without waiting. */
   #isAbandoned = false;
 
   constructor(parts: NotifierParts) {
     this.#parts = parts;
   }
 
-  /** The duty may have news. What is no longer so need not be heard to its end. */
+  /** Checks for a pending transition, and aborts a notification that has become obsolete. */
   wake(): void {
     const { duty } = this.#parts;
     if (!this.#isNotifying) {
@@ -53,7 +53,7 @@ export class DutyNotifier {
     if (this.#backoffFor !== undefined && duty.pendingTransition !== this.#backoffFor) this.#wake.abort();
   }
 
-  /** Waits for nothing more. */
+  /** Stops waiting for the program. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#run?.run.stop(ABANDON_GRACE_MS);

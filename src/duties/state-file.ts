@@ -4,10 +4,10 @@ import { parseRecentlySeen } from '../policy/recent-members.ts';
 import { StateFile } from '../system/state-file.ts';
 import type { DutyState } from './core/duties.ts';
 
-/** In the state directory. */
+/** Relative to the state directory. */
 const FILE = 'duties.json';
 
-/** What the next start should know of duties. Trouble with the file is told once, and stops nothing. */
+/** Persists the duty state across restarts. File errors are logged once and are not fatal. */
 export class DutyStateFile {
   readonly #file: StateFile | undefined;
   readonly #now: () => Date;
@@ -48,7 +48,7 @@ export class DutyStateFile {
   }
 }
 
-/** What a file holds; nothing of what is not as it was written. A clock that was set back makes nothing younger. */
+/** Parses the file's content and ignores malformed data. Ages never decrease, even if the clock was set back. */
 function parseState(found: unknown, now: number): DutyState | undefined {
   const { at, held, seen } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || typeof held !== 'object' || held === null || !Array.isArray(seen)) {

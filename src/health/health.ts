@@ -7,7 +7,6 @@ import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
-/** What is looked at to say how the agent is. */
 export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'settings' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   /** The problems that the other features report. */
@@ -22,7 +21,10 @@ const NETWORK_STEPS = {
 /** The order in which these kinds of problem are shown. Other kinds that features report come before them. */
 const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handler'];
 
-/** How the agent is at this moment. Texts name no command and show no output: people may read them who may see neither. */
+/**
+ * The agent's current health. Messages contain no configured command or output, because readers may not be allowed to
+ * see those.
+ */
 export function healthOf(sources: HealthSources): HealthRecord {
   const { cluster } = sources;
   const score = Number(cluster.stats().get('health_score') ?? 0);
@@ -44,7 +46,7 @@ export function healthOf(sources: HealthSources): HealthRecord {
     node: cluster.localMember().name,
     status: isCritical ? 'critical' : problems.length > 0 ? 'warning' : 'ok',
     live: cluster.state !== 'shutdown',
-    // Not for want of others: of two nodes the last one must go on serving when the other has died.
+    // Readiness does not require peers: in a two-node cluster, the survivor must keep serving.
     ready: cluster.state === 'alive' && !sources.network.problems().has('address'),
     score,
     problems,
@@ -73,7 +75,7 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   return [{ what: 'alone', severity: 'warning', text, next }];
 }
 
-/** Such members seem well, and are called failed as soon as TCP does not reach them for a moment. */
+/** Members reachable only over TCP look healthy, but are declared failed as soon as TCP is briefly interrupted. */
 function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] {
   const { detours } = cluster.peerHealth();
   const found = cluster
@@ -87,7 +89,7 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
   return [{ what: 'udp', severity: 'warning', text, next }];
 }
 
-/** Such members may be listed as alive, and are in no file. */
+/** Flapping members may be listed as alive, yet are left out of rendered files. */
 function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   const { flapping } = cluster.peerHealth();
   if (flapping.size === 0) return [];
@@ -96,7 +98,7 @@ function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   return [{ what: 'flapping', severity: 'warning', text, next }];
 }
 
-/** Members that are down cost as much of the score as a slow host does. */
+/** Unreachable members raise the health score as much as an overloaded local host does. */
 function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
   if (score === 0) return [];
   const { suspects } = cluster.peerHealth();
@@ -122,7 +124,7 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
   ];
 }
 
-/** `systemctl reload` cannot say what it left for later. */
+/** `systemctl reload` cannot report which settings still need a restart, so health does. */
 function settingProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
   const keys = needsRestart();
   if (keys.length === 0) return [];

@@ -13,7 +13,7 @@ interface Parts extends Pick<FeatureHost, 'cluster' | 'settings' | 'now' | 'hist
   readonly network: Pick<NetworkMonitor, 'problems'>;
 }
 
-/** Tells of the members as this node sees them, and where they are. */
+/** Builds the member list of the API, including round-trip times and map positions. */
 export class MemberRecords {
   readonly #parts: Parts;
   readonly #plane = new Plane();
@@ -22,7 +22,6 @@ export class MemberRecords {
     this.#parts = parts;
   }
 
-  /** Every member at this moment. */
   list(): MemberListRecord {
     const { cluster, now, network } = this.#parts;
     const { name: self } = cluster.localMember();
@@ -74,7 +73,7 @@ export class MemberRecords {
   }
 }
 
-/** Of seconds, without digits that nobody measured. */
+/** Converts seconds to milliseconds, rounded to the microsecond. */
 function milliseconds(seconds: number): number {
   return Number((seconds * MS_PER_SECOND).toFixed(3));
 }

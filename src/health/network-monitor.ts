@@ -11,23 +11,26 @@ import { repeat } from '../system/timers.ts';
 import { bridgeProblems } from './bridge-address.ts';
 
 /**
- * What is wrong with this node's own network. A node that is cut off believes what it knew last, and then calls everybody
- * else failed: without a word here, a person would look for the fault at the others.
+ * Detects problems with this node's own network. An isolated node keeps its last view and then marks all other members
+ * as failed. Without a warning, an operator would look for the problem on those members.
  */
 
-/** Pause between two looks; a request gets the state of that moment. */
+/** Interval of background polls. A request always computes the current state. */
 const POLL_INTERVAL_MS = 5_000;
 
-/** Who has heard a member so lately has its address, unless that member is on this host: most looks are left out then. */
+/**
+ * Traffic this recent shows that the node still has its address, unless the sender is on the same host. Most polls are
+ * then skipped.
+ */
 const RECENT_MS = 2_000;
 const SKIPPED_POLLS = 5;
 
-/** Counts datagrams for which this host has no way out. */
+/** The counter of datagrams for which this host has no route. */
 const UNREACHABLE = 'undeliverable:unreachable';
 
 const WILDCARDS = ['0.0.0.0', '::'];
 
-/** What can be wrong, each with a sentence; empty while all is well. */
+/** A message for each current problem; empty while the network is healthy. */
 export type NetworkProblems = ReadonlyMap<'address' | 'peers', string>;
 
 const OVER = {
@@ -37,16 +40,16 @@ const OVER = {
 
 type Host = Pick<FeatureHost, 'cluster' | 'log' | 'settings' | 'now' | 'history'>;
 
-/** Looks after the network of this node, and tells the log what begins and what is over. */
+/** Monitors this node's network and logs when a problem starts or ends. */
 export class NetworkMonitor {
   readonly #host: Host;
   readonly #addresses: () => readonly InterfaceAddress[];
   readonly #clock: () => Millis;
-  /** What the host had when it last told. */
+  /** The host's addresses at the last successful poll. */
   #present: readonly InterfaceAddress[] = [];
   /** The interface that had the address when it was last seen. */
   #lastInterface: string | undefined;
-  /** Datagrams without a route when a member was last heard. */
+  /** The count of unroutable datagrams when traffic last arrived from a member. */
   #lostBefore = 0;
   #reported: NetworkProblems = new Map();
   #skipped = 0;
@@ -57,7 +60,7 @@ export class NetworkMonitor {
     this.#clock = clock;
   }
 
-  /** Looks now, and again and again until the cluster ends. */
+  /** Checks now, then periodically until the cluster shuts down. */
   start(): void {
     for (const { text, next } of bridgeProblems(this.#host, this.#addresses))
       this.#host.log.write('WARN', 'agent', `${text}; ${next}`);
@@ -65,7 +68,7 @@ export class NetworkMonitor {
     repeat(() => this.poll(), POLL_INTERVAL_MS, this.#host.cluster.signal);
   }
 
-  /** Looks, or mostly not while all seems well: to ask the system would be a twentieth of all that a quiet agent does. */
+  /** Skips most checks while the network looks healthy: listing interfaces would be 5% of an idle agent's work. */
   poll(): void {
     const { heardAt = Number.NEGATIVE_INFINITY } = this.#host.cluster.peerHealth();
     const seemsHealthy = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
@@ -73,13 +76,13 @@ export class NetworkMonitor {
     if (this.#skipped === 0) this.check();
   }
 
-  /** The problems and the incompatible peers, as sentences. While there are any, the member list may be out of date. */
+  /** Messages for the problems and incompatible peers. While there are any, the member list may be out of date. */
   warnings(): readonly string[] {
     const peers = incompatiblePeers(this.#host.cluster).map(({ text, next }) => `${text}; ${next}`);
     return [...this.problems().values(), ...peers];
   }
 
-  /** Tells the log what has begun since the last look, and what is over. */
+  /** Logs the problems that have started or ended since the last check. */
   check(): void {
     const { cluster, log, history } = this.#host;
     if (cluster.state !== 'alive') return;
@@ -97,7 +100,7 @@ export class NetworkMonitor {
     this.#reported = found;
   }
 
-  /** What is wrong at this moment; that nobody is heard comes first, for then all else may be out of date. */
+  /** The current problems. Isolation comes first, because it means that everything else may be out of date. */
   problems(): NetworkProblems {
     const address = this.#lostAddress();
     const peers = this.#silence();
@@ -107,13 +110,13 @@ export class NetworkMonitor {
     ]);
   }
 
-  /** Only addresses of interfaces that are up are listed, so a link that is down is seen here too. */
+  /** The system lists only interfaces that are up, so this also detects a link that is down. */
   #lostAddress(): string | undefined {
     const own = this.#ownAddress();
     const addresses = this.#hostAddresses();
     const found = addresses.find(({ ip }) => sameIp(ipBytes(ip) ?? NO_BYTES, own));
     if (found !== undefined) this.#lastInterface = found.name;
-    // An address that was never seen here is that of a router, or one of the many that loopback has without listing them.
+    // An address never seen on an interface belongs to a router, or is one of the unlisted loopback addresses.
     if (found !== undefined || this.#lastInterface === undefined) return undefined;
     const isUp = addresses.some(({ name }) => name === this.#lastInterface);
     const why = isUp
@@ -122,17 +125,17 @@ export class NetworkMonitor {
     return `this node has lost its address ${ipText(own)}: ${why}; see 'ip address'`;
   }
 
-  /** The system refuses to tell without a free descriptor, and in a sandbox without netlink. */
+  /** Listing interfaces fails without a free file descriptor, and in a sandbox without netlink. */
   #hostAddresses(): readonly InterfaceAddress[] {
     try {
       this.#present = this.#addresses();
     } catch {
-      // As it was at the last look.
+      // Keep the result of the last poll.
     }
     return this.#present;
   }
 
-  /** Where this node listens, or what it announces when it listens everywhere. */
+  /** The bind address, or the advertised address if the node binds to a wildcard. */
   #ownAddress(): Uint8Array {
     const { cluster } = this.#host;
     const { ip } = cluster.bindAddress;
@@ -162,7 +165,7 @@ export class NetworkMonitor {
   }
 }
 
-/** `14:02`, with its day in front where that is another one. */
+/** `14:02`, preceded by the date if that is not today. */
 function clockTime(date: Date, now: Date): string {
   const [day = '', time = ''] = logTime(date).split(' ');
   const [today] = logTime(now).split(' ');

@@ -1,6 +1,6 @@
 import { plural } from '../base/text.ts';
 
-/** Times, spans and lists as people say them. */
+/** Human-readable times, durations and lists. */
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -11,7 +11,7 @@ const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', '
 
 const two = (number: number): string => String(number).padStart(2, '0');
 
-/** `14:02:11`, with its day in front where that is another one than `now`: `Dec 21 14:02:11`. Of this host's time zone. */
+/** Local time as `14:02:11`, or as `Dec 21 14:02:11` if the date differs from that of `now`. */
 export function clock(at: string | Date, now: Date): string {
   const date = new Date(at);
   const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':');
@@ -31,7 +31,7 @@ export function span(ms: number): string {
   return plural(Math.floor(clamped / DAY), 'day');
 }
 
-/** Names in a list before the others are only counted. */
+/** Further names in a list are only counted. */
 const MAX_NAMES = 5;
 
 /** `a`, `a and b`, `a, b, c, d, e and 12 others`. */
@@ -42,7 +42,6 @@ export function listed(names: readonly string[]): string {
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
 }
 
-/** A text as the beginning of a sentence. */
 export function capital(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

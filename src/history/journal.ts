@@ -4,18 +4,17 @@ import { type BufferOptions, Subscription } from '../events/subscription.ts';
 import type { RecordStore } from '../system/record-file.ts';
 import { type History, type HistoryFilter, passes } from './reader.ts';
 
-/** What is kept, at most. */
 export interface JournalLimits {
   readonly entries: number;
   readonly ageMs: number;
 }
 
-/** An entry before it has its number and time. */
+/** An entry before it is assigned an id and a time. */
 export type Fact = Omit<HistoryEntry, 'id' | 'at'>;
 
 /**
- * Kinds of entries share the room, each within its part of it. So a flood of events or suspicions cannot push out who joined and
- * who failed.
+ * Each category of entry has its own share of the capacity, so that a flood of events or suspicions cannot evict joins
+ * and failures.
  */
 const PARTS = {
   own: 0.1,
@@ -54,25 +53,25 @@ const PART_OF = {
   query: 'traffic',
 } as const satisfies Record<HistoryType, Part>;
 
-/** What gives a member its status. */
+/** The entry types that set a member's status. */
 const STATUS_TYPES: readonly HistoryType[] = ['join', 'leave', 'failed'];
-/** Members whose last change is kept for ever; those that changed longest ago go first. */
+/** The last status change is kept indefinitely for this many members. The oldest changes are evicted first. */
 const MAX_STATUSES = 10_000;
 
 const byId = (a: HistoryEntry, b: HistoryEntry): number => a.id - b.id;
 
-/** The history of one agent, in memory and, with a store, for the next start. */
+/** The history of one agent. It is held in memory and, if there is a store, persisted across restarts. */
 export class Journal implements History {
   readonly #store: RecordStore<HistoryEntry> | undefined;
   readonly #limits: JournalLimits;
   readonly #now: () => Date;
-  /** Each by id, oldest first. */
+  /** Each part maps ids to entries, oldest first. */
   readonly #parts = new Map<Part, Map<number, HistoryEntry>>();
   readonly #statuses = new Map<string, HistoryEntry>();
   readonly #readers = new Set<Subscription<HistoryEntry>>();
   #last = 0;
 
-  /** @param store keeps entries over restarts; absent, they are in memory only */
+  /** @param store persists entries across restarts; without it, they are kept in memory only */
   constructor(limits: JournalLimits, store?: RecordStore<HistoryEntry>, now: () => Date = () => new Date()) {
     this.#limits = limits;
     this.#store = store;
@@ -98,10 +97,10 @@ export class Journal implements History {
     return oldest.length === 0 ? 0 : Math.min(...oldest);
   }
 
-  /** Adds an entry, and tells it to who follows. Never throws. */
+  /** Adds an entry and delivers it to subscribers. Never throws. */
   add(fact: Fact): HistoryEntry {
     const now = this.#now();
-    // Higher than the numbers of any earlier run, even if nothing of it was kept.
+    // Using the clock keeps ids above those of earlier runs, even if no entry was persisted.
     const id = Math.max(this.#last + 1, now.getTime());
     const entry = { id, at: now.toISOString(), ...fact };
     this.#keep(entry);
@@ -130,7 +129,7 @@ export class Journal implements History {
     return reader;
   }
 
-  /** Ends who follows; resolves when everything is where it is kept. */
+  /** Closes all subscriptions and resolves once all entries are stored. */
   async close(): Promise<void> {
     for (const reader of [...this.#readers]) reader.close();
     await this.#store?.close();

@@ -12,7 +12,7 @@ import { capital } from './format.ts';
 import type { WhyFacts } from './why/facts.ts';
 import { explain, lastConflictOf } from './why/why.ts';
 
-/** How long the port of a member that is gone has for an answer: somebody waits. */
+/** Timeout for probing the port of a failed or left member. It is short because a user is waiting. */
 const ANSWER_MS = 500;
 
 type Parts = {
@@ -21,12 +21,11 @@ type Parts = {
 };
 type Host = Pick<FeatureHost, 'cluster' | 'history' | 'settings' | 'now'>;
 
-/** What ports answer just now. */
 type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
 
 /**
- * As `explainMember`, once a member that is gone and a second node of its name have been looked at: what was seen at the time may
- * not say whether they are there.
+ * Like `explainMember`, but first probes the ports of a failed or left member and of a second node with its name. The
+ * history alone may not show whether they are running now.
  */
 export async function examineMember(host: Host, parts: Parts, node: string): Promise<Explanation> {
   const member = host.cluster.members().find(({ name }) => name === node);
@@ -48,8 +47,8 @@ function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
 }
 
 /**
- * Explains the status of a member, or of a name that is none; what keeps this node alone, and which files still have a member that
- * is gone.
+ * Explains the status of a member or of an unknown name. Also reports incompatible peers, and held files that still
+ * list a member that is gone.
  */
 export function explainMember(host: Host, parts: Parts, node: string, answers: PortProbes = {}): Explanation {
   const found = explainStatus(host, parts.network, node, answers);

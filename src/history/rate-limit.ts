@@ -1,21 +1,21 @@
 import { startTimer, type Timer } from '../system/timers.ts';
 
-/** Entries of a kind within a window that are all kept. */
+/** The number of entries of one kind that are kept per window. */
 const PER_WINDOW = 100;
 const WINDOW_MS = 10_000;
 
 interface Window {
   entries: number;
   readonly timer: Timer;
-  /** Told how many were not kept. */
+  /** Called with the number of dropped entries. */
   readonly over: (left: number) => void;
 }
 
-/** Keeps floods of events and runs from wearing out the disk: many of a kind at once are counted, not listed. */
+/** Limits disk writes during floods of events and runs: entries beyond the limit are only counted. */
 export class HistoryRateLimiter {
   readonly #windows = new Map<string, Window>();
 
-  /** True when another of this kind is to be kept. `over` is told how many were not, as soon as their window ends. */
+  /** True if another entry of this kind should be kept. When the window ends, `over` receives the number dropped. */
   admits(kind: string, over: (left: number) => void): boolean {
     let window = this.#windows.get(kind);
     if (window === undefined) {

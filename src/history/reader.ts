@@ -5,19 +5,19 @@ import type { BufferOptions, Subscription } from '../events/subscription.ts';
 
 /** Which entries to read; all conditions must hold. */
 export interface HistoryFilter {
-  /** Only those with a higher id. */
+  /** Only entries with a higher id. */
   readonly after?: number | undefined;
-  /** ISO 8601, UTC, in the length of `at`. */
+  /** ISO 8601 in UTC, with the same precision as `at`. */
   readonly since?: string | undefined;
   readonly until?: string | undefined;
-  /** Chosen by the member that an entry is about, or by who told it. */
+  /** Matches the member that an entry is about, or the member that reported it. */
   readonly node?: ((name: string) => boolean) | undefined;
   readonly types?: readonly string[] | undefined;
   /** Keeps the newest. */
   readonly limit?: number | undefined;
 }
 
-/** True for an entry that a filter lets through; its limit is for whole lists. */
+/** True if the entry matches the filter. `limit` is ignored, because it applies to lists. */
 export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
   const { after = 0, since = '', until, node, types } = filter;
   return (
@@ -31,7 +31,7 @@ export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
   );
 }
 
-/** Of other members, maintenance and checks are known by their tags. */
+/** Maintenance and check changes of other members appear only as tag updates. */
 function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryType[] {
   if (type !== 'update') return [];
   return [
@@ -44,16 +44,16 @@ function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryTyp
 export interface History {
   /** Oldest first. */
   entries(filter?: HistoryFilter): readonly HistoryEntry[];
-  /** From this id on no entry is missing. 0 when there are none. */
+  /** No entry is missing from this id onward. 0 if there are no entries. */
   readonly first: number;
   readonly last: number;
-  /** Entries from now on. */
+  /** Subscribes to new entries. */
   follow(options: BufferOptions<HistoryEntry>): Subscription<HistoryEntry>;
-  /** The `join`, `leave` or `failed` that gave a member the status it has, however old it is. */
+  /** The `join`, `leave` or `failed` entry that set the member's current status, regardless of its age. */
   statusOf(node: string): HistoryEntry | undefined;
 }
 
-/** Since when a member has its status, and who told of that, where it is on record. */
+/** When a member got its status and which member reported it, if recorded. */
 export interface StatusOrigin {
   /** ISO 8601, UTC. */
   readonly since?: string;

@@ -13,13 +13,11 @@ import { clock } from './format.ts';
 import { type Fact, Journal } from './journal.ts';
 import { HistoryRateLimiter } from './rate-limit.ts';
 
-/** What the agent sees and does, on its way into the history. */
-
-/** In the state directory. */
+/** Relative to the state directory. */
 const FILE = 'history.jsonl';
-/** Members that were here before a restart are found again within this time, and are no news then. */
+/** Known members that are rediscovered within this time after a restart are not recorded as joins. */
 const RETURN_MS = 60_000;
-/** Two nodes of one name go on claiming it; that is told again after this time. */
+/** An ongoing name conflict is recorded again after this time. */
 const CONFLICT_REPEAT_MS = 5 * 60_000;
 
 export interface HistoryParts {
@@ -33,7 +31,7 @@ export interface HistoryParts {
   readonly warn: (text: string) => void;
 }
 
-/** Writes the history of one agent. Whoever has something to tell calls it as it happens; nothing here throws or waits. */
+/** Writes the history of one agent. Features call it as events happen; recording never throws or waits. */
 export class HistoryRecorder {
   readonly journal: Journal;
   readonly #self: string;
@@ -57,7 +55,6 @@ export class HistoryRecorder {
     this.#add({ type: 'start', ...(text === undefined ? {} : { text }) });
   }
 
-  /** The agent stops. */
   async stop(): Promise<void> {
     this.#rateLimiter.close();
     this.#add({
@@ -67,7 +64,7 @@ export class HistoryRecorder {
     await this.journal.close();
   }
 
-  /** For the node. */
+  /** The node's callback for findings. */
   readonly finding = (finding: Finding): void => {
     switch (finding.type) {
       case 'join':
@@ -92,7 +89,7 @@ export class HistoryRecorder {
         this.#add({ type: 'stalled', tookMs: Math.round(finding.lateMs) });
         return;
       case 'accused':
-        // Whoever can send us a datagram can accuse us as often as he likes.
+        // Rate-limited, because any host that can send a datagram can send unlimited suspicions of this node.
         this.#limited(finding.type, true, () => ({ ...finding, node: this.#self }));
         return;
       case 'conflict':
@@ -110,7 +107,7 @@ export class HistoryRecorder {
     }
   };
 
-  /** User events and queries; what happens to members comes as findings. */
+  /** Records user events and queries. Membership changes arrive through `finding`. */
   event(event: ClusterEvent): void {
     if (event.type !== 'user' && event.type !== 'query') return;
     const { type, name, payload } = event;
@@ -119,7 +116,7 @@ export class HistoryRecorder {
     else this.#limited(type, true, () => ({ name, size, by: event.sourceNode }));
   }
 
-  /** A run of a handler or renderer is over. Nothing that it printed is kept here: others read this. */
+  /** Records a finished handler or renderer run. Output is omitted, because other users can read the history. */
   run({ handler, kind, state, exit, step, duration_ms, event }: RunRecord): void {
     if (kind === 'check') return;
     const ok = state === 'ok';
@@ -135,7 +132,7 @@ export class HistoryRecorder {
     });
   }
 
-  /** What guards hold back changes; an empty text is nothing. */
+  /** Records a change in the holds on a handler or renderer. An empty `text` means that it was released. */
   held(kind: 'handler' | 'renderer', name: string, text: string): void {
     const key = `${kind} ${name}`;
     if (text !== '') this.#held.add(key);
@@ -147,17 +144,17 @@ export class HistoryRecorder {
     });
   }
 
-  /** The maintenance of this node begins or ends; what others do is seen by their tags. */
+  /** Records the start or end of this node's maintenance. Other members' maintenance appears as tag updates. */
   maint(text: string, by?: string): void {
     this.#add({ type: 'maint', node: this.#self, text, ...(by !== undefined && { by }) });
   }
 
-  /** This node begins or ends to own a duty. */
+  /** Records that this node acquired or lost a duty. */
   duty(name: string, text: string): void {
     this.#add({ type: 'duty', node: this.#self, name, text });
   }
 
-  /** A check says something else than before; nothing that it printed is in `text`. */
+  /** Records a check's new verdict. `text` must not contain the check's output. */
   check(name: string, verdict: Verdict, text: string): void {
     this.#add({
       type: 'check',
@@ -168,7 +165,7 @@ export class HistoryRecorder {
     });
   }
 
-  /** This node's own network fails, or works again. */
+  /** Records that this node's own network failed or recovered. */
   network(isWell: boolean, text: string): void {
     this.#add({ type: isWell ? 'network-ok' : 'network', text });
   }
@@ -202,7 +199,7 @@ export class HistoryRecorder {
     }
   }
 
-  /** Known before the last restart, and still there. */
+  /** True for a member that was known before the last restart and has just been rediscovered. */
   #isFoundAgain(node: string, address: string): boolean {
     const known = this.journal.statusOf(node);
     if (known?.type !== 'join' || known.address !== address) return false;
@@ -219,7 +216,7 @@ export class HistoryRecorder {
     this.#add({ type: 'conflict', node, address: hostPort(rival), text });
   }
 
-  /** Successes are only counted when there are many at once; failures have a count of their own. */
+  /** Adds a rate-limited entry. Successes and failures have separate limits. */
   #limited(type: Fact['type'], ok: boolean, details: () => Omit<Fact, 'type'>): void {
     const more = (left: number): void =>
       void this.#add({ type, ok, text: `${left} more of these within 10 seconds` });
@@ -232,7 +229,7 @@ export class HistoryRecorder {
   }
 }
 
-/** What this node tried. */
+/** The fields that describe this node's unanswered probes. */
 function tried({
   sent,
   asked,
@@ -242,7 +239,7 @@ function tried({
   return { asked, unreached, ...(tcp !== undefined && { tcp }), ...(!sent && { unsent: true }) };
 }
 
-/** How the run before ended, as far as its history tells; undefined for the first run. */
+/** Describes how the previous run ended, according to the history; undefined for the first run. */
 function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefined {
   const last = entries.at(-1);
   if (last === undefined) return undefined;
@@ -253,7 +250,7 @@ function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefine
   return `the previous run ended unexpectedly after ${clock(last.at, now)}${why}`;
 }
 
-/** What a program may put into the text of its end is left out. */
+/** Keeps only the known prefix of an exit description, because the rest may come from the program. */
 function safeExit(exit: string | undefined): string | undefined {
   return /^(?:exit status \d+|signal: [\w ]+|ended [\w. ]+|replaced|created|unchanged|confirmed|in-place)/.exec(
     exit ?? '',

@@ -3,23 +3,22 @@ import { isIP, type Socket } from 'node:net';
 import { constantTimeEqual } from '../system/clients/constant-time.ts';
 import type { Refusal } from './reply.ts';
 
-/** Who may read what the server tells. */
 export interface AccessRules {
-  /** Names that browsers may call this host by, besides `localhost` and addresses. */
+  /** Allowed `Host` names, in addition to `localhost` and IP addresses. */
   readonly hosts: readonly string[];
-  /** What clients must show; empty for nothing. */
+  /** The bearer token that clients must send; empty if none is required. */
   readonly token: string;
   /** True for a client that may read without a token. */
   readonly mayRead: (socket: Socket) => Promise<boolean>;
 }
 
 /**
- * What strangers may have: yes or no for whatever starts containers, and the files of the page, which hold no data. The page
- * asks people for the token.
+ * Paths that need no authentication: the liveness and readiness probes, and the web UI's static files, which contain no
+ * data. The web UI prompts for the token.
  */
 const OPEN_PATHS = /^\/(?:livez|readyz|assets\/.*)?(?:\?|$)/;
 
-/** Why a request is not answered, or undefined when it is. */
+/** The reason to reject a request, or undefined if it is allowed. */
 export async function refusalOf(request: IncomingMessage, rules: AccessRules): Promise<Refusal | undefined> {
   const { method = '', headers, url = '' } = request;
   if (method !== 'GET' && method !== 'HEAD') {
@@ -29,7 +28,7 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
   if (isFromOtherSite(headers)) {
     return { reason: 'other-site', status: 403, error: 'cross-origin requests are not allowed' };
   }
-  // No other site knows the token, by whatever name it led a browser here.
+  // With a token, DNS rebinding is harmless: another site does not know the token.
   if (rules.token === '' && !isOwnName(headers.host, rules.hosts)) {
     const error = `the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts`;
     return { reason: 'host', status: 421, error };
@@ -37,7 +36,7 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
   return OPEN_PATHS.test(url) || (await isReader(request, rules)) ? undefined : unauthorized(rules);
 }
 
-/** True for a client that may read about members, and not only whether all is well. */
+/** True for a client that may read member data, not just the probe results. */
 export async function isReader(request: IncomingMessage, { token, mayRead }: AccessRules): Promise<boolean> {
   if (token === '') return await mayRead(request.socket);
   const [, shown = ''] = /^bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
@@ -54,15 +53,15 @@ function unauthorized({ token }: AccessRules): Refusal {
   return { reason: 'token', status: 401, error, headers: { 'www-authenticate': 'Bearer' } };
 }
 
-/** Browsers say where a request comes from. A link may lead here, but no other page may load anything. */
+/** Browsers report where a request originates. Following a link here is allowed; loading from another site is not. */
 function isFromOtherSite(headers: IncomingMessage['headers']): boolean {
   const site = headers['sec-fetch-site'];
   return (site === 'cross-site' || site === 'same-site') && headers['sec-fetch-mode'] !== 'navigate';
 }
 
 /**
- * True when `Host` is an address, `localhost` or a name of this host. A site can let its own name point here, and its page
- * would then be one of ours to the browser; but it can do so with no address.
+ * True if `Host` is an IP address, `localhost` or a name of this host. This prevents DNS rebinding, in which a site
+ * points its own name here to become same-origin. That attack cannot use an IP address.
  */
 function isOwnName(host = '', names: readonly string[]): boolean {
   const [, name = ''] = /^(\[[^\]]*\]|[^:]*)(?::\d*)?$/.exec(host.toLowerCase()) ?? [];

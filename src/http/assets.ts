@@ -11,13 +11,13 @@ const TYPES: Readonly<Record<string, string>> = {
 export interface Asset {
   readonly type: string;
   readonly bytes: Uint8Array;
-  /** The same compressed, where that is smaller. */
+  /** The compressed content, if it is smaller. */
   readonly gzip: Uint8Array | undefined;
-  /** Its name changes with its content. */
+  /** True if the file name changes whenever the content does. */
   readonly isNamedByContent: boolean;
 }
 
-/** The files of the page, by their paths below the server's root. Paths of requests never reach the disk. */
+/** The web UI's files by URL path. Request paths are never used to access the disk. */
 export function assetsOf(files: ReadonlyMap<string, Uint8Array>): ReadonlyMap<string, Asset> {
   const assets = new Map<string, Asset>();
   for (const [name, bytes] of files) {

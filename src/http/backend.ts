@@ -3,14 +3,13 @@ import type { QueueUsage } from '../base/queue-usage.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { History } from '../history/reader.ts';
 
-/** What the HTTP server needs from an agent; the agent supplies it, so the server knows no agent. */
+/** The interface through which the HTTP server reads from the agent without depending on it. */
 export interface HttpBackend {
   readonly operations: OperationHandlers;
   readonly history: History;
   nodeMetrics(): NodeMetrics;
 }
 
-/** Figures of a node, for metrics. */
 export interface NodeMetrics {
   readonly members: readonly MemberInfo[];
   /** Counts since the start, by name. */

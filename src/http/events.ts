@@ -9,13 +9,13 @@ import { repeat } from '../system/timers.ts';
 
 /** The history as a list, and live as server-sent events. */
 
-/** Entries in an answer that names no limit. */
+/** The number of entries returned if the request has no limit. */
 const DEFAULT_LIMIT = 1_000;
 
-/** Entries held for a slow client; of more it is told that they are missing, and it gets those that are still kept. */
+/** Entries buffered for a slow client. On overflow, the client is notified of the gap and gets the retained entries. */
 const BUFFERED = 1_000;
 
-/** A client sees by this that the agent is there though nothing happens. */
+/** Heartbeats let a client detect a dead agent while there are no events. */
 const HEARTBEAT_MS = 10_000;
 
 /** Entries written at once. */
@@ -24,7 +24,7 @@ const BATCH = 200;
 export type Search = Readonly<Record<string, string>>;
 
 /**
- * The filter of a request: `after`, `since` (a time, or how long ago), `node`, `type` (several with commas) and `limit`.
+ * Parses the parameters `after`, `since` (a time or a duration), `node`, `type` (comma-separated) and `limit`.
  *
  * @throws CodedError `ERR_HTTP_QUERY`
  */
@@ -43,15 +43,15 @@ export function filterOf(search: Search, now: Date): HistoryFilter {
   };
 }
 
-/** The newest entries that pass. */
+/** The newest entries that match the filter. */
 export function eventList(history: History, filter: HistoryFilter): EventList {
   const events = history.entries({ ...filter, limit: filter.limit ?? DEFAULT_LIMIT });
   return { first: history.first, last: history.last, events };
 }
 
 /**
- * Sends entries as they come until the client is gone: first those after `filter.after`, if it is given, so that a client that
- * comes back misses none. Where some are no longer kept, `gap` says so.
+ * Streams entries until the client disconnects. If `filter.after` is set, later entries are replayed first, so that a
+ * reconnecting client misses none. A `gap` event reports entries that are no longer retained.
  */
 export async function streamEvents(
   response: ServerResponse,
@@ -63,7 +63,7 @@ export async function streamEvents(
   // nginx buffers a proxied response by default, which delays events indefinitely. The second header turns that off.
   response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' });
   const seen = filter.after ?? (filter.since === undefined ? history.last : 0);
-  // Ids follow the clock. After one that was set back they are lower, and the client would wait for as long as that.
+  // Ids derive from the clock. If it was set back, new ids are lower, and the client would wait until they catch up.
   let last = Math.min(seen, history.last);
   let isBehind = last < history.last;
   const entries = history.follow({
@@ -108,7 +108,7 @@ export async function streamEvents(
   }
 }
 
-/** Some entries after this one are not told. */
+/** The event that reports missing entries after this id. */
 function gapText(after: number): string {
   return `event: gap\ndata: {"after":${after}}\n\n`;
 }

@@ -1,10 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import { jsonText } from '../base/text.ts';
 
-/** How answers are written. */
-
 /**
- * On every answer. The page may load what lies beside it and nothing else; no other site may show, load or read anything.
+ * Sent with every response. The web UI may load only same-origin resources, and other sites may not embed, load or read
+ * anything.
  */
 export const HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
@@ -26,9 +25,9 @@ export const HEADERS: Readonly<Record<string, string>> = {
   'x-frame-options': 'DENY',
 };
 
-/** An answer that says no. */
+/** An error response. */
 export interface Refusal {
-  /** Under which it is counted. */
+  /** The reason under which the refusal is counted. */
   readonly reason?: string;
   readonly status: number;
   /** What was wrong, and the next step. */
@@ -44,7 +43,7 @@ export function sendText(response: ServerResponse, text: string, status = 200): 
   send(response, text, 'text/plain; charset=utf-8', status);
 }
 
-/** Answers no and hangs up: who asks like that may have sent more. */
+/** Sends the error and closes the connection, because the client may have sent more data. */
 export function sendRefusal(response: ServerResponse, { status, error, headers = {} }: Refusal): void {
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   response.setHeader('connection', 'close');

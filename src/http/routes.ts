@@ -15,27 +15,25 @@ import { targetsOf } from './targets.ts';
 
 export type Routes = Instance<HTTPVersion.V1>;
 
-/** What the pages are made of. */
 export interface RouteParts {
   readonly backend: HttpBackend;
   readonly access: AccessRules;
   readonly histograms: readonly Histogram[];
-  /** Reads the files of the page, by their paths. */
+  /** Reads the web UI's files, keyed by path. */
   readonly page: () => ReadonlyMap<string, Uint8Array>;
   /** The port of this server. */
   readonly port: () => number;
 }
 
-/** Longest part of a path: a node's name, each byte written as `%xx`, and some air. */
+/** Fits a fully percent-encoded node name, with some margin. */
 const MAX_SEGMENT_LENGTH = 1_024;
 
-/** Every page of the server. */
 export function routesOf(parts: RouteParts): Routes {
   const { backend, access, histograms, page, port } = parts;
   const routes = createRouter({
     maxParamLength: MAX_SEGMENT_LENGTH,
-    // Of a word that is there twice the last one counts: the router's own parser would make a list of both. One without a
-    // value, as forms send it, asks for nothing.
+    // For a repeated parameter, the last value wins; the router's own parser would return a list. A parameter without a
+    // value, as forms send it, is ignored.
     querystringParser: (text) =>
       Object.fromEntries([...new URLSearchParams(text)].filter(([, value]) => value !== '')),
     defaultRoute: unknownPage,
@@ -72,7 +70,7 @@ export function routesOf(parts: RouteParts): Routes {
   }
   let assets: ReadonlyMap<string, Asset> | undefined;
   const asset = (path: string, request: IncomingMessage, response: ServerResponse): void => {
-    // Read once, when somebody wants to see them: most agents are never looked at.
+    // Loaded on first use, because most agents never serve the web UI.
     assets ??= assetsOf(page());
     const found = assets.get(path);
     if (found === undefined) unknownPage(request, response);
@@ -94,7 +92,7 @@ async function events(
     sendJson(response, eventList(history, filterOf(search, new Date())));
     return;
   }
-  // A browser that comes back says what it saw last.
+  // A reconnecting browser sends the id of the last event it received.
   const after = request.headers['last-event-id'];
   const resumed = typeof after === 'string' ? { ...search, after } : search;
   await streamEvents(response, history, filterOf(resumed, new Date()));
@@ -116,7 +114,7 @@ function reasonsOf({ problems }: HealthRecord): string {
   return problems.map(({ severity, text, next }) => `${severity}: ${text}; ${next}\n`).join('');
 }
 
-/** The refusal that an error of a page stands for; undefined for a fault of ours. */
+/** Maps an endpoint's error to a refusal; undefined for an internal error. */
 export function refusalOfError(
   error: unknown,
 ): { readonly status: number; readonly error: string } | undefined {

@@ -13,23 +13,23 @@ import { type Routes, refusalOfError, routesOf } from './routes.ts';
 
 export { Histograms };
 
-/** Connections at a time: many browsers and scrapers, and far fewer than the descriptors that gossip needs. */
+/** Allows many browsers and scrapers, but leaves enough file descriptors for gossip. */
 const MAX_CLIENTS = 256;
 
 /** Request line and headers; a browser sends about 1 KiB. */
 const MAX_HEADER_BYTES = 8 * 1024;
 
-/** How long the headers of a request, and all of it, may take. */
+/** Timeouts for receiving the headers and the whole request. */
 const HEADERS_MS = 10_000;
 const REQUEST_MS = 15_000;
 
-/** How often requests that take too long are looked for. */
+/** How often the server checks for timed-out requests. */
 const CHECK_MS = 5_000;
 
-/** How long a connection may stay between two requests: longer than scrapers pause. */
+/** The idle timeout between requests. It is longer than usual scrape intervals. */
 const KEEP_ALIVE_MS = 75_000;
 
-/** How long a client may leave an answer unread. */
+/** How long a client may leave a response unread. */
 const UNREAD_MS = 30_000;
 
 export interface HttpServerOptions {
@@ -40,9 +40,9 @@ export interface HttpServerOptions {
   readonly access: AccessRules;
   /** What the node has measured since the start. */
   readonly measured: Histograms;
-  /** Reads the files of the page, by their paths. */
+  /** Reads the web UI's files, keyed by path. */
   readonly page: () => ReadonlyMap<string, Uint8Array>;
-  /** Told of errors, which are ours. Must not throw. */
+  /** Called for internal errors. Must not throw. */
   readonly onError: (text: string) => void;
   readonly maxClients?: number;
   readonly maxUnreadBytes?: number;
@@ -52,7 +52,7 @@ interface Client extends LimitedClient {
   idleSince: Millis | undefined;
 }
 
-/** Answers requests that only read. */
+/** The read-only HTTP server. */
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
@@ -61,7 +61,7 @@ export class HttpServer {
   readonly #clients = new WeakMap<Socket, Client>();
   readonly #counters = new Counters();
 
-  /** Rejects with the system's error when the address cannot be had. */
+  /** Rejects with the system error if the address cannot be bound. */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
     const server = new HttpServer(options);
     await server.#listen();
@@ -89,23 +89,21 @@ export class HttpServer {
     this.#server.on('connection', (socket) => this.#accept(socket));
   }
 
-  /** The port it listens on. */
   get port(): number {
     const bound = this.#server.address();
     return typeof bound === 'object' ? (bound?.port ?? 0) : 0;
   }
 
-  /** How many clients are connected. */
   get clients(): number {
     return this.#limiter.size;
   }
 
-  /** Since the start: requests refused and connections cut, by reason. */
+  /** Rejected requests and dropped connections since the start, by reason. */
   get counters(): ReadonlyMap<string, number> {
     return this.#counters.values;
   }
 
-  /** Stops listening and hangs up on every client. */
+  /** Stops listening and closes all connections. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeAllConnections();
@@ -125,7 +123,7 @@ export class HttpServer {
         resolve();
       });
     });
-    // Such as a connection that could not be accepted for want of a descriptor.
+    // For example, accepting a connection fails when no file descriptor is free.
     this.#server.on('error', (error) => onError(error.message));
   }
 
@@ -150,7 +148,7 @@ export class HttpServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const client = this.#clients.get(request.socket);
-    // Answers to a thousand requests at once, which nobody reads, would fill our memory.
+    // Reject pipelining: unread responses to thousands of requests would exhaust memory.
     if (client?.idleSince === undefined) {
       this.#hangUp(request.socket, 'pipelined');
       return;
@@ -163,7 +161,7 @@ export class HttpServer {
     try {
       for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
       const refusal = await refusalOf(request, this.#options.access);
-      // The client left while we looked who it is. Its stream of events would never end.
+      // The client disconnected during authentication. An event stream for it would never end.
       if (response.destroyed) return;
       if (refusal === undefined) await this.#routes.lookup(request, response);
       else {

@@ -8,9 +8,10 @@ import type { Search } from './events.ts';
 export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map(s.text) }));
 
 /**
- * The members as targets. Failed ones stay, so that Prometheus can say that they do not answer; who left is gone.
+ * Lists members as scrape targets. Failed members stay, so that Prometheus reports them as down. Members that left are
+ * omitted.
  *
- * @param search `port` of what is to be scraped, else `ownPort`; `tag` as `NAME` or `NAME:VALUE`, which they must have
+ * @param search `port` is the port to scrape (default `ownPort`); `tag` filters by `NAME` or `NAME:VALUE`
  * @throws CodedError `ERR_HTTP_QUERY`
  */
 export function targetsOf(

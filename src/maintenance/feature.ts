@@ -11,7 +11,7 @@ import type { StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { Maintenance } from './maintenance.ts';
 
-/** In the state directory. */
+/** Relative to the state directory. */
 const FILE = 'maintenance.json';
 
 const TAG_OWNER = "by the maintenance of this node: see 'reeve maint'";

@@ -4,33 +4,32 @@ import { messageOf } from '../base/errors.ts';
 import { StateFile } from '../system/state-file.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 
-/** The clock may be set, so the end is looked for again and again. */
+/** The expiry is polled, because the wall clock can change. */
 const POLL_INTERVAL_MS = 30_000;
-/** Tags are small, and all members keep those of all others. */
+/** The tag is kept short, because tags have a size limit and every member stores those of all others. */
 const TAG_BYTES = 64;
-/** The name in it leaves room for the reason. */
+/** Limits the requester's name in the tag, to leave space for the reason. */
 const BY_BYTES = 16;
 
-/** What maintenance needs of the agent. */
 export interface MaintenanceParts {
   readonly node: string;
-  /** Where it is kept over a restart; empty for nowhere. */
+  /** The state file; empty if maintenance is not persisted. */
   readonly path: string;
   readonly now: () => Date;
   /** The tags of this node. */
   readonly tags: {
     readonly current: ReadonlyMap<string, string>;
-    /** Throws when there is no room. */
+    /** Throws if the tags do not fit. */
     keep(tags: ReadonlyMap<string, string>): void;
-    /** Resolves when others have been told. */
+    /** Resolves when the tags have been broadcast. */
     flush(): Promise<void>;
   };
-  /** For log and history: a phrase that follows "maintenance". */
+  /** Writes to the log and the history. `text` is a phrase that follows "maintenance". */
   readonly notify: (text: string, by?: string) => void;
   readonly warn: (text: string) => void;
 }
 
-/** As it is on the disk. */
+/** The format of the state file. */
 interface Kept {
   readonly reason: string;
   readonly by: string;
@@ -38,14 +37,14 @@ interface Kept {
   readonly until?: string | undefined;
 }
 
-/** The maintenance of this node: begun and ended by people, kept over restarts, told to all by a tag. */
+/** This node's maintenance mode. Operators start and end it, it survives restarts, and a tag announces it. */
 export class Maintenance {
   readonly #parts: MaintenanceParts;
   #kept: Kept | undefined;
   #lastError = '';
   #timer: Timer | undefined;
 
-  /** Goes on with the maintenance that an earlier run was in. The node need not run yet. */
+  /** Resumes the maintenance of an earlier run. The node does not have to be running yet. */
   constructor(parts: MaintenanceParts) {
     this.#parts = parts;
     this.#kept = this.#read();
@@ -83,9 +82,10 @@ export class Maintenance {
   }
 
   /**
-   * Begins or ends it; resolves when others have been told. Begun again, it has the new reason and end.
+   * Starts or ends maintenance, and resolves when the change has been broadcast. Starting it again replaces the reason
+   * and the expiry.
    *
-   * @throws CodedError `ERR_TAGS_SIZE` when there is no room for the tag; nothing has changed then
+   * @throws CodedError `ERR_TAGS_SIZE` if the tag does not fit, in which case nothing changes
    */
   async set(request: MaintRequest): Promise<MaintRecord> {
     const by = sanitizeReason(request.by) || 'somebody';
@@ -103,7 +103,7 @@ export class Maintenance {
     return this.record;
   }
 
-  /** Leaves it as it is, for the next run. */
+  /** Leaves the saved state in place for the next run. */
   close(): void {
     clearTimeout(this.#timer);
   }
@@ -114,7 +114,7 @@ export class Maintenance {
     const kept: Kept = { reason, by, since: this.#kept?.since ?? now.toISOString(), until };
     this.#announce(kept);
     this.#kept = kept;
-    // Before anybody hears of it, so that no crash undoes what others have seen.
+    // Save before announcing, so that a crash cannot undo a change that other members have seen.
     this.#save();
     const why = reason === '' ? '' : `: ${reason}`;
     this.#parts.notify(`begins, by ${by}${why}${endOf(kept)}`, by);
@@ -203,12 +203,12 @@ function isKept(value: unknown): value is Kept {
   );
 }
 
-/** When it ends by itself, as a part of a sentence. */
+/** The expiry as a phrase for messages. */
 function endOf({ until }: Kept): string {
   return until === undefined ? '' : `, until ${until.slice(0, 16).replace('T', ' ')} UTC`;
 }
 
-/** As much as has room, in whole characters. */
+/** Truncates the text without splitting a character. */
 function cut(text: string, max: number): string {
   if (Buffer.byteLength(text) <= max) return text;
   let out = '';

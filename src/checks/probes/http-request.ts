@@ -60,7 +60,10 @@ export function requestText({ url, method, headers }: Request): string {
   return `${method} ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
 }
 
-/** True if `url` names the server that was just asked, by the configured `Host` header. nginx builds its redirects that way. */
+/**
+ * True if `url` names the server that was just asked, by the configured `Host` header. nginx builds its redirects that
+ * way.
+ */
 function isVirtualHost({ url: from, headers }: Request, url: URL): boolean {
   const host = headerValue(headers, 'Host');
   const origin = `${from.protocol}//${host}`;

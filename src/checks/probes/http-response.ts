@@ -7,8 +7,8 @@ const LF = 0x0a;
 const STATUS_LINE = /^HTTP\/\d(?:\.\d)?\s+(\d{3})(?!\d)/i;
 
 /**
- * A lenient, incremental reader of one HTTP/1.x response. Only the status line has to be valid. The parser of Node.js rejects
- * responses that curl accepts, such as those of shell scripts, and does not report their status.
+ * A lenient, incremental reader of one HTTP/1.x response. Only the status line has to be valid. The parser of Node.js
+ * rejects responses that curl accepts, such as those of shell scripts, and does not report their status.
  */
 export class ResponseReader {
   /** The final status; interim (1xx) responses are skipped. */

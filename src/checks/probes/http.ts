@@ -65,7 +65,9 @@ function open({ url }: Request, spec: HttpSpec, trust: TrustStore): Socket {
   });
 }
 
-/** Sends the request and reads the response. Once the result is known, no error or timeout rejects. Closes the socket. */
+/**
+ * Sends the request and reads the response. Once the result is known, no error or timeout rejects. Closes the socket.
+ */
 function exchange(
   socket: Socket,
   request: Request,

@@ -40,7 +40,8 @@ export function connectOptions(host: string, port: number, timeoutMs: number): T
     port,
     lookup: resolveName,
     autoSelectFamily: true,
-    // Node.js abandons an address when it tries the next one, and its default of 250 ms is too short for a distant server.
+    // Node.js abandons an address when it tries the next one, and its default of 250 ms is too short for a distant
+    // server.
     autoSelectFamilyAttemptTimeout: Math.round(Math.min(Math.max(250, timeoutMs / 3), 2_000)),
   };
 }
@@ -67,8 +68,8 @@ export async function withTimeout(
 }
 
 /**
- * Adds both loopback addresses for `localhost` and its subdomains (RFC 6761, 6.3). Many hosts resolve the name to 127.0.0.1
- * only, while a service listens on ::1 only.
+ * Adds both loopback addresses for `localhost` and its subdomains (RFC 6761, 6.3). Many hosts resolve the name to
+ * 127.0.0.1 only, while a service listens on ::1 only.
  */
 function withLoopback(ask: LookupFunction): LookupFunction {
   return (host, options, done) => {
@@ -86,8 +87,8 @@ function withLoopback(ask: LookupFunction): LookupFunction {
 type Answer = Parameters<Parameters<LookupFunction>[2]>;
 
 /**
- * Asks for each name once at a time, whoever wants to know it. A look-up takes one of the threads that all of the agent
- * shares until the system gives up, which is long after the check did; the names of other checks are asked for meanwhile.
+ * Shares one pending lookup per name among all callers. A lookup occupies a thread of the agent's shared pool until the
+ * resolver gives up, long after the check has timed out. Sharing leaves threads free for the names of other checks.
  */
 export function shared(ask: LookupFunction): LookupFunction {
   const asked = new Map<string, Promise<Answer>>();

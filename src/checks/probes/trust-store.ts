@@ -31,7 +31,9 @@ const MAX_DIRECTORY_ENTRIES = 4_096;
 const MAX_CONTEXTS = 257;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Builds TLS contexts and caches them until their files change, because parsing a bundle takes tens of milliseconds. */
+/**
+ * Builds TLS contexts and caches them until their files change, because parsing a bundle takes tens of milliseconds.
+ */
 export class TrustStore {
   readonly #env: Environment;
   readonly #locations: StoreLocations;
@@ -71,7 +73,10 @@ export class TrustStore {
     return [...(bundle === undefined ? [] : [bundle]), ...(listed ? listed.split(':') : directories)];
   }
 
-  /** Undefined, which selects the authorities built into Node.js, on a host without a store, such as a minimal container. */
+  /**
+   * Undefined, which selects the authorities built into Node.js, on a host without a store, such as a minimal
+   * container.
+   */
   #systemCertificates(paths: readonly string[]): string[] | undefined {
     const found = paths.flatMap(filesAt).flatMap(readCertificates);
     if (found.length === 0) return undefined;

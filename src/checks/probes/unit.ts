@@ -3,10 +3,9 @@ import { type Environment, exitText, runProgram } from '../../system/programs.ts
 import type { CheckSpec } from '../spec.ts';
 import { OUTPUT_BYTES } from './network.ts';
 
-/** States of a unit that serves. */
 const HEALTHY_STATES = ['active', 'reloading', 'refreshing'];
 
-/** Whether a unit of systemd is active. */
+/** Passes if the systemd unit is active. */
 export async function unitProbe(
   { target, timeoutMs }: Pick<CheckSpec, 'target' | 'timeoutMs'>,
   env: Environment,

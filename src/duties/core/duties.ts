@@ -5,43 +5,49 @@ import { type RecentlySeen, RecentMembers } from '../../policy/recent-members.ts
 import { Duty, type ViewConfidence } from './duty.ts';
 import type { ClusterState, DutyRule } from './ownership.ts';
 
-/** How long a member counts as part of the cluster after it was last alive, unless it left in good order. */
+/** How long a member counts toward the cluster size after it was last alive, unless it left gracefully. */
 const QUORUM_WINDOW_MS: Millis = 3_600_000;
-/** Without a state exchange for this long, a node takes what it sees for the cluster. */
+/** After this long without a state exchange, a node trusts its own view of the cluster. */
 const MAX_SYNC_WAIT_MS: Millis = 30_000;
-/** For so many graces after a failure more of them are looked for: by then whoever would be next had its turn. */
+/**
+ * Reachability sweeps continue for this many grace periods after a failure. By then, the next candidate has had its
+ * turn.
+ */
 const SWEEP_GRACES = 3;
-/** How often `evaluate` wants to be called, and also at every change of a member. */
+/** How often to call `evaluate`. It must also be called on every membership change. */
 export const POLL_INTERVAL_MS: Millis = 1_000;
 
-/** What one look goes by. */
+/** The input of one evaluation. */
 export interface ClusterView extends ClusterFacts {
   readonly self: string;
   /** The wall clock in milliseconds. */
   readonly wall: Millis;
 }
 
-/** What the next run of an agent should know. */
+/** The state that is persisted across restarts. */
 export interface DutyState {
   /** Duties that this node owns or claims, with their epochs. */
   readonly held: ReadonlyMap<string, number>;
   readonly seen: RecentlySeen;
 }
 
-/** All duties of one node. It has no timer and runs nothing: its host looks, announces the tags, and tells the programs. */
+/**
+ * All duties of one node, as a state machine without timers or I/O. The caller evaluates it, announces the tags and
+ * notifies the programs.
+ */
 export class Duties {
   readonly #duties = new Map<string, Duty>();
   readonly #recentMembers = new RecentMembers();
-  /** Members that do not answer, as of the last look. */
+  /** Members that were unreachable at the last evaluation. */
   #absent: ReadonlySet<string> = new Set();
-  /** Members that failed, by name, with when that was first seen; the latest last. */
+  /** The time at which each failed member was first seen as failed, oldest first. */
   readonly #failed = new Map<string, Millis>();
   #clusterState: ClusterState | undefined;
   #isAlone = false;
   #settledAt: Millis | undefined;
-  /** Nothing ran here for long, and there was no word of the others since. */
+  /** True if the agent stalled and has not synchronized with other members since. */
   #hasSlept = false;
-  /** When this node began to wait for word of the others, and how many exchanges there had been. */
+  /** When this node started waiting to synchronize, and the number of state exchanges at that time. */
   #awaitingSyncSince: Millis;
   #exchangesBefore = 0;
 
@@ -52,7 +58,7 @@ export class Duties {
       this.#duties.set(rule.name, new Duty(rule, now, savedState?.held.get(rule.name)));
   }
 
-  /** In the order of the configuration; those taken out of it stay until their programs have been told. */
+  /** In configuration order. A removed duty stays until its program has been notified. */
   get all(): readonly Duty[] {
     return [...this.#duties.values()];
   }
@@ -63,7 +69,7 @@ export class Duties {
 
   /** What this node announces about its duties. */
   get tags(): ReadonlyMap<string, string> {
-    // Others need not wait for a node that has to look around first.
+    // Offer nothing while resynchronizing, so that other members do not wait for this node.
     const offered = this.#hasSlept ? [] : this.all.filter((duty) => !duty.isRetired);
     return dutyTags(new Map(offered.map(({ rule }) => [rule.name, rule.weight])), this.#held);
   }
@@ -72,7 +78,7 @@ export class Duties {
     return { held: this.#held, seen: this.#recentMembers.recentlySeen(now) };
   }
 
-  /** Takes a changed configuration. */
+  /** Applies a changed configuration. */
   configure(now: Millis, rules: readonly DutyRule[]): void {
     for (const duty of this.all) {
       const rule = rules.find(({ name }) => name === duty.rule.name);
@@ -85,16 +91,16 @@ export class Duties {
     }
   }
 
-  /** The node ends, or leaves: everything is given up. */
+  /** Releases all duties, because the node is stopping or leaving. */
   retire(why: string): void {
     for (const duty of this.all) duty.retire(why);
   }
 
-  /** Looks at the cluster as it is now. Afterwards tags and news of each duty may be others. */
+  /** Evaluates the current cluster view. This may change the tags and each duty's pending transition. */
   evaluate(now: Millis, view: ClusterView): void {
     const { self, wall, members } = view;
     const before = this.#clusterState;
-    // A machine that was suspended may have stopped one of its clocks.
+    // A system suspend may have stopped one of the two clocks.
     const sleptMs = before === undefined ? 0 : Math.max(now - before.now, wall - before.wall);
     this.#recordFailures(now, view);
     this.#absent = this.#sweep(now, view);
@@ -112,7 +118,7 @@ export class Duties {
     }
   }
 
-  /** Takes a duty over by hand; a text says why that cannot be. */
+  /** Takes over a duty manually. Returns the reason if that is not possible. */
   take(name: string): string | undefined {
     const duty = this.#duties.get(name);
     if (duty === undefined || duty.isRetired) return `this agent does not offer '${name}'`;
@@ -136,7 +142,7 @@ export class Duties {
     this.#hasSlept = false;
   }
 
-  /** What this node knew may be long past: it waits for word of the others, as after its start. */
+  /** The node's view may be stale, so it waits for a state exchange, as it does after startup. */
   #awaitSync(now: Millis, { exchanges }: ClusterView): void {
     this.#settledAt = undefined;
     this.#hasSlept = true;
@@ -144,7 +150,9 @@ export class Duties {
     this.#exchangesBefore = exchanges;
   }
 
-  /** Where somebody is missing, many may be. Whoever needs a quorum must know that before others act. */
+  /**
+   * One missing member may indicate a partition. A node that needs a quorum must detect that before others take over.
+   */
   #sweep(now: Millis, { self, members, suspects, reachability }: ClusterView): ReadonlySet<string> {
     const isAnyMemberMissing = suspects.size > 0 || this.#absent.size > 0;
     const failedAt = [...this.#failed.values()].at(-1) ?? Number.NEGATIVE_INFINITY;

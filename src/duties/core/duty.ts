@@ -3,25 +3,26 @@ import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 import { type ClusterState, type DutyRule, hasQuorum, type Ownership, ownershipOf } from './ownership.ts';
 
-/** What the program of a duty is told. */
+/** The notification that a duty's program receives. */
 export type DutyTransition = 'acquired' | 'lost';
 
-/** How long a claim is known before it counts: another one made in the same moment is heard by then. */
+/** How long a claim is announced before it takes effect. A concurrent claim arrives within this time. */
 const CLAIM_MS: Millis = 1_000;
 
-/** Whether a node can trust what it sees. */
+/** Whether a node can trust its view of the cluster. */
 export interface ViewConfidence {
-  /** Since when it has been in touch with the others; undefined while it is not yet. */
+  /** When the node synchronized with other members; undefined until then. */
   readonly settledAt: Millis | undefined;
-  /** Nobody else is to be expected. */
+  /** True if no other members are expected. */
   readonly isAlone: boolean;
-  /** For how long nothing ran here until just now. */
+  /** The duration of the stall that has just ended. */
   readonly sleptMs: Millis;
 }
 
 /**
- * One duty on one node. It never owns the duty before the last owner has told its program `lost`, as far as both can hear
- * each other: owners and claims are seen by all, the highest epoch wins, and a tag stays until the program is done.
+ * One duty on one node. While two nodes can communicate, the new owner never acquires the duty before the previous
+ * owner has sent `lost` to its program: all members see owners and claims, the highest epoch wins, and the tag stays
+ * until the program finishes.
  */
 export class Duty {
   #rule: DutyRule;
@@ -29,15 +30,15 @@ export class Duty {
   #epoch: number;
   #since: Millis;
   #notified: DutyTransition | undefined;
-  /** Since when fewer members own it than should. */
+  /** Since when the duty has had too few owners. */
   #vacantSince: Millis | undefined;
-  /** Why it is as it is, in words. */
+  /** A human-readable reason for the current phase. */
   #why = 'this agent has just started';
   #isRetired = false;
-  /** It is this node's turn, or would be after one more. */
+  /** True if this node is a chosen owner or the next candidate. */
   #isNear = false;
 
-  /** @param epoch what this node owned it with when its former run ended; 0 for not at all */
+  /** @param epoch the epoch with which this node owned the duty when the previous run ended, or 0 */
   constructor(rule: DutyRule, now: Millis, epoch = 0) {
     this.#rule = rule;
     this.#phase = epoch === 0 ? 'free' : 'claiming';
@@ -50,12 +51,12 @@ export class Duty {
     return this.#rule;
   }
 
-  /** It will not be owned here any more. */
+  /** True if this node will not own the duty again. */
   get isRetired(): boolean {
     return this.#isRetired;
   }
 
-  /** It is ours, or may be soon, and only with a quorum. */
+  /** True if the duty requires a quorum and this node owns it or may soon. */
   get needsQuorum(): boolean {
     return this.#rule.quorum > 0 && !this.#isRetired && (this.#phase !== 'free' || this.#isNear);
   }
@@ -64,7 +65,7 @@ export class Duty {
     return this.#phase;
   }
 
-  /** What this node announces; 0 for nothing. */
+  /** The epoch that this node announces, or 0 for none. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -73,42 +74,42 @@ export class Duty {
     return this.#why;
   }
 
-  /** What the program should be told now, if it has not been. */
+  /** The notification that the program has yet to receive. */
   get pendingTransition(): DutyTransition | undefined {
     if (this.#phase === 'claiming') return undefined;
     const transition = this.#phase === 'owning' ? 'acquired' : 'lost';
     return transition === this.#notified ? undefined : transition;
   }
 
-  /** Nothing is left to be done, and nothing will be: it was retired. */
+  /** True once the duty is retired and fully released. */
   get isOver(): boolean {
     return this.#isRetired && this.#phase === 'free' && this.#notified === 'lost';
   }
 
-  /** The configuration has changed, or has this duty again. */
+  /** Applies a changed rule, or restores a duty that was removed from the configuration. */
   configure(rule: DutyRule): void {
     this.#rule = rule;
     this.#isRetired = false;
   }
 
-  /** Gives it up for good. */
+  /** Releases the duty permanently. */
   retire(why: string): void {
     this.#isRetired = true;
     this.#giveUp(why);
   }
 
-  /** The program begins to hear news. Until it is done nobody knows what is in force here. */
+  /** Marks the start of a notification. Until it ends, the program's state is unknown. */
   beginNotify(): void {
     this.#notified = undefined;
   }
 
-  /** It has heard. */
+  /** Marks the notification as delivered. */
   endNotify(transition: DutyTransition): void {
     this.#notified = transition;
     if (transition === 'lost' && this.#phase === 'releasing') this.#become('free', 0, this.#why);
   }
 
-  /** Takes the duty over by hand; a text says why that cannot be. */
+  /** Takes over the duty manually. Returns the reason if that is not possible. */
   take(cluster: ClusterState, confidence: ViewConfidence): string | undefined {
     const { name, sticky, quorum } = this.#rule;
     const ownership = ownershipOf(this.#rule, cluster, this.#epoch);
@@ -123,12 +124,11 @@ export class Duty {
     return undefined;
   }
 
-  /** Takes a claim back. */
   withdraw(why: string): void {
     if (this.#phase === 'claiming') this.#giveUp(why);
   }
 
-  /** Looks at the cluster, and changes its mind where it must. */
+  /** Updates the phase according to the current cluster state. */
   evaluate(cluster: ClusterState, confidence: ViewConfidence): void {
     const { graceMs } = this.#rule;
     const { sleptMs, settledAt } = confidence;
@@ -166,7 +166,8 @@ export class Duty {
   }
 
   /**
-   * How many members had their turn and did not take it: one may be unsure of its cluster for reasons that others do not see.
+   * The number of candidates that missed their turn. A candidate may distrust its cluster view for reasons that other
+   * members cannot see.
    */
   #skippedCandidates(now: Millis): number {
     if (this.#phase !== 'free' || this.#vacantSince === undefined) return 0;
@@ -177,7 +178,7 @@ export class Duty {
     return others.length < this.#rule.count;
   }
 
-  /** Why this node should not own the duty, if so. */
+  /** The reason why this node should not own the duty, if any. */
   #against({ self, cluster }: ClusterState, { isFit, wanted, above }: Ownership): string | undefined {
     const { quorum, count } = this.#rule;
     if (!isFit) return `${self} is in maintenance, or its checks fail`;
@@ -190,14 +191,14 @@ export class Duty {
   }
 
   #claim({ now, wall }: ClusterState, { highest }: Ownership, why: string): void {
-    // Of the wall clock, so that epochs grow even where nobody remembers one.
+    // Epochs derive from the wall clock, so that they increase even if no member remembers the last one.
     this.#become('claiming', Math.max(Math.floor(wall), highest + 1), why);
     this.#since = now;
   }
 
   #giveUp(why: string): void {
     if (this.#phase === 'free') return;
-    // A claim that never came into force leaves nothing to be told.
+    // A claim that never took effect needs no notification.
     if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become('free', 0, why);
     else this.#become('releasing', this.#epoch, why);
   }

@@ -6,54 +6,59 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { ClusterSize } from '../../policy/recent-members.ts';
 import { byRendezvous, type Candidate } from './rendezvous.ts';
 
-/** How one duty is shared out. All members that offer it should be told the same; the weight is each one's own. */
+/** How a duty is assigned. All members that offer it should use the same rule, except for the weight. */
 export interface DutyRule {
   readonly name: string;
-  /** How many members do it at a time. */
+  /** The number of simultaneous owners. */
   readonly count: number;
-  /** This node's share beside the others; whole, from 1. */
+  /** This node's weight relative to other members; a positive integer. */
   readonly weight: number;
-  /** Who owns it keeps it while it can, also when a member comes that would be chosen before it. */
+  /** If true, an owner keeps the duty as long as it can, even when a higher-ranked member joins. */
   readonly sticky: boolean;
-  /** More than this share (0 to 1) of the largest cluster lately seen must be there for a member to own it; 0 asks for nothing. */
+  /**
+   * Ownership requires more than this fraction (0 to 1) of the largest recently seen cluster. 0 disables the quorum.
+   */
   readonly quorum: number;
-  /** How long a duty rests after its owner failed, which may be alive somewhere and needs time to see that it is cut off. */
+  /**
+   * How long a duty stays vacant after its owner fails. The owner may still be running, and needs time to detect a
+   * partition.
+   */
   readonly graceMs: Millis;
 }
 
-/** What a node knows of its cluster, for all its duties. */
+/** The cluster state that all duties of a node share. */
 export interface ClusterState {
   readonly now: Millis;
-  /** The wall clock, from which epochs are made; in milliseconds. */
+  /** The wall clock in milliseconds, from which epochs are derived. */
   readonly wall: Millis;
   readonly self: string;
   readonly members: readonly MemberInfo[];
   readonly cluster: ClusterSize;
-  /** Since when a member counts as failed; undefined for one that does not. */
+  /** When a member was marked failed; undefined if it is not failed. */
   readonly failedAt: (name: string) => Millis | undefined;
 }
 
 /** One duty as a node sees it. */
 export interface Ownership {
-  /** This node is there, and may work. */
+  /** True if this node is eligible to own the duty. */
   readonly isFit: boolean;
-  /** Those who should own it now, among all that are fit, this node included. */
+  /** The eligible members that should own the duty now, possibly including this node. */
   readonly wanted: readonly string[];
-  /** Who comes after them. */
+  /** The next candidate after `wanted`. */
   readonly next: string | undefined;
-  /** Live owners that are fit and come before this node, for their epochs are higher. */
+  /** Alive, eligible owners with a higher epoch than this node's. */
   readonly above: readonly string[];
-  /** Other members that own it, or that failed so lately that they may still act. */
+  /** Other members that own the duty, or that failed so recently that they may still be acting on it. */
   readonly others: readonly string[];
-  /** The highest epoch that anybody has shown. */
+  /** The highest epoch that any member has announced. */
   readonly highest: number;
-  /** The others can see this node's own epoch: there was room for it in the tags. */
+  /** True if this node's epoch fit into the tags, so that other members can see it. */
   readonly isAnnounced: boolean;
 }
 
 /**
- * The year 2200. Epochs are times of a wall clock, and no clock has come this far: a higher one was made up, and would leave
- * no room for that of whoever comes next.
+ * The year 2200. Epochs are wall-clock times, so a higher epoch is bogus and could leave no valid epoch for the next
+ * owner.
  */
 const LAST_TIME: Millis = 7_258_118_400_000;
 
@@ -63,8 +68,8 @@ interface Holder {
 }
 
 /**
- * @param epoch this node's own, 0 while it neither owns nor claims the duty
- * @param more members that are wanted besides, for so many did not come when they should have
+ * @param epoch this node's epoch, or 0 if it neither owns nor claims the duty
+ * @param more the number of extra candidates to include, because that many missed their turn
  */
 export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number, more = 0): Ownership {
   const { name: duty, count, sticky, graceMs } = rule;
@@ -108,8 +113,8 @@ export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number
 }
 
 /**
- * Live members that offer a duty and are not in maintenance. Those whose checks fail do not count, unless all of them do: then it
- * is the check that fails.
+ * Alive members that offer the duty and are not in maintenance. Members with failing checks are excluded, unless all
+ * are failing, in which case the check itself is assumed to be broken.
  */
 function fitFor(duty: string, members: readonly MemberInfo[]): readonly Candidate[] {
   const fit: Candidate[] = [];
@@ -123,9 +128,12 @@ function fitFor(duty: string, members: readonly MemberInfo[]): readonly Candidat
   return fit.length > 0 ? fit : failing;
 }
 
-/** Whether enough of the cluster is there. In a partition members fail one by one; suspicion is faster, and silence at once. */
+/**
+ * Whether enough members are reachable. Suspected and silent members count as absent, because in a partition members
+ * are declared failed only one by one.
+ */
 export function hasQuorum(share: number, { alive, suspected, silent, largest }: ClusterSize): boolean {
   const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
-  // The tiny addition undoes the rounding of binary fractions.
+  // The epsilon compensates for floating-point rounding.
   return share === 0 || confirmedAlive > share * largest + 1e-9;
 }

@@ -2,15 +2,15 @@ import { log } from '../../base/math.ts';
 import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 import { compareText } from '../../base/text.ts';
 
-/** A member that could do something, and how much of the work it should get beside the others. */
+/** A member that offers a duty, with its relative weight. */
 export interface Candidate {
   readonly name: string;
   readonly weight: number;
 }
 
 /**
- * Members in the order in which a duty wants them (weighted rendezvous hashing). Every node comes to the same order. A member
- * that comes or goes changes nothing between the others.
+ * Ranks the candidates for a duty by weighted rendezvous hashing. Every node computes the same order, and adding or
+ * removing a member does not reorder the others.
  */
 export function byRendezvous(duty: string, candidates: readonly Candidate[]): readonly string[] {
   const seed = hashName(duty, FNV_OFFSET);
@@ -20,7 +20,9 @@ export function byRendezvous(duty: string, candidates: readonly Candidate[]): re
     .map(({ name }) => name);
 }
 
-/** A hash as a number between 0 and 1, without either; first stirred well (MurmurHash3), for names often differ in one digit. */
+/**
+ * Maps a hash to the open interval (0, 1). It is mixed first (MurmurHash3), because names often differ in one digit.
+ */
 function uniform(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2_ae35);

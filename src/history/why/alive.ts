@@ -11,24 +11,24 @@ import {
 } from './facts.ts';
 import { explainService } from './service.ts';
 
-/** What happened longer ago has nothing to do with how a member is now. */
+/** Older entries are not relevant to a member's current state. */
 const RECENT_MS = 60 * 60_000;
 const DAY_MS = 24 * RECENT_MS;
-/** Failures within a day that make a member an unsteady one. */
+/** A member that fails this often within a day is reported as flapping. */
 const FLAPPING_FAILURES = 3;
-/** Members doubted by one that make it the one at fault. */
+/** A member that wrongly suspects this many others is probably the faulty one. */
 const MIN_SUSPECTED_MEMBERS = 2;
-/** So many failed members, and more than live, say something about this node. */
+/** With at least this many failed members, and more failed than alive, this node is probably the one isolated. */
 const MANY_FAILED = 2;
 /**
- * A member that was cut off brings back what it believed. Whoever hears that first repeats it under its own name, and is not at
- * fault.
+ * A member that rejoins after a partition brings stale suspicions. The first node to receive them repeats them under
+ * its own name, so suspicions this soon after a join are ignored.
  */
 const REJOIN_WINDOW_MS = 3_000;
 
 const NOTHING: PartialExplanation = { sentences: [], next: [] };
 
-/** How a live member is, and what was said of it and by it. */
+/** Explains an alive member, including suspicions of it and suspicions raised by it. */
 export function explainLiving(facts: WhyContext, member: KnownMember): Explanation {
   const { node, self, now, history } = facts;
   const joined = history.statusOf(node);
@@ -46,12 +46,12 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
     explainService(facts, member) ?? NOTHING,
     explainOwnSuspicions(facts, member),
     returns(facts, member),
-    // Who did not run could not answer.
+    // A stall already explains why the node did not answer.
     stalled === NOTHING ? explainRefutations(facts) : NOTHING,
   ];
   const sentences = found.flatMap((one) => one.sentences);
   const next = found.flatMap((one) => one.next);
-  // One that is back within a second was never gone for others.
+  // Other members do not notice a restart that takes less than a second.
   const ask = `To see whether it was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
   return {
     verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,
@@ -60,7 +60,7 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   };
 }
 
-/** A doubt that is not settled yet. */
+/** Reports a suspicion that is still open. */
 function suspectedNow(
   { node, self, memberHistory, now }: WhyContext,
   { address }: KnownMember,
@@ -77,7 +77,7 @@ function suspectedNow(
   };
 }
 
-/** This node holds most of the others for failed. They may say the same of it. */
+/** Reports that this node sees most other members as failed. They may see this node as failed too. */
 function explainIsolation({ node, self, members }: WhyContext): PartialExplanation {
   const others = members.filter(({ name }) => name !== self);
   const failed = others.filter(({ status }) => status === 'failed');
@@ -95,7 +95,7 @@ function explainIsolation({ node, self, members }: WhyContext): PartialExplanati
   };
 }
 
-/** This very process was kept from running. */
+/** Reports recent stalls of this agent's process. */
 function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
   const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found = node === self ? history.entries({ types: ['stalled'], since }) : [];
@@ -115,7 +115,7 @@ function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
   };
 }
 
-/** This agent was started lately, and not for the first time. */
+/** Reports a recent restart of this agent. */
 function restarts({ node, self, history, now }: WhyContext): PartialExplanation {
   const runs = node === self ? history.entries({ types: ['start', 'stop'] }) : [];
   const last = runs.findLast(({ type }) => type === 'start');
@@ -129,7 +129,7 @@ function restarts({ node, self, history, now }: WhyContext): PartialExplanation 
   };
 }
 
-/** It doubted several that objected: the fault is its own. */
+/** A member that suspected several healthy members probably has a problem itself. */
 function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): PartialExplanation {
   const { node, self, now } = facts;
   const suspicions = refutedSuspicions(facts).filter(({ by }) => by === node);
@@ -148,7 +148,7 @@ function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): Part
   };
 }
 
-/** It was failed, and is back. */
+/** Reports that the member failed and rejoined. */
 function returns(
   { node, self, memberHistory, now }: WhyContext,
   { address }: KnownMember,
@@ -170,7 +170,7 @@ function returns(
   };
 }
 
-/** Others doubted it within the last hour, and it objected in time. */
+/** Reports suspicions of the member in the last hour that it refuted in time. */
 function explainRefutations(facts: WhyContext): PartialExplanation {
   const { node, self, members, now } = facts;
   const suspicions = refutedSuspicions(facts).filter((entry) => entry.node === node);
@@ -197,11 +197,11 @@ function explainRefutations(facts: WhyContext): PartialExplanation {
   return { sentences: [text + problem], next: [] };
 }
 
-/** Doubts of the last hour that their member objected to in time. */
+/** Suspicions in the last hour that were refuted in time. */
 function refutedSuspicions({ history, now }: WhyContext): readonly HistoryEntry[] {
   const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found: HistoryEntry[] = [];
-  /** By member: who doubts it and got no objection yet. */
+  /** Suspicions that have not been refuted yet, by suspected member. */
   const open = new Map<string, HistoryEntry[]>();
   let joinedAt = Number.NEGATIVE_INFINITY;
   for (const entry of history.entries({

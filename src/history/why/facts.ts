@@ -2,43 +2,41 @@ import type { HistoryEntry } from '../../api/history.ts';
 import type { MemberStatus } from '../../events/event.ts';
 import type { History } from '../reader.ts';
 
-/** What an explanation goes by. */
-
-/** A member as it is listed now. */
+/** A member as currently listed. */
 export interface KnownMember {
   readonly name: string;
   readonly status: MemberStatus;
   /** `IP:PORT`. */
   readonly address: string;
   readonly tags: ReadonlyMap<string, string>;
-  /** Estimated round trip from this node, where it is known. */
+  /** Estimated round-trip time from this node, if known. */
   readonly rttMs?: number | undefined;
 }
 
 export interface WhyFacts {
-  /** Who is asked about. */
+  /** The member to explain. */
   readonly node: string;
   /** This node. */
   readonly self: string;
   readonly now: Date;
   readonly members: readonly KnownMember[];
   readonly history: Pick<History, 'entries' | 'statusOf'>;
-  /** What is wrong with this node's own network, in sentences. */
+  /** Messages about problems with this node's own network. */
   readonly problems: readonly string[];
-  /** What the port of a member that failed or left answers just now, where it was asked. */
+  /** The result of probing the port of a failed or left member just now, if it was probed. */
   readonly port?: 'accepts' | 'refused' | 'silent' | undefined;
-  /** The same of a second node of its name, where one was seen lately. */
+  /** The probe result for a second node with the same name, if one was seen recently. */
   readonly rivalPort?: WhyFacts['port'];
 }
 
-/** The same, and what everybody needs of it. */
+/** The facts, plus derived values that all explanations use. */
 export interface WhyContext extends WhyFacts {
   readonly member: KnownMember | undefined;
   /** The entries about the member, oldest first. */
   readonly memberHistory: readonly HistoryEntry[];
 }
 
-/** What one look at a member brings to its explanation. */
+/** One rule's contribution to an explanation. */
 export interface PartialExplanation {
   readonly verdict?: string;
   readonly sentences: readonly string[];
@@ -47,11 +45,11 @@ export interface PartialExplanation {
 
 export const timeOf = ({ at }: Pick<HistoryEntry, 'at'>): number => Date.parse(at);
 
-/** For an agent that ended without a word. */
+/** The next step for an agent that exited unexpectedly. */
 export const WHY_ENDED =
   "To see why it exited: journalctl -u reeve -n 50. If the log ends abruptly: journalctl -k | grep -i 'out of memory'";
 
-/** For an agent that seems to run, and is no member. */
+/** The next step for an agent that seems to be running but is not a member. */
 export function askThere(address: string): string {
   return `On ${hostOf(address)}: reeve health. It reports why that agent is isolated, such as a different encryption key`;
 }

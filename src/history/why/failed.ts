@@ -17,12 +17,11 @@ const VERDICTS = {
   unknown: 'no member can reach it',
 } as const satisfies Record<Cause, string>;
 
-/** Doubts so long before a failure belong to it, where it is not known how long they lasted. */
+/** If the duration of a suspicion is unknown, suspicions within this time before the failure count as part of it. */
 const SUSPICION_WINDOW_MS = 60_000;
-/** With so many others gone at once, what they share is at fault. */
+/** If this many other members failed at the same time, a common cause is likely. */
 const MANY = 2;
 
-/** Why a member is failed. */
 export function explainFailed(facts: WhyContext, member: KnownMember): Explanation {
   const { node, now, history, members } = facts;
   const entry = history.statusOf(node);
@@ -59,7 +58,7 @@ function causeOf(
   others: readonly KnownMember[],
   trait: string | undefined,
 ): Cause {
-  // What its port answers now outranks what was seen earlier.
+  // The current probe of the port takes precedence over earlier observations.
   if (facts.port === 'refused') return 'process';
   if (describeTrafficAfterDeath(facts, entry).length > 0) return 'one-way';
   if (facts.port === 'accepts') return 'apart';
@@ -67,28 +66,29 @@ function causeOf(
   const alive = facts.members.filter(({ name, status }) => status === 'alive' && name !== facts.self);
   if (others.length >= MANY && others.length >= alive.length) return 'this-side';
   if (others.length >= MANY || trait !== undefined) return 'together';
-  // Who only heard of it does not know whether its host is on.
+  // A node that only received the failure by gossip does not know whether the host is up.
   const isSilent =
     facts.port === 'silent' || suspicionsBefore(facts, entry).some(({ tcp }) => tcp === 'silent');
   return isSilent ? 'host' : 'unknown';
 }
 
-/** Its host said at the time that no agent listens there. */
+/** True if the host refused connections to the agent's port at the time of the failure. */
 function wasRefused(facts: WhyContext, entry: HistoryEntry): boolean {
   return isProcessGone(facts, entry) || suspicionsBefore(facts, entry).some(({ tcp }) => tcp === 'refused');
 }
 
-/** What its port says now, where that is news. */
+/** Reports that the port refuses connections now, unless the history already shows that. */
 function answering(facts: WhyContext, entry: HistoryEntry): readonly string[] {
   return facts.port === 'refused' && !wasRefused(facts, entry)
     ? ["Its host now refuses connections to the agent's port: nothing is listening there."]
     : [];
 }
 
-/** Agents like ours suspect a member first, unless its host refuses connections to the agent's port. */
+/** reeve agents suspect a member first, unless its host refuses connections to the agent's port. */
 function isProcessGone(facts: WhyContext, entry: HistoryEntry): boolean {
   if (entry.proof === 'process-gone') return true;
-  // This node may also have missed the suspicion, so a port that does not refuse connections now disproves the inference.
+  // This node may also have missed the suspicion, so a port that does not refuse connections now disproves the
+  // inference.
   if (facts.port === 'silent' || facts.port === 'accepts') return false;
   return entry.proof === 'told' && entry.tookMs === undefined && suspicionsBefore(facts, entry).length === 0;
 }
@@ -97,7 +97,7 @@ function suspicionsBefore({ memberHistory }: WhyContext, entry: HistoryEntry): r
   const from = timeOf(entry) - (entry.tookMs ?? SUSPICION_WINDOW_MS) - 1_000;
   const isSuspicion = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
   const found = memberHistory.filter((one) => isSuspicion(one) && one.id < entry.id && timeOf(one) >= from);
-  // Earlier ones were answered.
+  // Earlier suspicions were refuted.
   return found.slice(
     Math.max(
       0,
@@ -106,7 +106,7 @@ function suspicionsBefore({ memberHistory }: WhyContext, entry: HistoryEntry): r
   );
 }
 
-/** Who got no answer, and what was tried, in the order of time. */
+/** Describes, in chronological order, which members got no answer and what was tried. */
 function describeSuspicions(facts: WhyContext, entry: HistoryEntry): readonly string[] {
   const { node, self, now } = facts;
   const found = suspicionsBefore(facts, entry);
@@ -137,7 +137,7 @@ function describeOwnSuspicion(node: string, { asked = 0, tcp, unsent }: HistoryE
   return `it did not answer a ping from this node${others}.${tcp === undefined ? '' : port[tcp]}`;
 }
 
-/** How it was called failed, and how long it had to object. */
+/** Describes how the member was declared failed, and how long it had to refute the suspicion. */
 function describeDeclaration(facts: WhyContext, entry: HistoryEntry): string {
   const { node, self, now } = facts;
   const { proof, by = '', tookMs, confirmations = 0 } = entry;
@@ -157,7 +157,7 @@ function describeDeclaration(facts: WhyContext, entry: HistoryEntry): string {
   return `At ${at} ${who} declared it failed.${time}`;
 }
 
-/** It sends, though it is held for dead. */
+/** Reports packets received from the member after it was declared failed. */
 function describeTrafficAfterDeath(
   { memberHistory, now }: WhyContext,
   entry: HistoryEntry,
@@ -166,7 +166,7 @@ function describeTrafficAfterDeath(
   return last === undefined ? [] : [`Its packets were still arriving here at ${clock(last.at, now)}.`];
 }
 
-/** What to look at, the most likely first. */
+/** Troubleshooting steps, starting with the most likely cause. */
 function nextSteps(cause: Cause, { node }: WhyContext, { address }: KnownMember): readonly string[] {
   const host = hostOf(address);
   const port = address.slice(address.lastIndexOf(':') + 1);

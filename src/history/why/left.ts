@@ -4,9 +4,8 @@ import { shellWord } from '../../base/text.ts';
 import { clock, span } from '../format.ts';
 import { askThere, hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
-/** Members that left, and names that are no members. */
+/** Explanations for members that left and for names that are not members. */
 
-/** Why a member has left. */
 export function explainLeft(facts: WhyContext, { address }: KnownMember): Explanation {
   const { node, self, now, history, members } = facts;
   const entry = history.statusOf(node);
@@ -53,7 +52,7 @@ export function explainLeft(facts: WhyContext, { address }: KnownMember): Explan
   };
 }
 
-/** A member that said that it leaves, and is still here. */
+/** Explains a member that has announced a leave but is still running. */
 export function explainLeaving({ node }: WhyContext): Explanation {
   return {
     verdict: `${node} is leaving the cluster.`,
@@ -64,7 +63,7 @@ export function explainLeaving({ node }: WhyContext): Explanation {
   };
 }
 
-/** A name that no member has now. */
+/** Explains a name that no current member has. */
 export function explainUnknown({ node, memberHistory, members, now }: WhyContext): Explanation {
   const last = memberHistory.at(-1);
   if (last === undefined) {

@@ -2,7 +2,7 @@ import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
 import { clock } from '../format.ts';
 import { hostOf, type KnownMember, type PartialExplanation, type WhyContext } from './facts.ts';
 
-/** What a live member says of its own fitness, and since when: why balancers send it nothing. */
+/** Explains an alive member's maintenance and check status, which can remove it from load balancers. */
 export function explainService(facts: WhyContext, member: KnownMember): PartialExplanation | undefined {
   const { node, self } = facts;
   const there = node === self ? '' : `on ${hostOf(member.address)}, `;
@@ -27,7 +27,10 @@ export function explainService(facts: WhyContext, member: KnownMember): PartialE
   return { sentences: [sentence], next: [checks] };
 }
 
-/** The last change of a tag, where this node saw it. Of its own it has no updates, but notes each maintenance. */
+/**
+ * When the tag last changed, if this node saw it. For this node itself there are no `update` entries, only `maint`
+ * entries.
+ */
 function sinceOf({ memberHistory, now }: WhyContext, tag: string): string {
   const last = memberHistory.findLast(
     ({ type, changed }) => type === tag || (type === 'update' && changed?.includes(tag)),

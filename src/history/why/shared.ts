@@ -1,11 +1,11 @@
 import { byName } from '../../base/text.ts';
 import { hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
-/** Several members that fail at once have something in common. This finds out what. */
+/** Finds what members that failed at the same time have in common. */
 
-/** Failures so close to each other have one cause. */
+/** Failures within this time of each other are assumed to have the same cause. */
 const TOGETHER_MS = 30_000;
-/** Tags that say where a member is count before those that say what it does. */
+/** Location tags take precedence over other tags, such as roles. */
 const LOCATION_TAGS = [
   'dc',
   'datacenter',
@@ -18,10 +18,10 @@ const LOCATION_TAGS = [
   'row',
   'hypervisor',
 ];
-/** Another site is so many times as far away as everybody who is left. */
+/** A group counts as another site if its round-trip times are this many times those of all alive members. */
 const DISTANT_SITE_FACTOR = 3;
 
-/** Members that failed about when this one did and are still failed, itself excluded. */
+/** Other members that failed at about the same time as this member and are still failed. */
 export function failedWith({ node, members, history }: WhyContext): readonly KnownMember[] {
   const own = history.statusOf(node);
   if (own === undefined) return [];
@@ -33,7 +33,7 @@ export function failedWith({ node, members, history }: WhyContext): readonly Kno
     .sort(byName);
 }
 
-/** What all of `group` have and nobody alive has, as a sentence about "them"; undefined for nothing. */
+/** A sentence naming a trait that all of `group` have and no alive member has; undefined if there is none. */
 export function sharedTrait(
   group: readonly KnownMember[],
   members: readonly KnownMember[],

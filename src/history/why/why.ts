@@ -6,10 +6,10 @@ import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
 import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
 
-/** A second node of the same name that was seen so long ago may be renamed by now. */
+/** An older name conflict is ignored, because the second node may have been renamed since. */
 const CONFLICT_MS = 10 * 60_000;
 
-/** Why a member has the status it has: what was seen of it, in plain words, and what to look at next. */
+/** Explains a member's status: a verdict, the supporting observations, and the next steps. */
 export function explain(facts: WhyFacts): Explanation {
   const { node, members, history, problems } = facts;
   const member = members.find(({ name }) => name === node);
@@ -50,7 +50,7 @@ function byStatus(facts: WhyContext): Explanation {
   }
 }
 
-/** The last word of a second node of this name, if that was lately. */
+/** The latest name conflict entry for this name, if it is recent. */
 export function lastConflictOf(
   node: string,
   history: WhyFacts['history'],
@@ -61,7 +61,7 @@ export function lastConflictOf(
   return found.at(-1);
 }
 
-/** Of two nodes with one name only one can be a member, and whatever is said of it may mean the other. */
+/** Adds a recent name conflict. Only one of the two nodes can be a member, and any entry may refer to either. */
 function withConflict(facts: WhyContext): Explanation {
   const { node, member, members, history, rivalPort, now } = facts;
   const found = byStatus(facts);

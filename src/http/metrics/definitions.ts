@@ -12,17 +12,16 @@ import { VERSION } from '../../base/release.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
 import type { HttpBackend, NodeMetrics } from '../backend.ts';
 
-/** What `/metrics` tells of the moment of a scrape, by Prometheus' conventions. */
+/** The metrics that `/metrics` computes for each scrape. They follow Prometheus conventions. */
 
-/** Failed members that are named; a partition could fail thousands at once. */
+/** Limits label cardinality, because a partition can fail thousands of members at once. */
 const MAX_NAMED_MEMBERS = 100;
 
 const MS_PER_SECOND = 1_000;
 
-/** One value, with a text for each label of its figure. */
+/** One sample, followed by its label values. */
 type Value = readonly [value: number, ...labels: string[]];
 
-/** One name with all its values. */
 export interface MetricFamily {
   readonly name: string;
   readonly type: 'counter' | 'gauge';
@@ -50,7 +49,7 @@ function counter(
   return { name, type: 'counter', help, labels, values };
 }
 
-/** Everything but histograms. The names are always the same; of values there may be none. */
+/** All metrics except histograms. The set of names is fixed, but a metric may have no samples. */
 export async function metricsOf(backend: HttpBackend): Promise<readonly MetricFamily[]> {
   const node = backend.nodeMetrics();
   const { operations } = backend;
@@ -127,7 +126,7 @@ function memberMetrics(
   ];
 }
 
-/** How often each set of labels is there. */
+/** Counts the occurrences of each label set. */
 function counted(all: readonly (readonly string[])[]): readonly Value[] {
   const counts = new Map<string, Value>();
   for (const labels of all) {
@@ -258,7 +257,7 @@ function workMetrics(
   ];
 }
 
-/** Names that dashboards know from every program. */
+/** The standard process metrics that dashboards expect. */
 function processMetrics(): readonly MetricFamily[] {
   const { user, system } = process.cpuUsage();
   const startedAt = Date.now() / MS_PER_SECOND - process.uptime();
@@ -287,7 +286,7 @@ function processMetrics(): readonly MetricFamily[] {
   ];
 }
 
-/** Without a free descriptor the system tells some figures to nobody. */
+/** Some values cannot be read without a free file descriptor, and are then omitted. */
 function optional(read: () => number): readonly Value[] {
   try {
     return [[read()]];

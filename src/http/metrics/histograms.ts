@@ -1,16 +1,16 @@
 import { Histogram } from 'prom-client';
 import type { Metrics } from '../../base/metrics.ts';
 
-/** Measurements of which one figure at the time of a scrape would say too little. */
+/** Measurements for which a single value at scrape time is not enough. */
 
 const MS_PER_SECOND = 1_000;
 
-/** From a local network to the far side of the world. */
+/** The buckets range from LAN to intercontinental round-trip times. */
 const ROUND_TRIPS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 /** A probe that fails lasts as long as its interval, scaled by the health score. */
 const PROBES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** By the name under which the node tells them, in milliseconds. */
+/** Keyed by the name under which the node reports each measurement, in milliseconds. */
 const HISTOGRAMS = {
   'reeve.rtt': {
     name: 'reeve_round_trip_seconds',
@@ -29,7 +29,7 @@ const HISTOGRAMS = {
   },
 } as const;
 
-/** Keeps the distribution of what the node measures; everything else it tells is passed over. */
+/** Records the node's measurements in histograms and ignores its other metrics. */
 export class Histograms implements Metrics {
   readonly #histograms: ReadonlyMap<string, Histogram> = new Map(
     Object.entries(HISTOGRAMS).map(([source, { name, help, buckets }]) => {

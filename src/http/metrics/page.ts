@@ -2,7 +2,6 @@ import { Counter, Gauge, type Histogram, Registry } from 'prom-client';
 import type { HttpBackend } from '../backend.ts';
 import { type MetricFamily, metricsOf } from './definitions.ts';
 
-/** One scrape. */
 export interface MetricsText {
   readonly type: string;
   readonly text: string;
@@ -10,15 +9,15 @@ export interface MetricsText {
 
 const OPEN_METRICS = 'application/openmetrics-text';
 
-/** The page for a client with this `Accept`: OpenMetrics if it knows that, as Prometheus does, else the text before it. */
+/** Renders OpenMetrics if `Accept` allows it, as with Prometheus; otherwise the older text format. */
 export async function metricsText(
   backend: HttpBackend,
   histograms: readonly Histogram[],
   accept = '',
 ): Promise<MetricsText> {
-  // Made anew each time: a figure that is gone, such as that of a failed member, leaves nothing behind.
+  // A new registry for each scrape drops stale series, such as that of a member that is no longer failed.
   const registry = new Registry();
-  // The library's types tell registries of both kinds apart; its metrics are the same.
+  // The library has separate types for the two registry formats, but their metrics are the same.
   if (accept.includes(OPEN_METRICS)) registry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
   for (const metric of await metricsOf(backend)) register(registry, metric);
   for (const histogram of histograms) registry.registerMetric(histogram);

@@ -1,7 +1,7 @@
 import { effect } from '@preact/signals';
 import { hours, query, selected, status } from './state.ts';
 
-/** The stretches of time that lanes can show, in hours. */
+/** The selectable time ranges, in hours. */
 export const HOURS: readonly number[] = [1, 6, 24, 168];
 const USUAL_HOURS = 6;
 
@@ -14,7 +14,7 @@ function readAddress(): void {
   selected.value = words.get('member') ?? '';
 }
 
-/** Keeps the choices in the page's address. The browser's way back closes a member. */
+/** Syncs the view options with the URL. The browser's Back button closes the member panel. */
 export function keepAddress(): void {
   readAddress();
   addEventListener('hashchange', readAddress);

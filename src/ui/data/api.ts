@@ -1,4 +1,4 @@
-/** The agent does not tell this browser; its message says why. `asksToken`: it would, for a token. */
+/** The agent denied access; the message gives the reason. `asksToken` is true if a token would grant access. */
 export class DeniedError extends Error {
   override readonly name = 'DeniedError';
   readonly asksToken: boolean;
@@ -9,17 +9,17 @@ export class DeniedError extends Error {
   }
 }
 
-/** An answer may take this long: a busy agent is slow, a dead one silent. */
+/** Long enough for a busy agent, while still detecting a dead one. */
 const TIMEOUT_MS = 10_000;
 
-/** Kept by the browser for this agent alone, so that a wall needs it once. */
+/** The browser stores the token per agent, so that a wall display needs it only once. */
 const TOKEN = 'reeve-token';
 
 export function rememberToken(token: string): void {
   localStorage.setItem(TOKEN, token);
 }
 
-/** Asks the agent that served this page. Addresses are relative: a proxy may offer it below any path. */
+/** Sends a request to the agent that served the UI. URLs are relative, so a proxy can serve the UI under any path. */
 export async function request(path: string, accept: string, signal: AbortSignal): Promise<Response> {
   const token = localStorage.getItem(TOKEN);
   const authorization = token === null ? {} : { authorization: `Bearer ${token}` };

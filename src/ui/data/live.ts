@@ -8,13 +8,13 @@ import { DeniedError, read } from './api.ts';
 import { ahead, answer, handlers, health, link, now, past, recent, renderers } from './state.ts';
 import { follow } from './stream.ts';
 
-/** Entries kept for lanes, and for the list of what happens. */
+/** The number of entries kept for the lanes and for the activity list. */
 const MAX_PAST_ENTRIES = 20_000;
 const MAX_RECENT_ENTRIES = 400;
 
-/** Coordinates, round trips and health change without an entry. */
+/** Coordinates, round-trip times and health change without a history entry, so they are polled. */
 const REFRESH_MS = 15_000;
-/** Entries come in bursts: the agent is asked once for what they do not tell. */
+/** Entries arrive in bursts. This delay combines the resulting refreshes into one. */
 const SETTLE_MS = 400;
 const TICK_MS = 5000;
 const MIN_RETRY_MS = 1000;
@@ -22,7 +22,7 @@ const MAX_RETRY_MS = 10_000;
 
 let settling = false;
 
-/** Follows the agent for as long as the page is open. */
+/** Keeps the state in sync with the agent while the page is open. */
 export async function keepUp(): Promise<never> {
   setInterval(tick, TICK_MS);
   setInterval(() => void refresh(), REFRESH_MS);
@@ -34,7 +34,7 @@ export async function keepUp(): Promise<never> {
     } catch (error) {
       lose(error);
     }
-    // The page is loaded again once somebody has given the token.
+    // The page reloads after the user enters the token.
     if (link.value.state === 'locked') await new Promise(() => {});
     await new Promise((resolve) => setTimeout(resolve, wait));
   }
@@ -50,7 +50,7 @@ function lose(error: unknown): void {
   else link.value = { state: error.asksToken ? 'locked' : 'denied', since, why: error.message };
 }
 
-/** Reads everything; returns the last entry's id. */
+/** Loads all state and returns the id of the last entry. */
 async function loadAll(): Promise<number> {
   const [lanes, newest] = await Promise.all([
     read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${MAX_PAST_ENTRIES}`),
@@ -62,7 +62,7 @@ async function loadAll(): Promise<number> {
     past.value = lanes.events;
     recent.value = newest.events;
   });
-  // Whatever came between the two answers comes again with the live ones.
+  // The live stream repeats any entries added between the two responses.
   return Math.min(lanes.last, newest.last);
 }
 
@@ -94,7 +94,7 @@ function joined(
   return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
 }
 
-/** An agent that is gone without a word is noticed here: its connection may stay open for long. */
+/** Also detects an agent that died silently, whose event stream can stay open for a long time. */
 async function refresh(): Promise<void> {
   if (link.value.state === 'starting' || link.value.state === 'locked') return;
   await Promise.all([loadMembers(), loadRest()]).catch(lose);
@@ -103,7 +103,7 @@ async function refresh(): Promise<void> {
 async function loadMembers(): Promise<void> {
   const next = await read<MemberListRecord>('v1/members');
   ahead.value = Date.parse(next.now) - Date.now();
-  // Entries may have overtaken the answer.
+  // Streamed entries may be newer than the response.
   const newer = past.value.filter(({ at }) => at > next.now);
   batch(() => {
     tick();

@@ -7,30 +7,30 @@ import { inOrder } from '../model/members.ts';
 import { finder } from '../model/search.ts';
 import { isOut } from '../model/service-status.ts';
 
-/** How this page stands with its agent. `since`: when it last answered; `locked`: a token opens it. */
+/** The connection to the agent. `since` is the time of its last response; `locked` means that a token is required. */
 export interface Link {
   readonly state: 'starting' | 'live' | 'lost' | 'locked' | 'denied';
   readonly since: number;
-  /** Why the agent does not tell, in its words. */
+  /** The agent's reason for denying access. */
   readonly why?: string;
 }
 
-/** What is known. Only `live.ts` writes these. */
+/** Data from the agent. Only `live.ts` writes these signals. */
 export const link = signal<Link>({ state: 'starting', since: 0 });
 export const answer = signal<MemberListRecord | undefined>(undefined);
 export const health = signal<HealthRecord | undefined>(undefined);
 export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
 export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
-/** What lanes are made of, oldest first. */
+/** The entries from which lanes are built, oldest first. */
 export const past = signal<readonly HistoryEntry[]>([]);
 /** The newest entries of all kinds, oldest first. */
 export const recent = signal<readonly HistoryEntry[]>([]);
-/** What the agent's clock is ahead of this browser's. */
+/** How far the agent's clock is ahead of the browser's. */
 export const ahead = signal(0);
-/** The agent's time, to which all others are compared; moves every few seconds. */
+/** The agent's time, which is the reference for all other times. Updated every few seconds. */
 export const now = signal(Date.now());
 
-/** The choices that make up a view of it; they are kept in the page's address, so that a wall shows the same after a reload. */
+/** View options. They are stored in the URL, so that they survive a reload. */
 export const query = signal('');
 export const status = signal('');
 export const hours = signal(6);
@@ -39,20 +39,20 @@ export const selected = signal('');
 export const members = computed<readonly MemberRecord[]>(() => inOrder(answer.value?.members ?? []));
 export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
 
-/** So short a time is shown at least. */
+/** The shortest time range shown. */
 const MIN_SPAN_MS = 5 * 60_000;
 
-/** What lanes show: the chosen time, but none from which nothing is known. */
+/** The time range of the lanes: the selected range, limited to the period for which there is data. */
 export const stretch = computed(() => {
   const to = now.value;
   const first = past.value[0] === undefined ? to : Date.parse(past.value[0].at);
   return { from: Math.max(to - hours.value * 3_600_000, Math.min(first, to - MIN_SPAN_MS)), to };
 });
 
-/** Members that the search finds, whatever their status. */
+/** Members that match the search, regardless of status. */
 export const found = computed(() => members.value.filter(finder(query.value)));
 
-/** Members that failed or came back lately are troubled, whatever they are now. */
+/** Members that recently failed or rejoined, regardless of their current status. */
 export const unstable = computed(() => {
   const { from } = stretch.value;
   const names = new Set<string>();
@@ -71,5 +71,5 @@ export const shown = computed(() => {
   return found.value.filter((member) => member.status === wanted);
 });
 
-/** True when the list is not of now. */
+/** True if the member list may be out of date. */
 export const stale = computed(() => link.value.state === 'lost' || (answer.value?.warnings.length ?? 0) > 0);

@@ -1,7 +1,7 @@
 import type { HistoryEntry } from '../../api/history.ts';
 import { describeEntry, subjectOf } from './format.ts';
 
-/** Entries of one kind that came together, newest first: a thousand joins are one line. */
+/** A burst of entries of one type, newest first. A thousand joins are shown as one line. */
 export interface ActivityGroup {
   readonly key: number;
   readonly type: HistoryEntry['type'];
@@ -14,7 +14,7 @@ export interface ActivityGroup {
 /** Entries this close together belong to one burst. */
 const BURST_MS = 5000;
 
-/** The newest things that happened. */
+/** The most recent activity, grouped into bursts. */
 export function activityOf(entries: readonly HistoryEntry[], max: number): ActivityGroup[] {
   const found: { group: ActivityGroup; subjects: string[]; oldest: number }[] = [];
   for (let index = entries.length - 1; index >= 0; index -= 1) {
@@ -26,7 +26,7 @@ export function activityOf(entries: readonly HistoryEntry[], max: number): Activ
     if (last !== undefined && belongs(entry, at, last)) {
       if (!last.subjects.includes(subject)) last.subjects.push(subject);
       last.oldest = at;
-      // One reporter must not be named for what several reported.
+      // Do not attribute the group to one reporter if there were several.
       if (entry.by !== last.group.entry.by) {
         last.group = { ...last.group, entry: withoutReporter(last.group.entry) };
       }
@@ -49,6 +49,6 @@ function belongs(entry: HistoryEntry, at: number, last: { group: ActivityGroup; 
   if (describeEntry(withoutReporter(entry)) !== describeEntry(withoutReporter(newest))) return false;
   // An entry without a subject only counts the entries that were dropped in a flood.
   if (subjectOf(entry) === '' || last.group.subjects.includes('')) return false;
-  // Who told of a member does not matter here; who sent an event does.
+  // Membership entries are grouped across reporters, but events only if they have the same sender.
   return entry.name === undefined || entry.by === newest.by;
 }

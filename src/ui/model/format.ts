@@ -13,13 +13,13 @@ const clockWithSeconds = new Intl.DateTimeFormat('en-GB', {
 const weekday = new Intl.DateTimeFormat('en-GB', { weekday: 'short' });
 const date = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
 
-/** `14:02`, `Mon 14:02` or `3 Dec`, whichever says enough. */
+/** `14:02`, `Mon 14:02` or `3 Dec`, depending on how long ago the time is. */
 export function timeOf(at: number, now: number): string {
   if (new Date(at).toDateString() === new Date(now).toDateString()) return clock.format(at);
   return now - at < 6 * DAY_MS ? `${weekday.format(at)} ${clock.format(at)}` : date.format(at);
 }
 
-/** `14:02`, `Mon` or `3 Dec`: what fits into a column of the list. */
+/** `14:02`, `Mon` or `3 Dec`: short enough for a list column. */
 export function briefTimeOf(at: number, now: number): string {
   if (now - at < DAY_MS / 2) return clock.format(at);
   return now - at < 6 * DAY_MS ? weekday.format(at) : date.format(at);
@@ -52,7 +52,7 @@ export function countOf(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/** What the agent says in lower case, as one of many things, on its own. */
+/** Turns a lowercase phrase from the agent into a sentence. */
 export function sentence(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? '' : '.');
 }
@@ -68,7 +68,7 @@ export function listOf(names: readonly string[], max = 3): string {
 
 /** The state of the cluster in one line. */
 export interface Headline {
-  /** What needs somebody; absent when all is well. */
+  /** The problem that needs attention; absent if the cluster is healthy. */
   readonly problem?: string;
   readonly rest: string;
 }
@@ -94,7 +94,7 @@ function namesText(names: readonly string[]): string {
   return names.length > 3 ? countOf(names.length, 'member') : listOf(names);
 }
 
-/** Without its full stop. */
+/** The result has no final period. */
 function aliveText(members: readonly MemberRecord[], alive: number, failed: number): string {
   if (failed > 0) return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
   if (members.length === 0) return 'No member is known yet';
@@ -112,7 +112,7 @@ const RENDER_PHRASES = new Map<string | undefined, string>([
   ['confirmed', 'found its file up to date and finished an interrupted reload'],
 ]);
 
-/** What happened, after the name of whom or what it happened to. `text`: what the agent adds. */
+/** A phrase that follows the name of the entry's subject. `text` is the agent's own description. */
 export function describeEntry(entry: HistoryEntry): string {
   const { type, by, text = '', ok, exit, changed = [] } = entry;
   switch (type) {
@@ -169,7 +169,6 @@ export function entriesAbout(name: string, entries: readonly HistoryEntry[]): re
   return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
 }
 
-/** Whom or what an entry is about. */
 export function subjectOf({ type, node, name, by }: HistoryEntry): string {
   return (type === 'accused' ? by : undefined) ?? name ?? node ?? '';
 }

@@ -1,7 +1,7 @@
 import type { MemberRecord } from '../../api/health.ts';
 import type { HistoryEntry } from '../../api/history.ts';
 
-/** `away`: it was no member yet, or no more; `unseen`: the agent that keeps the history did not run. */
+/** `away`: the node was not a member at the time. `unseen`: the agent that records the history was not running. */
 export type LaneState = 'alive' | 'suspect' | 'leaving' | 'failed' | 'left' | 'away' | 'unseen';
 
 export interface Span {
@@ -10,13 +10,13 @@ export interface Span {
   readonly state: LaneState;
 }
 
-/** An instant worth a sign of its own. */
+/** A point in time that gets its own marker. */
 export interface Mark {
   readonly at: number;
   readonly type: 'failed' | 'left' | 'joined' | 'returned' | 'updated';
 }
 
-/** What a member did in a stretch of time. */
+/** A member's states over a time range. */
 export interface Lane {
   readonly spans: readonly Span[];
   readonly marks: readonly Mark[];
@@ -27,13 +27,13 @@ export interface Stretch {
   readonly to: number;
 }
 
-/** The kinds of entries that lanes are made of. */
+/** The entry types from which lanes are built. */
 export const LANE_TYPES: readonly HistoryEntry['type'][] = [
   ...(['start', 'stop', 'network', 'network-ok'] as const),
   ...(['join', 'leave', 'failed', 'update', 'reap', 'suspect', 'refute'] as const),
 ];
 
-/** Entries by the member they are about; those about this agent itself concern every lane. */
+/** Entries grouped by member. Entries about this agent apply to every lane. */
 export interface MemberHistories {
   readonly own: readonly HistoryEntry[];
   readonly of: ReadonlyMap<string, readonly HistoryEntry[]>;
@@ -53,14 +53,13 @@ export function memberHistoriesOf(entries: readonly HistoryEntry[]): MemberHisto
   return { own, of };
 }
 
-/** The lane of one member. */
 export function laneOf(histories: MemberHistories, member: MemberRecord, stretch: Stretch): Lane {
   const about = histories.of.get(member.name) ?? [];
   const spans: Span[] = [];
   const marks: Mark[] = [];
   let state = member.self ? selfBefore(histories.own[0]) : stateBefore(about[0], member);
   let since = stretch.from;
-  /** Before the agent stopped. Who is found again after its start is no news to it. */
+  /** The state before the agent stopped. Members rediscovered after a restart get no `join` entry. */
   let before = state;
   const enter = (next: LaneState, time: number): void => {
     const at = Math.min(Math.max(time, since), stretch.to);
@@ -76,7 +75,7 @@ export function laneOf(histories: MemberHistories, member: MemberRecord, stretch
     if (entry.type === 'stop') before = state;
     enter(stateAfter(entry, state, member.self ? 'alive' : before), at);
   }
-  // The list is newer than what is kept of the history.
+  // The member list is more recent than the retained history.
   if (statusIn(state) !== member.status) {
     enter(member.status as LaneState, member.since === undefined ? stretch.from : Date.parse(member.since));
   }
@@ -92,7 +91,7 @@ function selfBefore(first: HistoryEntry | undefined): LaneState {
   return first?.type === 'start' ? 'unseen' : 'alive';
 }
 
-/** What it was before the first entry about it. */
+/** The member's state before its first entry. */
 function stateBefore(first: HistoryEntry | undefined, member: MemberRecord): LaneState {
   if (first === undefined) return member.since === undefined ? (member.status as LaneState) : 'unseen';
   if (first.type === 'join') return 'away';
@@ -100,7 +99,7 @@ function stateBefore(first: HistoryEntry | undefined, member: MemberRecord): Lan
   return first.type === 'refute' ? 'suspect' : 'alive';
 }
 
-/** @param before what it was before this agent stopped */
+/** @param before the member's state before this agent stopped */
 function stateAfter({ type }: HistoryEntry, state: LaneState, before: LaneState): LaneState {
   switch (type) {
     case 'start':
@@ -133,7 +132,7 @@ function markOf({ type }: HistoryEntry, state: LaneState): Mark['type'] | undefi
   return state === 'away' ? 'joined' : undefined;
 }
 
-/** Two lists in the order of their ids. */
+/** Merges two lists by id. */
 function* merged(a: readonly HistoryEntry[], b: readonly HistoryEntry[]): Generator<HistoryEntry> {
   let i = 0;
   let j = 0;
@@ -149,7 +148,7 @@ function* merged(a: readonly HistoryEntry[], b: readonly HistoryEntry[]): Genera
   }
 }
 
-/** When this node was cut off from the others, so that its own verdicts count little. */
+/** The periods in which this node was isolated, and its view of other members was unreliable. */
 export function cutOff(entries: readonly HistoryEntry[], stretch: Stretch): Stretch[] {
   const found: Stretch[] = [];
   let from: number | undefined;
@@ -165,7 +164,7 @@ export function cutOff(entries: readonly HistoryEntry[], stretch: Stretch): Stre
   return found;
 }
 
-/** How many members were failed in each of `count` equal parts of a stretch. */
+/** The number of failed members in each of `count` equal parts of a time range. */
 export function failedOverTime(lanes: Iterable<Lane>, stretch: Stretch, count: number): number[] {
   const steps = new Array<number>(count + 1).fill(0);
   const scale = count / (stretch.to - stretch.from);

@@ -1,13 +1,15 @@
 import type { MemberRecord } from '../../api/health.ts';
 
-/** Members near each other: as far as round trips tell, one place. */
+/** Members with low round-trip times to each other, which are assumed to be one site. */
 export interface MemberGroup {
-  /** A tag that its members share and hardly anybody else has, or what their names begin with; empty without either. */
+  /**
+   * A tag that is nearly unique to the group, or the common prefix of its members' names; empty if there is neither.
+   */
   readonly label: string;
   readonly members: readonly MemberRecord[];
-  /** In the middle of its members, in milliseconds. */
+  /** The center of the group, in milliseconds. */
   readonly at: readonly [number, number];
-  /** The mean round trip from the asked node; absent in its own place. */
+  /** The mean round-trip time from this node; absent for this node's own group. */
   readonly rttMs?: number;
 }
 
@@ -18,12 +20,12 @@ interface Placed {
 
 /** Sites are at least this far apart. */
 const APART_MS = 5;
-/** Distances within a site grow little by little; the way to another site is longer by this factor at once. */
+/** Distances within a site grow gradually. A jump by this factor indicates another site. */
 const JUMP = 3;
 /** Below this, differences are noise. */
 const NOISE_MS = 0.5;
 
-/** The places of a cluster, the largest first. Members without a coordinate are in none. */
+/** The cluster's sites, largest first. Members without a coordinate are omitted. */
 export function memberGroupsOf(members: readonly MemberRecord[]): MemberGroup[] {
   const placed = members.flatMap((member) =>
     member.position === undefined ? [] : [{ member, at: member.position }],
@@ -77,8 +79,8 @@ interface Step {
 }
 
 /**
- * The shortest way to visit all, each from one visited before (Prim's algorithm); the first comes from nowhere. Thousands of
- * members make millions of distances: numbers lie in arrays of their own.
+ * Computes the minimum spanning tree with Prim's algorithm. The first step has no predecessor. Thousands of members
+ * mean millions of distances, so the numbers are kept in separate arrays.
  */
 function spanningTree(placed: readonly Placed[]): Step[] {
   const xs = Float64Array.from(placed, ({ at }) => at[0]);
@@ -117,7 +119,7 @@ function spanningTree(placed: readonly Placed[]): Step[] {
   return steps;
 }
 
-/** Tags that name a place go before others. */
+/** Location tags take precedence over other tags. */
 const LOCATION_TAGS = ['dc', 'datacenter', 'site', 'region', 'zone', 'az', 'location', 'rack'];
 
 function labelOf(members: readonly MemberRecord[], all: readonly MemberRecord[]): string {

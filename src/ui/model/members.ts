@@ -3,14 +3,14 @@ import type { HistoryEntry } from '../../api/history.ts';
 import type { MemberStatus } from '../../events/event.ts';
 import { isOut } from './service-status.ts';
 
-/** Trouble comes first. */
+/** Members with problems are sorted first. */
 const ORDER: Readonly<Record<string, number>> = { failed: 0, leaving: 1, out: 2, alive: 3, left: 4 };
 
 const names = new Intl.Collator('en', { numeric: true });
 
 /**
- * Members as people look for them: the newest failure on top, then who is out of service, what left at the end, `web9` before
- * `web10`.
+ * Sorts members for display: the newest failures first, then members out of service, and members that left last. Names
+ * are in natural order (`web9` before `web10`).
  */
 export function inOrder(members: readonly MemberRecord[]): MemberRecord[] {
   const ranks = new Map(members.map((member) => [member, ORDER[isOut(member) ? 'out' : member.status] ?? 0]));
@@ -25,14 +25,13 @@ function newestFailure(a: MemberRecord, b: MemberRecord): number {
   return (a.since ?? '') > (b.since ?? '') ? -1 : 1;
 }
 
-/** How many members have each status. */
 export function countByStatus(members: readonly MemberRecord[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { status } of members) counts.set(status, (counts.get(status) ?? 0) + 1);
   return counts;
 }
 
-/** What entries say about members until the agent is asked again. */
+/** Applies streamed entries to the member list until the next refresh. */
 export function withEntries(
   members: readonly MemberRecord[],
   entries: readonly HistoryEntry[],
@@ -55,7 +54,7 @@ export function withEntries(
   return [...all.values()];
 }
 
-/** What is known of a member before the agent is asked. */
+/** Placeholder values for a new member until the next refresh. */
 const UNKNOWN = { address: '', port: 0, status: 'alive', tags: {}, agent: '', self: false } as const;
 
 const STATUS_AFTER: Partial<Record<HistoryEntry['type'], MemberStatus>> = {

@@ -6,7 +6,7 @@ interface Condition {
   readonly value: string;
 }
 
-/** The words of a search: `db role=web agent="reeve 0.2"`. */
+/** Parses a search such as `db role=web agent="reeve 0.2"`. */
 function conditionsOf(text: string): Condition[] {
   const words = text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? [];
   return words.map((word) => {
@@ -16,12 +16,12 @@ function conditionsOf(text: string): Condition[] {
   });
 }
 
-/** Quotes hold a word together and are no part of it, so those of a tag do not count either. */
+/** Quotes only group words in a search, so quotes in tag values are ignored too. */
 function unquoted(text: string): string {
   return text.replaceAll('"', '');
 }
 
-/** What a search finds: members that meet every word of it. */
+/** A predicate for members that match every term of the search. */
 export function finder(text: string): (member: MemberRecord) => boolean {
   const conditions = conditionsOf(text);
   return (member) =>
@@ -30,7 +30,7 @@ export function finder(text: string): (member: MemberRecord) => boolean {
     );
 }
 
-/** A program's version can be asked for like a tag. */
+/** The agent version can be searched like a tag. */
 function isTagged({ tags, agent }: MemberRecord, key: string, value: string): boolean {
   const tag = Object.hasOwn(tags, key) ? tags[key] : key === 'agent' ? agent : undefined;
   return tag !== undefined && unquoted(tag) === value;
@@ -40,14 +40,14 @@ function textOf({ name, address, agent, tags }: MemberRecord): string {
   return unquoted(`${name} ${address} ${agent} ${Object.values(tags).join(' ')}`.toLowerCase());
 }
 
-/** A word that `finder` understands as this tag. */
+/** The search term that matches this tag. */
 export function wordFor(key: string, value: string): string {
   const plain = unquoted(value);
   if (/\s/.test(key)) return `"${key}=${plain}"`;
   return /\s/.test(plain) ? `${key}="${plain}"` : `${key}=${plain}`;
 }
 
-/** A search without this tag, or with it at its end and without other values of the same tag. */
+/** Toggles a tag in the search. Adding it appends the term and removes other values of the same tag. */
 export function withTag(text: string, key: string, value: string): string {
   const others = (text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []).filter(
     (word) => !unquoted(word).startsWith(`${key}=`),
@@ -55,16 +55,16 @@ export function withTag(text: string, key: string, value: string): string {
   return [...others, wordFor(key, value)].join(' ');
 }
 
-/** A tag that divides the members, with how many have each value. */
+/** A tag to filter by, with the number of members for each value. */
 export interface Facet {
   readonly key: string;
   readonly values: readonly (readonly [value: string, count: number])[];
 }
 
-/** More values than this are no choice but a list of names. */
+/** A tag with more values than this is not useful as a filter. */
 const MAX_FACET_VALUES = 24;
 
-/** The tags worth a choice: several values, or one that not all members have. */
+/** Tags that are useful as filters: those with several values, or that only some members have. */
 export function facetsOf(members: readonly MemberRecord[]): Facet[] {
   const counts = new Map<string, Map<string, number>>();
   const count = (key: string, value: string): void => {

@@ -2,17 +2,17 @@ import type { MemberRecord } from '../../api/health.ts';
 import type { HistoryEntry } from '../../api/history.ts';
 import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
 
-/** What a live member says against itself. All but `warning` take it out of service. */
+/** A problem that an alive member announces. All except `warning` take it out of service. */
 export type ServiceStatus = 'maintenance' | 'failing' | 'warning';
 
-/** In the list, where there is room for two words. */
+/** Short labels for the member list. */
 export const SERVICE_STATUS_LABELS: Readonly<Record<ServiceStatus, string>> = {
   maintenance: 'maintenance',
   failing: 'checks fail',
   warning: 'checks warn',
 };
 
-/** Undefined for a member that is well, and for one that is not alive. */
+/** Undefined if the member is healthy or not alive. */
 export function serviceStatusOf({
   status,
   tags,
@@ -28,7 +28,7 @@ export function isOut(member: Pick<MemberRecord, 'status' | 'tags'>): boolean {
   return unfit === 'maintenance' || unfit === 'failing';
 }
 
-/** What changed tags say of a member's fitness, after its name; empty where they say nothing of it. */
+/** Describes a change of service status, as a phrase after the member's name. Empty if only other tags changed. */
 export function describeServiceChange({
   changed = [],
   tags = {},

@@ -1,7 +1,7 @@
 import type { MemberRecord } from '../../api/health.ts';
 import { type MemberGroup, memberGroupsOf } from './member-groups.ts';
 
-/** A place as a disc of dots. */
+/** A site, drawn as a disc of dots. */
 export interface Site extends MemberGroup {
   readonly x: number;
   readonly y: number;
@@ -14,35 +14,34 @@ export interface Dot {
   readonly y: number;
 }
 
-/** What the map shows. */
 export interface Chart {
-  /** What it needs of the height that it was given. */
+  /** The part of the available height that the chart uses. */
   readonly height: number;
   readonly sites: readonly Site[];
   readonly dots: readonly Dot[];
-  /** Of one dot. */
+  /** The radius of one dot. */
   readonly radius: number;
   /** Members whose coordinate is not known yet. */
   readonly unplaced: number;
 }
 
-/** Room below each disc for what it is called. */
+/** Space for the label below each disc. */
 const LABEL_HEIGHT = 32;
 const LABEL_HALF_WIDTH = 38;
-/** Room for the ring around a disc. */
+/** Space for the ring around a disc. */
 const EDGE = 5;
 
 const MIN_RADIUS = 0.8;
-/** About a fingertip. */
+/** About the size of a fingertip. */
 const MAX_RADIUS = 7;
 
-/** Puts members on a map of this size. Distances between sites follow the round trips; within one, all dots have room. */
+/** Lays out members on a map. Distances between sites reflect round-trip times; dots within a site do not overlap. */
 export function chartOf(members: readonly MemberRecord[], width: number, height: number): Chart {
   const places = memberGroupsOf(members);
   const count = places.reduce((sum, place) => sum + place.members.length, 0);
   const unplaced = members.length - count;
   if (count === 0) return { sites: [], dots: [], radius: MAX_RADIUS, height: 0, unplaced };
-  // Together the dots take a fifth of the map at most.
+  // The dots cover at most a fifth of the map.
   let radius = Math.min(MAX_RADIUS, Math.sqrt((width * height) / count / 5 / Math.PI));
   let discs = spread(places, radius, width, height);
   while (discs.isTight && radius > MIN_RADIUS) {
@@ -66,7 +65,7 @@ interface Disc {
   readonly radius: number;
 }
 
-/** Fits places into the map and pushes them apart; tight: some still cover each other. */
+/** Fits the sites into the map and pushes them apart. The result is tight if some still overlap. */
 function spread(
   places: readonly MemberGroup[],
   dot: number,
@@ -105,14 +104,14 @@ function within(value: number, min: number, max: number): number {
   return min > max ? (min + max) / 2 : Math.min(max, Math.max(min, value));
 }
 
-/** One round; false when nothing overlaps any more. */
+/** Runs one iteration. Returns false if nothing overlaps. */
 function pushApart(discs: readonly Disc[]): boolean {
   let moved = false;
   for (const [index, a] of discs.entries()) {
     for (const b of discs.slice(index + 1)) {
       const overlapX = a.halfWidth + b.halfWidth - Math.abs(a.x - b.x);
       const overlapY = a.radius + b.radius + LABEL_HEIGHT - Math.abs(a.y - b.y);
-      // What is left of a touch is not worth another round.
+      // Ignore negligible overlaps.
       if (overlapX <= 0.1 || overlapY <= 0.1) continue;
       moved = true;
       const axis = overlapX < overlapY ? 'x' : 'y';
@@ -124,11 +123,11 @@ function pushApart(discs: readonly Disc[]): boolean {
   return moved;
 }
 
-/** Seeds of a sunflower lie this many radii apart, and no two on each other. */
+/** The spacing of the sunflower spiral in radii, chosen so that dots do not overlap. */
 const SEED = 1.62;
 const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
 
-/** A dot keeps its place while the members of its site are the same. */
+/** A dot keeps its position as long as its site has the same members. */
 function dotsOf({ members, x, y }: Site, radius: number): Dot[] {
   return members.map((member, index) => {
     const away = radius * SEED * Math.sqrt(index + (members.length > 1 ? 0.5 : 0));

@@ -32,14 +32,14 @@ const SYMBOLS: Partial<Record<HistoryEntry['type'], string>> = {
   check: 'changed',
 };
 
-/** What happens, newest first. */
+/** Recent activity, newest first. */
 export function Activity(): JSX.Element {
   const list = activityOf(recent.value, MAX_LINES);
   return (
     <section class="events" id="events" aria-labelledby="events-title">
       <h2 id="events-title">Events</h2>
       {list.length === 0 && <p class="quiet">Nothing has happened yet.</p>}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: whoever has no mouse scrolls it with the arrows. */}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users scroll it with the arrow keys. */}
       <ol tabIndex={0} aria-labelledby="events-title">
         {list.map((group) => (
           <Line key={group.key} group={group} />
@@ -64,11 +64,11 @@ function Line({ group }: { group: ActivityGroup }): JSX.Element {
   );
 }
 
-/** An entry in words; a member's name leads to it. */
+/** The description of an entry, with member names as links. */
 function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonly string[] }): JSX.Element {
   const { node } = entry;
   const who = listOf(subjects);
-  // Of many at once, the agent lists some and counts the others.
+  // During a flood, the agent records some entries and only counts the rest.
   const phrase = who === '' && entry.text !== undefined ? entry.text : describeEntry(entry);
   return (
     <span>

@@ -3,10 +3,10 @@ import { useEffect, useRef } from 'preact/hooks';
 import { stretch } from '../data/state.ts';
 import { exactTimeOf, timeOf } from '../model/format.ts';
 
-/** In less time than this, seconds matter. */
+/** Shorter time ranges show seconds. */
 const SHORT_MS = 30 * 60_000;
 
-/** A line through all lanes under the pointer, with its time: what else happened then? */
+/** A vertical line through all lanes at the pointer, labeled with its time, for correlating events. */
 export function Cursor(): JSX.Element {
   const line = useRef<HTMLDivElement>(null);
   useEffect(() => {

@@ -10,16 +10,16 @@ interface Line {
   readonly name: string;
   readonly shape: string;
   readonly text: string;
-  /** Why it does not go on, in sentences. */
+  /** Messages that explain why it is held or failing. */
   readonly reasons: readonly string[];
 }
 
-/** Files that the agent keeps, handlers, and what holds them back. */
+/** Lists rendered files and handlers, with their holds. */
 export function Files(): JSX.Element {
   const files = (renderers.value ?? []).map(fileLine);
   const scripts = (handlers.value ?? []).map(handlerLine);
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: whoever has no mouse scrolls it with the arrows.
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users scroll it with the arrow keys.
     <section class="files" tabIndex={0} aria-labelledby="files-title">
       <h2 id="files-title">Files and handlers</h2>
       {files.length + scripts.length === 0 && (
@@ -63,7 +63,7 @@ function handlerLine(record: PublicHandlerStatus): Line {
   return { key: `handler ${name}`, name, ...stateOf(record, 'event', text) };
 }
 
-/** What is wrong comes before what was. */
+/** Current problems take precedence over the last result. */
 function stateOf(
   { name, state, holds, last }: ShownRecord,
   shape: string,

@@ -16,7 +16,7 @@ export function Filters(): JSX.Element {
   );
 }
 
-/** `/` leads here from anywhere. */
+/** Pressing `/` focuses the search field. */
 function Search(): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -47,7 +47,7 @@ function Search(): JSX.Element {
   );
 }
 
-/** Puts a tag into the search, where it can be read and changed. */
+/** Adds a tag to the search text, where the user can see and edit it. */
 function TagChoice(): JSX.Element | null {
   const facets = facetsOf(members.value);
   if (facets.length === 0) return null;

@@ -10,7 +10,7 @@ export function Headline(): JSX.Element {
   const isKnown = answer.value !== undefined;
   const isStale = stale.value;
   useEffect(() => {
-    // Whoever sees only the tab must not take old news for new.
+    // The tab title must not present stale data as current.
     const text = isStale ? 'Out of date.' : (problem ?? rest);
     document.title = isKnown ? escapeLineForTerminal(`${text} ${answer.value?.node} · reeve`) : 'reeve';
     const icons = document.getElementById('page')?.dataset;
@@ -38,7 +38,7 @@ export function Headline(): JSX.Element {
   );
 }
 
-/** The agent's, as all times on the page. It moves every second: who looks at the wall sees that the page lives. */
+/** Shows the agent's time, like all times in the UI. It ticks every second, which shows that the page is not frozen. */
 function Clock(): JSX.Element {
   const [here, setHere] = useState(() => Date.now());
   useEffect(() => {

@@ -4,12 +4,12 @@ import { memberHistories, stretch } from '../data/state.ts';
 import { spanOf, timeOf } from '../model/format.ts';
 import { type Lane, laneOf, type Stretch } from '../model/lanes.ts';
 
-/** Where an instant lies in a stretch of time. */
+/** The position of a time within a range, as a percentage. */
 export function percent(at: number, { from, to }: Stretch): string {
   return `${((100 * (at - from)) / (to - from)).toFixed(3)}%`;
 }
 
-/** What a member did in the last hours. The bars are for the eye; whoever cannot see them opens the member. */
+/** A member's recent states. The bars are visual only; screen reader users open the member's details. */
 export function LaneView({ member }: { member: MemberRecord }): JSX.Element {
   const time = stretch.value;
   const { spans, marks }: Lane = laneOf(memberHistories.value, member, time);

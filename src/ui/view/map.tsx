@@ -5,24 +5,24 @@ import { members, now, selected, shown } from '../data/state.ts';
 import { countOf, rttOf } from '../model/format.ts';
 import { type Chart, chartOf, type Dot, type Site } from '../model/sites.ts';
 
-/** Of its width, the most that it may be high. */
+/** The maximum height as a fraction of the width. */
 const HEIGHT = 0.8;
 
-/** A click this near to a dot means it. */
+/** A click within this distance selects a dot. */
 const REACH = 12;
 
-/** Where members are, as their round trips tell. */
+/** A map of the members, based on their round-trip times. */
 export function NetworkMap(): JSX.Element {
   const box = useRef<SVGSVGElement>(null);
   const all = members.value;
   const width = useWidth(box);
-  // Coordinates move a little all the time. Dots stay where they are for a minute, or until somebody comes or goes.
+  // Coordinates drift constantly, so the layout is recomputed only once a minute or when membership changes.
   const names = all
     .map(({ name, position }) => (position === undefined ? '' : name))
     .sort()
     .join();
   const minute = Math.floor(now.value / 60_000);
-  // The names and the minute stand for the members.
+  // The names and the minute replace the members as dependencies.
   const chart = useMemo(() => chartOf(all, width, width * HEIGHT), [names, minute, width]);
   const statuses = new Map(all.map(({ name, status }) => [name, status]));
   const visible = new Set(shown.value.map(({ name }) => name));
@@ -66,7 +66,7 @@ export function NetworkMap(): JSX.Element {
   );
 }
 
-/** The width that it has: a letter stays as large as letters are elsewhere. */
+/** The element's actual width, so that text on the map is not scaled. */
 function useWidth(box: RefObject<SVGSVGElement | null>): number {
   const [width, setWidth] = useState(400);
   useLayoutEffect(() => {
@@ -115,7 +115,7 @@ function SiteView({ site }: { site: Site }): JSX.Element {
   );
 }
 
-/** Thousands of dots are one line: points with round ends. What failed is a cross, what left a ring. */
+/** Draws thousands of dots as one path with round line caps. Failed members are crosses, and left members are rings. */
 function pathOf(status: string, dots: readonly Dot[], radius: number): string {
   const r = Math.max(2, radius * 0.8);
   const cross = `m${-r} ${-r}l${2 * r} ${2 * r}m0 ${-2 * r}l${-2 * r} ${2 * r}`;

@@ -12,7 +12,7 @@ import { StatusIcon } from './status-icon.tsx';
 import { CutOff, Timeline } from './timeline.tsx';
 import { useVisibleRows } from './visible-rows.ts';
 
-/** Everybody, one row each, with the last hours beside the name. */
+/** One row per member, with its recent states next to its name. */
 export function MemberList(): JSX.Element {
   return (
     <section class="roll" id="members" aria-labelledby="members-title" data-stale={stale.value}>
@@ -43,10 +43,10 @@ function EmptyList(): JSX.Element {
   );
 }
 
-/** From this height on, in pixels, each row is a band of its own; lower ones share one. */
+/** Rows of at least this height in pixels are drawn as separate bands. Shorter rows share one band. */
 const HIGH = 36;
 
-/** Only rows that can be seen exist. One of them takes part in the order of the tab key; arrows lead to the others. */
+/** Renders only the visible rows. One row is in the tab order, and the arrow keys move to the others. */
 function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const [current, setCurrent] = useState(0);
@@ -68,7 +68,7 @@ function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
     const next = Math.min(rows.length - 1, Math.max(0, tabbable + step));
     setCurrent(next);
     reveal(next);
-    // Its row exists after the next drawing.
+    // The row exists only after the next render.
     setTimeout(
       () => box.current?.querySelector<HTMLElement>(`[data-row="${next}"]`)?.focus({ preventScroll: true }),
       30,
@@ -98,7 +98,7 @@ function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
   );
 }
 
-/** What to do next where there is no cluster yet. */
+/** Shows how to add members to a single-node cluster. */
 function Alone(): JSX.Element {
   return (
     <p class="nobody">
@@ -107,7 +107,7 @@ function Alone(): JSX.Element {
   );
 }
 
-/** Of a maintenance; what has no room is shown to whoever points at it. */
+/** The maintenance reason. A tooltip shows the full text if it is truncated. */
 function Reason({ text }: { text: string }): JSX.Element {
   return (
     <span class="quiet" title={text}>

@@ -10,7 +10,7 @@ import { serviceStatusOf } from '../model/service-status.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
-/** Why a member has the status it has, and what is known about it. */
+/** A member's details and the explanation of its status. */
 export function MemberView({ name }: { name: string }): JSX.Element {
   const box = useRef<HTMLElement>(null);
   const member = members.value.find((each) => each.name === name);
@@ -24,7 +24,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
     addEventListener('keydown', onKey);
     return () => {
       removeEventListener('keydown', onKey);
-      // Another member that was clicked has it already.
+      // If the user clicked another member, that member already has the focus.
       const isFree = document.activeElement === document.body || document.activeElement?.closest('.member');
       if (isFree && before instanceof HTMLElement) before.focus({ preventScroll: true });
     };
@@ -55,12 +55,12 @@ export function MemberView({ name }: { name: string }): JSX.Element {
   );
 }
 
-/** Asks the agent, and again when something about the member changes. */
+/** Fetches the member's details, and refetches them when the member changes. */
 function useWhy(name: string): [MemberDetail | undefined, string] {
   const [found, setFound] = useState<MemberDetail>();
   const [error, setError] = useState('');
   const last = memberHistories.value.of.get(name)?.at(-1)?.id;
-  // `last` says that the answer is another one now.
+  // A change in `last` means that the response is out of date.
   useEffect(() => {
     let isWanted = true;
     read<MemberDetail>(`v1/members/${encodeURIComponent(name)}`).then(
@@ -173,7 +173,7 @@ function Past({ answer }: { answer: MemberDetail }): JSX.Element | null {
   );
 }
 
-/** Where the agent's own words say more than one of ours. */
+/** Labels for the entry types that are shown with the agent's more detailed text. */
 const HEADS: Partial<Record<HistoryEntry['type'], string>> = {
   join: 'joined',
   failed: 'failed',

@@ -4,7 +4,7 @@ import { sentence } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
-/** How the agent that serves this page is itself. */
+/** The health of the agent that serves the UI. */
 export function ThisNode(): JSX.Element {
   const well = health.value;
   const self = answer.value?.members.find((member) => member.self);

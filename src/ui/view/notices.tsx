@@ -5,7 +5,7 @@ import { sentence, timeOf } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
-/** What makes everything below doubtful comes before it. */
+/** Warnings, shown at the top, that the rest of the page may be unreliable. */
 export function Notices(): JSX.Element {
   const { state, since, why = '' } = link.value;
   const lines = [...(answer.value?.warnings ?? [])];
@@ -32,7 +32,7 @@ export function Notices(): JSX.Element {
   );
 }
 
-/** Asks for the token of an agent that others than its own host may reach. */
+/** Prompts for the agent's access token. */
 function Lock(): JSX.Element {
   const open = (event: SubmitEvent): void => {
     event.preventDefault();

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 
-/** A sentence of the agent; what it puts between backticks is to be typed. */
+/** Renders a message from the agent, with text in backticks formatted as code. */
 export function Prose({ text }: { text: string }): JSX.Element {
   return (
     <>{text.split('`').map((part, index) => (index % 2 === 1 ? <code key={index}>{part}</code> : part))}</>

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 
-/** Each status has a shape of its own, so that colour is never the only sign. */
+/** Each status has its own shape, so that color is never the only indicator. */
 const SHAPES: Readonly<Record<string, string>> = {
   alive: 'M2.5 8a5.5 5.5 0 1 0 11 0a5.5 5.5 0 1 0-11 0z',
   failed: 'M3 5l2-2 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3z',

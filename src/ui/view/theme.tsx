@@ -5,7 +5,7 @@ import { StatusIcon } from './status-icon.tsx';
 const THEMES: readonly string[] = ['auto', 'light', 'dark'];
 const KEY = 'reeve-theme';
 
-/** Light or dark as the system says, or as somebody chose for this wall. */
+/** Switches between the system theme and a manually chosen light or dark theme. */
 export function ThemeButton(): JSX.Element {
   const [theme, setTheme] = useState(() => localStorage.getItem(KEY) ?? 'auto');
   useEffect(() => {

@@ -5,15 +5,15 @@ import { countOf, dayOf, timeOf } from '../model/format.ts';
 import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
 import { percent } from './lane.tsx';
 
-/** As many bars as a wide screen tells apart. */
+/** The number of bars that a wide screen can resolve. */
 const PARTS = 240;
 
-/** Minutes between two times on the axis; there is room for six of them. */
+/** Possible tick intervals in minutes. The axis fits six ticks. */
 const STEPS: readonly number[] = [1, 5, 15, 60, 240, 1440];
 const MAX_TICKS = 6;
 const TWO_DAYS_MS = 172_800_000;
 
-/** The axis of all lanes, and above it how many members were failed at a time: what happened at night, at a glance. */
+/** The time axis of the lanes, with a chart of the number of failed members above it. */
 export function Timeline(): JSX.Element {
   const time = stretch.value;
   const lanes = members.value
@@ -41,7 +41,7 @@ export function Timeline(): JSX.Element {
   );
 }
 
-/** Steps as high as the counts; nothing where nobody was failed. */
+/** A step chart of the counts, with gaps where no member was failed. */
 function outline(counts: readonly number[], max: number): string {
   return counts
     .map((count, index) => {
@@ -53,13 +53,13 @@ function outline(counts: readonly number[], max: number): string {
     .join('');
 }
 
-/** Round times of the local clock. */
+/** Tick positions at round local times. */
 function ticksOf({ from, to }: Stretch): number[] {
   const minutes = STEPS.find((step) => (to - from) / (step * 60_000) <= MAX_TICKS) ?? 1440;
   const length = minutes * 60_000;
   const offset = new Date(to).getTimezoneOffset() * 60_000;
   const ticks: number[] = [];
-  // Too near to an edge, a time would be cut.
+  // A label too close to an edge would be clipped.
   const margin = (to - from) * 0.025;
   for (let at = Math.ceil((from - offset) / length) * length + offset; at <= to; at += length) {
     if (at >= from + margin && at <= to - margin) ticks.push(at);
@@ -67,7 +67,7 @@ function ticksOf({ from, to }: Stretch): number[] {
   return ticks;
 }
 
-/** Shades the time in which this node heard nobody: its verdicts from then say more about itself. */
+/** Shades the periods in which this node was isolated, and its view of other members was unreliable. */
 export function CutOff(): JSX.Element {
   const time = stretch.value;
   return (

@@ -1,13 +1,13 @@
 import type { RefObject } from 'preact';
 import { useCallback, useLayoutEffect, useState } from 'preact/hooks';
 
-/** Rows drawn beyond the edges, so that scrolling does not show them late. */
+/** Extra rows rendered outside the viewport, so that scrolling shows no blank rows. */
 const BEYOND = 8;
 
-/** The least height of a row that a mouse hits, and the most that still looks like a list. */
+/** Rows must be tall enough to click, and short enough to look like a list. */
 const MIN_ROW_HEIGHT = 26;
 const MAX_ROW_HEIGHT = 52;
-/** Two lines, and room for a thumb. */
+/** The row height on narrow screens: two lines, and large enough to tap. */
 const NARROW = 60;
 const NARROW_SCREEN = '(max-width: 859px)';
 
@@ -15,13 +15,13 @@ export interface VisibleRows {
   readonly first: number;
   readonly last: number;
   readonly height: number;
-  /** Scrolls until this row can be seen. */
+  /** Scrolls the row into view. */
   readonly reveal: (index: number) => void;
 }
 
 /**
- * Which rows of a long list can be seen. The box scrolls by itself on a wide screen and with the page on a narrow one. Few
- * members get higher rows: they are read from afar.
+ * Computes the visible rows of a long list. The box scrolls on its own on wide screens, and with the page on narrow
+ * ones. Small clusters get taller rows, which are readable from a distance.
  */
 export function useVisibleRows(box: RefObject<HTMLElement | null>, count: number): VisibleRows {
   const [view, setView] = useState({ first: 0, last: Math.min(count, 40), height: MIN_ROW_HEIGHT });
@@ -46,7 +46,7 @@ export function useVisibleRows(box: RefObject<HTMLElement | null>, count: number
     measure();
     const observer = new ResizeObserver(measure);
     if (box.current !== null) observer.observe(box.current);
-    // Captured: the box may scroll, or the page.
+    // Use the capture phase, because either the box or the page may scroll.
     document.addEventListener('scroll', measure, { capture: true, passive: true });
     return () => {
       observer.disconnect();
