@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../base/bytes.ts';
 import type { LoopContext } from '../policy/loop.ts';
 
-/** Who we are, as the member table says when asked. */
+/** The local node, as currently listed in the member table. */
 export interface HandlerSelf {
   readonly name: string;
   readonly tags: ReadonlyMap<string, string>;
@@ -12,24 +12,24 @@ export interface HandlerContext extends LoopContext {
   self(): HandlerSelf;
   /** Answers a query event by its id. Throws a CodedError with Serf's texts (agent.md 4.4). */
   respond(queryId: number, payload: Uint8Array): void;
-  /** Environment variables that are never handed down, besides the built-in ones. */
+  /** Environment variables that handlers never inherit, in addition to the built-in list. */
   readonly secretNames: readonly string[];
 }
 
-/** Bounds of every handler; all times in milliseconds. */
+/** Limits that apply to every handler. All times are in milliseconds. */
 export interface HandlerLimits {
   /**
-   * Events waiting for one handler; the oldest goes when it is full. Serf slows its clients down instead and loses none,
-   * so this is beyond what a deployment sends in one go.
+   * Maximum number of events queued for one handler; on overflow the oldest is dropped. Serf applies backpressure
+   * instead and loses none, so the limit exceeds any burst that a deployment sends.
    */
   readonly queueLength: number;
-  /** A run longer than this is ended; 0 lets it run for ever. */
+  /** A run that takes longer is terminated; 0 means no timeout. */
   readonly timeoutMs: number;
   /** Between TERM and KILL. */
   readonly termGraceMs: number;
-  /** How long a stopping agent lets its handlers finish before it ends them. */
+  /** How long a stopping agent waits for its handlers before it terminates them. */
   readonly stopWaitMs: number;
-  /** Between TERM and KILL when the agent has to end at once. */
+  /** Delay between TERM and KILL when the agent must stop immediately. */
   readonly abortGraceMs: number;
 }
 
@@ -41,12 +41,11 @@ export const DEFAULT_HANDLER_LIMITS: HandlerLimits = {
   abortGraceMs: 500,
 };
 
-/** How one run went. */
 export interface RunOutcome {
   readonly ok: boolean;
-  /** For people: `exit status 3`, `signal: killed`, `ended after its timeout of 30s`. */
+  /** Human-readable result: `exit status 3`, `signal: killed`, `ended after its timeout of 30s`. */
   readonly exit: string;
-  /** The last bytes of stdout, or of both outputs where they are not kept apart. */
+  /** The last bytes of stdout, or of both outputs if they share a stream. */
   readonly output: Uint8Array;
   /** The last bytes of stderr. */
   readonly errors: Uint8Array;
@@ -54,14 +53,14 @@ export interface RunOutcome {
 
 export const SUCCESS = 'exit status 0';
 
-/** The outcome of something that printed nothing. */
+/** An outcome without output. */
 export function plainOutcome(ok: boolean, exit: string): RunOutcome {
   return { ok, exit, output: NO_BYTES, errors: NO_BYTES };
 }
 
-/** One handler's work on one event. `done` never rejects: a failure is logged and is a value. */
+/** One run of a handler on one event. `done` never rejects: a failure is logged and returned as a value. */
 export interface HandlerRun {
   readonly done: Promise<RunOutcome>;
-  /** The agent stops: ends the work within the grace period, which a second call may shorten. */
+  /** Terminates the run within the grace period, because the agent is stopping. A second call may shorten it. */
   stop(graceMs: number): void;
 }

@@ -14,7 +14,7 @@ import { runFile } from './record/history-file.ts';
 import { HandlerRunner } from './runner.ts';
 import { sandboxHints } from './sandbox.ts';
 
-/** The record of runs in a state directory. */
+/** File name of the run history in the state directory. */
 const HISTORY_NAME = 'handler-runs.jsonl';
 
 export function handlersFeature(host: FeatureHost, runner: HandlerRunner, renderers: Renderers) {
@@ -37,7 +37,7 @@ export function handlersFeature(host: FeatureHost, runner: HandlerRunner, render
   } satisfies Feature;
 }
 
-/** Starts the handlers, with the record of their earlier runs where there is a state directory. */
+/** Starts the handlers. Loads their run history if there is a state directory. */
 export function startHandlers(host: FeatureHost): HandlerRunner {
   const { env, cluster, log, metrics, settings, history } = host;
   const { handlers, supervised, config } = settings();
@@ -62,7 +62,7 @@ export function startHandlers(host: FeatureHost): HandlerRunner {
           throw withoutRefusalPrefix(error);
         }
       },
-      // Output of handlers is shown as it is; whatever else may hold words of peers stays on its line.
+      // Handler output is logged unchanged. Other messages may contain text from peers, so they are kept to one line.
       log: (level, text) => log.write(level, 'agent', level === 'DEBUG' ? text : oneLine(text)),
       metrics,
       onHold: (kind, name, text) => history.held(kind, name, text),

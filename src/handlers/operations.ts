@@ -19,11 +19,11 @@ import type { HandlerUnit } from './unit.ts';
 
 interface Parts extends FeatureHost {
   readonly runner: HandlerRunner;
-  /** Their attempts are on record too, and guards hold them alike. */
+  /** Renderers share the run history and are held by guards in the same way. */
   readonly renderers: Pick<Renderers, 'approve' | 'has'>;
 }
 
-/** What operators ask of handlers, for the RPC server. */
+/** Implements the RPC operations on handlers. */
 export class HandlerOperations {
   readonly #parts: Parts;
 
@@ -48,7 +48,7 @@ export class HandlerOperations {
     // A handler, a renderer and a check of the same name share a log.
     const kinds = [undefined, 'renderer', 'check'] as const;
     const runs = kinds.flatMap((kind) => history.of(name, kind)).sort((a, b) => b.id - a.id);
-    // The runs of a handler that is configured no more can still be read.
+    // The runs of a handler that is no longer configured can still be read.
     if (runs.length === 0 && !renderers.has(name)) this.#find(name);
     return limit === 0 ? runs : runs.slice(0, limit);
   }
@@ -56,13 +56,13 @@ export class HandlerOperations {
   async rerun(name: string, run: number): Promise<OutcomeRecord> {
     const unit = this.#find(name);
     const event = this.#eventToRepeat(unit, run);
-    this.#note(`Handler '${unit.spec.name}' runs again by request`);
+    this.#note(`Handler '${unit.spec.name}' is rerun by request`);
     const outcome = await unit.again(event, 'rerun');
     if (outcome !== undefined) return outcomeRecord(outcome);
     const why = unit.status.holds.join('; ');
     throw refused(
       why === ''
-        ? `Handler '${unit.spec.name}' did not run: the agent stops, or its queue is full`
+        ? `Handler '${unit.spec.name}' did not run: the agent is stopping, or its queue is full`
         : `Handler '${unit.spec.name}' is held back (${why}); 'reeve handlers approve ${unit.spec.name}' lets it run once`,
     );
   }
@@ -73,7 +73,7 @@ export class HandlerOperations {
     const dryRun = unit.dryRun(event);
     let executed: OutcomeRecord | null = null;
     if (request.execute && (dryRun.runs || unit.spec.kind === 'state')) {
-      this.#note(`Handler '${unit.spec.name}' is tried by request`);
+      this.#note(`Handler '${unit.spec.name}' is tested by request`);
       const outcome = await unit.again(event, 'test');
       executed = outcome === undefined ? null : outcomeRecord(outcome);
     }
@@ -92,8 +92,8 @@ export class HandlerOperations {
     const unit = this.#parts.runner.units.find((known) => known.spec.name === name);
     const approved = unit === undefined ? this.#parts.renderers.approve(name) : unit.approve?.();
     if (approved === undefined) this.#find(name);
-    if (approved !== true) throw refused(`Nothing holds '${name}' back, so there is nothing to approve`);
-    this.#note(`'${name}' goes ahead once by approval`);
+    if (approved !== true) throw refused(`'${name}' is not held, so there is nothing to approve`);
+    this.#note(`'${name}' was approved to run once`);
   }
 
   #note(text: string): void {
@@ -105,7 +105,7 @@ export class HandlerOperations {
     const unit = units.find((known) => known.spec.name === name);
     if (unit !== undefined) return unit;
     if (this.#parts.renderers.has(name)) {
-      const text = `'${name}' is a renderer: 'reeve render ${name}' runs it, with -dry-run -diff it shows what would change`;
+      const text = `'${name}' is a renderer: 'reeve render ${name}' runs it; add -dry-run -diff to see what would change`;
       throw new CodedError('ERR_HANDLER_UNKNOWN', text);
     }
     const known = units.map((one) => `'${one.spec.name}'`).join(', ');
@@ -129,24 +129,25 @@ export class HandlerOperations {
 
   #recorded(unit: HandlerUnit, run: number): ClusterEvent {
     const record = this.#parts.runner.history.of(unit.spec.name).find(({ id }) => id === run);
-    if (record === undefined) throw refused(`Handler '${unit.spec.name}' has no run ${run} on record`);
+    if (record === undefined)
+      throw refused(`Handler '${unit.spec.name}' has no run ${run} in its run history`);
     const event = eventOfRecord(record);
     if (event !== undefined) return event;
-    throw refused(`Run ${run} is recorded without its event, which was too large or is none`);
+    throw refused(`Run ${run} is recorded without its event: the event was too large, or the run had none`);
   }
 
   #eventOf(unit: HandlerUnit, { event, run }: HandlerTestRequest): ClusterEvent | undefined {
     if (unit.spec.kind === 'state') return undefined;
     if (run !== undefined) return this.#recorded(unit, run);
     if (event === undefined)
-      throw refused(`Say which event: 'reeve handlers test ${unit.spec.name} -event user:deploy'`);
+      throw refused(`Specify an event: 'reeve handlers test ${unit.spec.name} -event user:deploy'`);
     const json = jsonIn(event);
     const read = eventOfJson(json) ?? this.#membersNamed(json);
     if (read !== undefined) return read;
-    throw refused(`This is no event: ${event}`);
+    throw refused(`Not a valid event: ${event}`);
   }
 
-  /** `{"event": "member-join", "names": ["a"]}`: the members as they are known. */
+  /** Resolves `{"event": "member-join", "names": ["a"]}` against the member table. */
   #membersNamed(json: unknown): ClusterEvent | undefined {
     const { event, names } = (json ?? {}) as { readonly event?: unknown; readonly names?: unknown };
     const type = MEMBER_EVENT_TYPES.find((known) => known === event);
@@ -155,7 +156,9 @@ export class HandlerOperations {
     const members = names.map((name) => {
       const member = all.find((known) => known.name === name);
       if (member !== undefined) return member;
-      throw refused(`No member '${String(name)}' is known; the event as JSON may tell of any`);
+      throw refused(
+        `No member '${String(name)}' is known; to use an unknown member, give the whole event as JSON`,
+      );
     });
     return { type, members: members.length > 0 ? members : all };
   }

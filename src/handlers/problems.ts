@@ -3,7 +3,7 @@ import type { HealthProblem } from '../api/health.ts';
 
 /** The next step for a handler or renderer that waits for its first state exchange with the cluster. */
 export const SETTLING_STEP =
-  'nothing to do, unless it lasts: then see whether this node reaches the others over TCP';
+  'wait; if this persists, check that this node can reach the other members over TCP';
 
 /** Reports handlers that are held or whose last run failed. */
 export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {

@@ -22,12 +22,12 @@ import type { SupervisedSpec } from './supervised.ts';
 import { type HandlerUnit, recordedRun, type UnitParts } from './unit.ts';
 
 export interface HandlerRunnerOptions {
-  /** Those of `event_handlers`. */
+  /** The entries of `event_handlers`. */
   readonly handlers: readonly HandlerSpec[];
   readonly supervised?: readonly SupervisedSpec[] | undefined;
   readonly context: HandlerContext;
   readonly limits?: Partial<HandlerLimits> | undefined;
-  /** Absent: runs are remembered until the agent ends. */
+  /** If absent, runs are kept in memory only. */
   readonly history?: RunHistory | undefined;
 }
 
@@ -39,7 +39,7 @@ export class HandlerRunner {
   readonly history: RunHistory;
   readonly #parts: UnitParts;
   #units: readonly HandlerUnit[] = [];
-  /** Handlers that a reload removed, until their last run is over. */
+  /** Handlers that a reload removed, kept until their last run finishes. */
   readonly #retired = new Set<HandlerUnit>();
   #stopped: Promise<void> | undefined;
 
@@ -47,7 +47,7 @@ export class HandlerRunner {
     const { context } = options;
     this.history = options.history ?? new RunHistory();
     const pool = new ChannelPool((reason) => {
-      context.log('WARN', `Handlers get sockets for pipes, /dev/stdin cannot be opened in them: ${reason}`);
+      context.log('WARN', `Handlers get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`);
     });
     const limits = { ...DEFAULT_HANDLER_LIMITS, ...options.limits };
     this.#parts = { context, limits, pool, history: this.history, inherited: { ...process.env } };
@@ -67,15 +67,15 @@ export class HandlerRunner {
     for (const unit of this.#units) unit.offer(event);
   }
 
-  /** Runs a program for another part of the agent, with the limits and the record of a handler. */
+  /** Runs a program for another part of the agent, with a handler's limits and run history. */
   begin(spec: SupervisedSpec, work: SupervisedWork, cause: RunCause, attempt: number): HandlerRun {
     const start = { handler: spec.name, cause, attempt, about: work.subject };
     return recordedRun(this.history, start, () => runSupervised(spec, this.#parts, work));
   }
 
   /**
-   * Runs a program for another part of the agent as a handler's is run: user, environment, limits. Neither log nor record hear
-   * of it. Rejects when it may not run, or cannot be started.
+   * Runs a program for another part of the agent with a handler's user, environment and limits, but without logging or
+   * run history. Rejects if the program is not allowed to run or cannot be started.
    */
   async runQuietly(
     spec: SupervisedSpec,
@@ -99,8 +99,8 @@ export class HandlerRunner {
   }
 
   /**
-   * Swaps the set of handlers. One that is in both sets keeps its queue and its run; a removed one finishes the run
-   * that is under way and loses what waited.
+   * Replaces the set of handlers. A handler in both sets keeps its queue and its current run. A removed handler
+   * finishes its current run and loses its queued events.
    */
   replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): void {
     if (this.#stopped !== undefined) return;
@@ -124,15 +124,16 @@ export class HandlerRunner {
   }
 
   /**
-   * Takes no more events, lets the handlers work off what they have for `stopWaitMs`, then ends what still runs (TERM
-   * and, after the grace, KILL). Resolves when nothing runs any more; calling it again waits for the same end.
+   * Stops accepting events, lets the handlers drain their queues for `stopWaitMs`, then terminates the remaining runs
+   * (TERM, then KILL after the grace period). Resolves when nothing is running. A second call waits for the same
+   * shutdown.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop([...this.#units, ...this.#retired]);
     return this.#stopped;
   }
 
-  /** Ends what runs at once: TERM and, half a second later, KILL. What waits is dropped. Also during a `stop`. */
+  /** Terminates all runs (TERM, then KILL after half a second) and drops queued events. Also works during `stop`. */
   async abort(): Promise<void> {
     const stopped = this.stop();
     endAll([...this.#units, ...this.#retired], this.#parts.limits.abortGraceMs);
@@ -153,7 +154,7 @@ export class HandlerRunner {
     const { stopWaitMs, termGraceMs } = this.#parts.limits;
     unit.clear();
     this.#retired.add(unit);
-    // A run ends by itself or by its timeout; a persistent process may not end by itself.
+    // A run exits or times out, but a persistent process may never exit on its own.
     const timer =
       unit instanceof PersistentUnit ? startTimer(() => unit.stop(termGraceMs), stopWaitMs) : undefined;
     void unit.finish().then(() => {
@@ -173,14 +174,15 @@ export class HandlerRunner {
     }
   }
 
-  /** Logs which runs the end of the former agent interrupted, and runs them once more where that is configured. */
+  /** Logs the runs that were interrupted when the previous agent process stopped, and reruns them if so configured. */
   #resume(supervised: readonly SupervisedSpec[]): void {
     for (const record of this.history.interrupted) {
       const { handler, kind, event, id } = record;
       const isAsked = supervised.some(({ name, rerunInterrupted }) => name === handler && rerunInterrupted);
       const again = isAsked && kind !== 'renderer' ? repeatable(record) : undefined;
       const who = kind === 'renderer' ? 'Renderer' : 'Handler';
-      const rest = kind === 'renderer' ? '; what is left to do is found in its file and done' : '';
+      const rest =
+        kind === 'renderer' ? '; the remaining steps are determined from its file and completed' : '';
       this.#parts.context.log(
         'WARN',
         `${who} '${handler}' was interrupted on ${event} when the agent ended (run ${id})${again === undefined ? rest : '; it is run again'}`,
@@ -191,13 +193,13 @@ export class HandlerRunner {
   }
 }
 
-/** The event to run again after an interruption: once only, so that one that ends agents does not do so for ever. */
+/** The event to rerun after an interruption. It is rerun only once, in case the event itself kills the agent. */
 function repeatable(record: RunRecord): ClusterEvent | undefined {
   if (record.cause === 'interrupted' || record.content === undefined) return undefined;
   return eventOfRecord(record);
 }
 
-/** The event that a run was about, or undefined when the record does not hold it. */
+/** The event of a run, or undefined if the record does not contain it. */
 export function eventOfRecord({ content }: RunRecord): ClusterEvent | undefined {
   return content === undefined ? undefined : eventOfJson(jsonIn(content));
 }

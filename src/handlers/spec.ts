@@ -3,7 +3,7 @@ import { type EventFilter, parseEventFilter } from '../events/filter.ts';
 
 /** One configured handler. */
 export interface HandlerSpec {
-  /** As configured; names the handler across a reload. */
+  /** The configured text, which identifies the handler across reloads. */
   readonly text: string;
   readonly kind: 'script' | 'module';
   /** An event runs the handler once per entry that matches, as in Serf. */
@@ -15,11 +15,10 @@ export interface HandlerSpec {
 const MODULE_ENTRY = 'module';
 
 /**
- * Reads `[FILTER=]SCRIPT`, split at the first `=` (agent.md 14.1). The filter entry `module` makes the rest the path
- * of an ES module (`module=./notify.js`, `member-join,module=./notify.js`): Serf knows no such entry, so no handler
- * that Serf accepts changes its meaning.
- *
- * Throws ERR_HANDLER_SPEC with Serf's text (agent.md 9.3) when an entry is no filter.
+ * Parses `[FILTER=]SCRIPT`, split at the first `=` (agent.md 14.1). With the filter entry `module`, the rest is the
+ * path of an ES module (`module=./notify.js`, `member-join,module=./notify.js`). Serf has no such entry, so every
+ * handler that Serf accepts keeps its meaning. Throws ERR_HANDLER_SPEC with Serf's message (agent.md 9.3) if an entry
+ * is not a valid filter.
  */
 export function parseHandlerSpec(text: string): HandlerSpec {
   const equals = text.indexOf('=');

@@ -2,7 +2,7 @@ import type { EventFilter } from '../events/filter.ts';
 import type { ActingRules } from '../policy/governor-types.ts';
 import type { ViewFilter } from '../policy/view.ts';
 
-/** A handler with a name and supervision of its own, as the configuration key `handlers` describes it. */
+/** A named, supervised handler, as defined by the configuration key `handlers`. */
 
 export const HANDLER_KINDS = ['classic', 'persistent', 'state'] as const;
 export type HandlerKind = (typeof HANDLER_KINDS)[number];
@@ -10,13 +10,13 @@ export type HandlerKind = (typeof HANDLER_KINDS)[number];
 export const OVERFLOW_RULES = ['drop-oldest', 'drop-newest'] as const;
 export type OverflowRule = (typeof OVERFLOW_RULES)[number];
 
-/** How often, and after which pauses, something that failed is tried again. Times in milliseconds. */
+/** The retry limit and backoff. Times are in milliseconds. */
 export interface RetryRule {
-  /** Tries in all; 0 never gives up. */
+  /** Total number of attempts; 0 means unlimited. */
   readonly attempts: number;
   readonly backoffMs: number;
   readonly maxBackoffMs: number;
-  /** Share of a pause, 0 to 1, by which it varies. */
+  /** The fraction of the backoff, 0 to 1, by which it varies randomly. */
   readonly jitter: number;
 }
 
@@ -29,7 +29,7 @@ export interface HandlerUser {
 }
 
 export interface EnvironmentRule {
-  /** The only variables taken over from the agent; undefined takes all but its secrets. */
+  /** The only variables inherited from the agent. Undefined inherits all except its secrets. */
   readonly inherit: readonly string[] | undefined;
   readonly set: ReadonlyMap<string, string>;
 }
@@ -40,7 +40,7 @@ export interface SupervisedSpec {
   readonly kind: HandlerKind;
   /** The program and its arguments. */
   readonly command: readonly string[];
-  /** The command as people wrote it. */
+  /** The command as written in the configuration. */
   readonly shown: string;
   readonly filters: readonly EventFilter[];
   readonly members: ViewFilter;
@@ -49,9 +49,9 @@ export interface SupervisedSpec {
   readonly queue: { readonly limit: number; readonly overflow: OverflowRule };
   readonly retry: RetryRule;
   readonly concurrency: number;
-  /** Undefined: the agent's own. */
+  /** Undefined means the agent's user. */
   readonly user: HandlerUser | undefined;
-  /** Undefined: the agent's own. */
+  /** Undefined means the agent's working directory. */
   readonly directory: string | undefined;
   readonly environment: EnvironmentRule;
   readonly rerunInterrupted: boolean;
@@ -60,6 +60,6 @@ export interface SupervisedSpec {
   /** For `persistent`. */
   readonly acknowledge: boolean;
   readonly inFlight: number;
-  /** Equal for two specs exactly if they mean the same: a reload leaves such a handler alone. */
+  /** Equal only for equivalent specs. A reload leaves a handler with an unchanged fingerprint running. */
   readonly fingerprint: string;
 }

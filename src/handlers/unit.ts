@@ -13,7 +13,7 @@ import type { ChannelPool } from './process/channels.ts';
 import type { RunHistory, RunStart } from './record/history.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 
-/** What all kinds of handlers have in common, as the runner sees them. */
+/** The interface between the runner and all kinds of handlers. */
 
 /** What a handler would do with an event: nothing is run for it. */
 export interface DryRun {
@@ -26,12 +26,12 @@ export interface DryRun {
   readonly input: Uint8Array;
 }
 
-/** What is known of any handler from its configuration; a reload leaves one of the same fingerprint as it is. */
+/** The configuration common to all handlers. A reload keeps a handler whose fingerprint is unchanged. */
 export interface UnitSpec extends Pick<SupervisedSpec, 'name' | 'shown' | 'fingerprint'> {
   readonly kind: HandlerKind | 'script' | 'module';
 }
 
-/** Why a handler has nothing to do with an event, or with none. */
+/** Explains why a handler would not run for this event, or without an event. */
 export function notConcerned(event: ClusterEvent | undefined): string {
   return event === undefined ? 'no event is given' : `its filters do not select this ${describeEvent(event)}`;
 }
@@ -40,35 +40,35 @@ export function notConcerned(event: ClusterEvent | undefined): string {
 export interface HandlerUnit {
   readonly spec: UnitSpec;
   readonly status: HandlerStatus;
-  /** An event arrived; the unit decides whether it is concerned. Never waits, never throws. */
+  /** Offers an event; the unit applies its own filters. Never blocks and never throws. */
   offer(event: ClusterEvent): void;
-  /** Runs on an event once more, out of turn; undefined when the run did not come about. */
+  /** Reruns an event out of order. Resolves with undefined if no run took place. */
   again(
     event: ClusterEvent | undefined,
     cause: 'rerun' | 'test' | 'interrupted',
   ): Promise<RunOutcome | undefined>;
   dryRun(event: ClusterEvent | undefined): DryRun;
-  /** Lets what is held go ahead once; false when nothing is. Absent where nothing ever is. */
+  /** Lets a held run proceed once; returns false if nothing is held. Absent for units that are never held. */
   approve?(): boolean;
-  /** Takes no more events and ends once its work is done; resolves then. */
+  /** Stops accepting events and resolves when the remaining work is done. */
   finish(): Promise<void>;
-  /** Drops what waits, also for another try, and lets what runs come to its end; nothing is offered afterwards. */
+  /** Drops queued events and pending retries, and lets active runs finish. No events are offered afterwards. */
   clear(): void;
-  /** Ends what runs: TERM, and KILL after the grace. */
+  /** Terminates active runs: TERM, then KILL after the grace period. */
   stop(graceMs: number): void;
 }
 
-/** What units work with. */
+/** The dependencies shared by all units. */
 export interface UnitParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
   readonly pool: ChannelPool;
   readonly history: RunHistory;
-  /** The agent's own environment, as it was at the start: reading `process.env` takes longer than all else here. */
+  /** A copy of the agent's environment from startup. Reading `process.env` would dominate the cost of a run. */
   readonly inherited: Environment;
 }
 
-/** A run whose start and end are on record; it may be stopped before it has begun. Never rejects. */
+/** A run whose start and end are recorded in the run history. It can be stopped before it starts. Never rejects. */
 export function recordedRun(
   history: RunHistory,
   start: RunStart,
@@ -79,7 +79,7 @@ export function recordedRun(
   let stopGraceMs: number | undefined;
   const execute = async (): Promise<RunOutcome> => {
     await saved;
-    if (stopGraceMs !== undefined) return plainOutcome(false, 'not started because the agent stops');
+    if (stopGraceMs !== undefined) return plainOutcome(false, 'not started because the agent is stopping');
     run = await begin();
     if (stopGraceMs !== undefined) run.stop(stopGraceMs);
     return await run.done;

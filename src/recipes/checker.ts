@@ -5,14 +5,14 @@ import { runCommand } from '../render/file/command.ts';
 import { recipeText } from './files.ts';
 import type { Recipe } from './recipe.ts';
 
-/** Asks the program that reads a file whether it accepts it. */
+/** Validates a rendered file with the program that reads it. */
 
 const CHECK_TIMEOUT_MS = 30_000;
 
 /** Debian keeps daemons out of an ordinary user's PATH. */
 const MORE_PATH = ['/usr/sbin', '/sbin', '/usr/local/sbin'];
 
-/** The search path with the directories where daemons are. */
+/** The search path, extended with the directories that contain daemons. */
 export function daemonPath(path: string | undefined): string {
   return [path ?? '/usr/bin:/bin', ...MORE_PATH].join(delimiter);
 }
@@ -35,9 +35,9 @@ export function findProgram(program: string, path: string | undefined): string |
 }
 
 /**
- * What a program says about a rendered file, or undefined when it accepts it.
+ * The program's error message for a rendered file, or undefined if it accepts the file.
  *
- * @param name what the file is called
+ * @param name the file name to use
  */
 export async function checkFile(
   recipe: Recipe,

@@ -9,7 +9,7 @@ import type { Recipe } from './recipe.ts';
 /**
  * The bytes of a file of the recipe.
  *
- * @throws CodedError `ERR_RECIPE` when it is not there
+ * @throws CodedError `ERR_RECIPE` if it is missing
  */
 export function recipeFile({ name, folder }: Pick<Recipe, 'name' | 'folder'>, file: string): Buffer {
   try {

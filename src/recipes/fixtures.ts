@@ -9,7 +9,7 @@ import { isSidecarFile } from '../system/read-text.ts';
 import type { Choice } from './options.ts';
 import type { Recipe } from './recipe.ts';
 
-/** What a recipe promises, as files: `fixtures/NAME.json`, with `NAME.before` and `NAME.expected` beside it. */
+/** A recipe's test cases: `fixtures/NAME.json`, with `NAME.before` and `NAME.expected` next to it. */
 
 /** The fixtures that every recipe about members must have. */
 export const REQUIRED_FIXTURES: readonly string[] = [
@@ -24,7 +24,7 @@ export const REQUIRED_FIXTURES: readonly string[] = [
   'hostile-names',
 ];
 
-/** Those of a recipe with a duty, which is told of itself and not of members. */
+/** The required fixtures of a duty recipe, whose program receives duty transitions instead of member events. */
 const DUTY_FIXTURES: readonly string[] = ['acquired', 'lost', 'twice'];
 
 /** The fixtures that this recipe must have. */
@@ -34,14 +34,14 @@ export function requiredFixtures({ duty }: Recipe): readonly string[] {
 
 /** An event, for recipes with a handler or a duty. */
 export interface FixtureEvent {
-  /** `member-join` and its like; `duty-acquired` or `duty-lost`. */
+  /** A member event such as `member-join`, or `duty-acquired` or `duty-lost`. */
   readonly event: string;
   readonly members: readonly MemberInfo[];
 }
 
 export interface Fixture {
   readonly name: string;
-  /** One line. */
+  /** A one-line description. */
   readonly what: string;
   readonly self: MemberInfo;
   readonly members: readonly MemberInfo[];
@@ -49,13 +49,13 @@ export interface Fixture {
   readonly events: readonly FixtureEvent[];
   /** What the operator chose. */
   readonly choice: Choice;
-  /** Who must be left out, with a part of the reason. */
+  /** The members that must be left out, each with a substring of the expected reason. */
   readonly leftOut: ReadonlyMap<string, string>;
   /** A guard holds: the file must stay as it is. */
   readonly held: boolean;
   /** Matches parts that differ each time, such as the time of day. They are shown as `…`. */
   readonly mask: RegExp | undefined;
-  /** The file as it was; undefined for none. */
+  /** The initial content; undefined if the file does not exist. */
   readonly before: Buffer | undefined;
   /** The file with the expected result. */
   readonly expectedPath: string;
@@ -93,10 +93,10 @@ function readFixture(folder: string, name: string): Fixture {
     throw wrong(messageOf(error), error);
   }
   const unknown = Object.keys(root).find((key) => !KEYS.includes(key));
-  if (unknown !== undefined) throw wrong(`unknown key '${unknown}'; it knows ${KEYS.join(', ')}`);
+  if (unknown !== undefined) throw wrong(`unknown key '${unknown}'; valid keys are ${KEYS.join(', ')}`);
   const members = membersOf(root['members'] ?? [], wrong);
   const { what, self, tags, mask } = root;
-  if (typeof what !== 'string' || what === '') throw wrong("'what' must say what it shows");
+  if (typeof what !== 'string' || what === '') throw wrong("'what' must describe the fixture");
   const selfName = typeof self === 'string' ? self : (members[0]?.name ?? 'self');
   const before = join(folder, `${name}.before`);
   return {
@@ -123,8 +123,8 @@ function eventsOf(value: unknown, wrong: (why: string) => CodedError): readonly 
   return value.map((entry: unknown, index) => {
     const fields = (entry ?? {}) as Readonly<Record<string, unknown>>;
     const { event } = fields;
-    if (typeof event !== 'string') throw wrong(`events[${index}]: 'event' must be a text`);
-    // A duty's program is told of this node alone.
+    if (typeof event !== 'string') throw wrong(`events[${index}]: 'event' must be a string`);
+    // Duty events concern only the local node.
     return { event, members: event.startsWith('duty-') ? [] : membersOf(fields, wrong) };
   });
 }

@@ -12,14 +12,14 @@ import { digest, type Installed, readRecord, recordPath, recordText } from './re
 
 /** Installs a recipe in a configuration directory. */
 
-/** How a file that is to be written looks now. */
+/** The current state of a file that is about to be written. */
 export type InstallState =
   | 'new'
   /** It has the new content already. */
   | 'same'
-  /** It is as `recipe add` wrote it before. */
+  /** It is unchanged since `recipe add` wrote it. */
   | 'ours'
-  /** Somebody changed it since. */
+  /** It was edited since. */
   | 'edited'
   /** No recipe wrote it. */
   | 'foreign';
@@ -30,7 +30,7 @@ export interface PlannedFile {
   readonly bytes: Buffer;
   readonly mode: number;
   readonly standing: InstallState;
-  /** Its present bytes. */
+  /** The current content. */
   readonly present: Buffer | undefined;
 }
 
@@ -39,7 +39,7 @@ export interface InstallPlan {
   readonly recipe: Recipe;
   readonly name: string;
   readonly directory: string;
-  /** In the order they are written: the configuration comes last, so that it never names what is not there. */
+  /** In write order. The configuration comes last, so that it never refers to a missing file. */
   readonly files: readonly PlannedFile[];
   readonly fragment: JsonObject;
   readonly fragmentPath: string;
@@ -55,7 +55,7 @@ export interface InstallRequest {
   /** Absolute. */
   readonly directory: string;
   readonly choice: Choice;
-  /** Files of other programs to write besides, such as a drop-in of systemd. */
+  /** Additional files for other programs, such as a systemd drop-in. */
   readonly extra?: readonly { readonly path: string; readonly what: string; readonly text: string }[];
 }
 
@@ -63,7 +63,7 @@ const MODE = 0o644;
 const MODE_OF_PROGRAMS = 0o755;
 
 /**
- * Finds out what would be written, and what is there now. Writes nothing.
+ * Determines which files would be written, and their current state. Writes nothing.
  *
  * @throws CodedError `ERR_RECIPE`, `ERR_RECIPE_OPTION`
  */
@@ -72,7 +72,7 @@ export function planInstall(request: InstallRequest): InstallPlan {
   if (!NAME.test(name)) {
     throw new CodedError(
       'ERR_RECIPE_OPTION',
-      `'${name}' is no name: up to 64 letters, digits, '_', '-' and '.', and the first none of the last two`,
+      `'${name}' is not a valid name: use up to 64 letters, digits, '_', '-' and '.', and do not start with '-' or '.'`,
     );
   }
   const fragment = fragmentOf({ recipe, name, directory, choice });
@@ -98,7 +98,7 @@ export function planInstall(request: InstallRequest): InstallPlan {
     recipe: request.source,
     choice,
     target,
-    // Files that only an earlier version wrote must be removed one day, too.
+    // Files that only an earlier version wrote stay in the record, so that they can be removed later.
     files: new Map([
       ...(known?.files ?? []),
       ...written.map(({ path, bytes }) => [path, digest(bytes)] as const),
@@ -142,7 +142,7 @@ function installState(
   return hash === digest(present) ? 'ours' : 'edited';
 }
 
-/** Lists and objects that fit in this stand on one line. */
+/** Lists and objects up to this length are written on one line. */
 const MAX_LINE_LENGTH = 100;
 
 /** True when a newer version of the recipe would write something else. */
@@ -155,7 +155,7 @@ export function isOutdated(
   return files.some(({ standing, what }) => what !== 'record' && (standing === 'ours' || standing === 'new'));
 }
 
-/** JSON as people write it: short lists and objects on one line. */
+/** Formats JSON for readability, with short lists and objects on one line. */
 export function fragmentText(fragment: JsonObject): string {
   return `${formatJson(fragment, '')}\n`;
 }
@@ -181,7 +181,7 @@ function formatJson(value: JsonValue, indent: string): string {
 }
 
 /**
- * Refuses to write over what somebody else wrote.
+ * Refuses to overwrite files that were edited or not written by a recipe.
  *
  * @throws CodedError `ERR_RECIPE_EDITED` naming the files and what to do
  */
@@ -193,7 +193,7 @@ export function refuseEdited({ files, name }: InstallPlan): void {
   );
   throw new CodedError(
     'ERR_RECIPE_EDITED',
-    `nothing was written: ${lines.join(', ')}. See the difference with -dry-run; then -force writes over it and keeps it as FILE.old, or -name installs beside '${name}'`,
+    `nothing was written: ${lines.join(', ')}. See the difference with -dry-run; then use -force to overwrite it and keep a copy as FILE.old, or -name to install alongside '${name}'`,
   );
 }
 
@@ -221,7 +221,7 @@ function writeFile({ path, bytes, mode, standing, present }: PlannedFile): void 
   makeDirectories(dirname(path), (each) => mkdirSync(each));
   if (present !== undefined && (standing === 'edited' || standing === 'foreign'))
     replaceFile(`${path}.old`, present, statSync(path).mode & 0o777);
-  // The mode does not depend on the umask: an agent of another user must be able to read this, and it has no secrets.
+  // The mode ignores the umask: the file has no secrets, and an agent running as another user must read it.
   replaceFile(path, bytes, mode);
 }
 

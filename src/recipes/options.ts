@@ -6,16 +6,16 @@ import type { JsonObject, JsonValue, Recipe, RecipeOption } from './recipe.ts';
 
 /** Turns an operator's choices into the configuration of a recipe. */
 
-/** What an operator chose: the values of options, and tags that members must have instead of the recipe's. */
+/** An operator's choices: option values, and member tags that replace the recipe's. */
 export interface Choice {
   readonly values: ReadonlyMap<string, string>;
-  /** Undefined: those of the recipe. */
+  /** Undefined means the recipe's tags. */
   readonly tags: ReadonlyMap<string, string> | undefined;
 }
 
-/** A program and its arguments, separated by single blanks. The renderer fills in placeholders such as `{target}`. */
+/** A program and its arguments, separated by single spaces. The renderer fills in placeholders such as `{target}`. */
 const COMMAND: Grammar = {
-  means: 'a program and its arguments without quotes or anything else for a shell',
+  means: 'a program and its arguments without quotes or other shell syntax',
   test: (text) => /^[^\s'"`$\\;|&<>*?()]+(?: [^\s'"`$\\;|&<>*?()]+)*$/.test(text),
 };
 
@@ -29,7 +29,7 @@ const PATH: Grammar = {
 const PLACEHOLDER = /^\$([a-z][a-z0-9_]*)(\?)?$/;
 
 /**
- * The value of every option: chosen or preset, and checked.
+ * The validated value of every option, chosen or default.
  *
  * @throws CodedError `ERR_RECIPE_OPTION` naming the option and what it takes
  */
@@ -87,7 +87,7 @@ function optionGrammar(name: string, grammar: string): Grammar {
   return grammar === 'command' ? COMMAND : grammarOf(name, grammar);
 }
 
-/** What remains to be done by hand with this choice. */
+/** The manual steps that remain for this choice. */
 export function notesOf(recipe: Recipe, choice: Choice): readonly string[] {
   const values = optionValues(recipe, choice);
   return recipe.notes
@@ -105,9 +105,9 @@ export function installedPath(directory: string, name: string, file: string): st
 /** What the configuration of a recipe is made from. */
 export interface FragmentRequest {
   readonly recipe: Recipe;
-  /** What the renderer or handler is called. */
+  /** The name of the renderer or handler. */
   readonly name: string;
-  /** Where its files go, absolute. */
+  /** The absolute path of the directory for its files. */
   readonly directory: string;
   readonly choice: Choice;
 }
@@ -128,7 +128,7 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
   if (duty !== undefined && choice.tags !== undefined) {
     throw new CodedError(
       'ERR_RECIPE_OPTION',
-      `recipe ${recipe.name} selects no members, only whoever has it takes part: leave -tag out`,
+      `recipe ${recipe.name} does not select members by tag; only members that install it take part: omit -tag`,
     );
   }
   return {
@@ -138,7 +138,7 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
   };
 }
 
-/** Adds the members to list. `members` of the recipe wins, except over tags that were chosen. */
+/** Adds the member selection. The recipe's `members` takes precedence, except over tags that the operator chose. */
 function selecting(block: JsonObject, { tags }: Choice, statuses: readonly string[] | undefined): JsonObject {
   const members = (block['members'] ?? {}) as JsonObject;
   const chosen = {
@@ -160,7 +160,7 @@ function without(block: JsonObject, key: string): JsonObject {
   return Object.fromEntries(Object.entries(block).filter(([name]) => name !== key));
 }
 
-/** Fills in the values. Undefined for an empty one that also removes its key. */
+/** Substitutes the values. Returns undefined for an empty value whose key must be removed. */
 function filled(recipe: Recipe, value: JsonValue, words: ReadonlyMap<string, string>): JsonValue | undefined {
   if (typeof value === 'string') return filledText(recipe, value, words);
   if (typeof value !== 'object' || value === null) return value;
@@ -179,7 +179,10 @@ function filledText(recipe: Recipe, text: string, words: ReadonlyMap<string, str
   if (word === undefined) return text;
   const value = words.get(word);
   if (value === undefined) {
-    throw new CodedError('ERR_RECIPE', `recipe ${recipe.name}: '$${word}' is none of its options or files`);
+    throw new CodedError(
+      'ERR_RECIPE',
+      `recipe ${recipe.name}: '$${word}' is not one of its options or files`,
+    );
   }
   if (value === '' && mayBeEmpty !== undefined) return undefined;
   const grammar = recipe.options.get(word)?.grammar;

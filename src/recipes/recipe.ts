@@ -6,12 +6,12 @@ import { NAME } from '../base/text.ts';
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 import { readText } from '../system/read-text.ts';
 
-/** A recipe: a folder of plain files that makes one file, one handler or one duty follow the cluster. */
+/** A recipe is a folder of plain files that sets up one renderer, handler or duty. */
 
 /** The file that makes a folder a recipe. */
 const RECIPE_FILE = 'recipe.json';
 
-/** A recipe is a page; more is some other file named by mistake. */
+/** Recipes are small; a larger file was probably named by mistake. */
 const MAX_RECIPE_BYTES = 256 << 10;
 
 const OPTION = /^[a-z][a-z0-9_]*$/;
@@ -28,11 +28,11 @@ export type JsonObject = Readonly<Record<string, JsonValue>>;
 
 /** Something an operator may set with `-set NAME=VALUE`. */
 export interface RecipeOption {
-  /** One line. */
+  /** A one-line description. */
   readonly what: string;
   /** `path`, `command`, `number`, another grammar of renderers, or a regular expression between slashes. */
   readonly grammar: string;
-  /** Undefined: it must be given. Empty: the recipe works without it. */
+  /** Undefined if the option is required; empty if the recipe works without it. */
   readonly default: string | undefined;
 }
 
@@ -42,15 +42,15 @@ export interface RecipeNote {
   readonly unless: string | undefined;
 }
 
-/** How to ask the program that reads the file whether it accepts it. */
+/** The command that validates a rendered file. */
 export interface Checker {
   /** `{staged}` is the rendered file, `{wrap}` the file `wrap`, `{work}` an empty directory, `{folder}` the recipe. */
   readonly argv: readonly string[];
-  /** The Debian package that has it. */
+  /** The Debian package that provides the command. */
   readonly package: string;
   /** A file of the recipe that includes the rendered one. `{staged}` and `{work}` in it are filled in. */
   readonly wrap: string | undefined;
-  /** The name that the program wants the rendered file to have. The target's name by default. */
+  /** The file name that the program requires. Defaults to the target's name. */
   readonly name: string | undefined;
 }
 
@@ -62,7 +62,7 @@ export interface Recipe {
   /** Which members it lists by status, and why those. */
   readonly lists: { readonly statuses: readonly MemberStatus[]; readonly why: string };
   readonly options: ReadonlyMap<string, RecipeOption>;
-  /** Files that are installed, by the word that stands for their path in the configuration (`$template`). */
+  /** The files to install, keyed by the placeholder for their path in the configuration (`$template`). */
   readonly files: ReadonlyMap<string, string>;
   /** The configuration it adds, with `$OPTION` and `$FILE` where values go. */
   readonly renderer: JsonObject | undefined;
@@ -73,7 +73,7 @@ export interface Recipe {
   readonly checker: Checker | undefined;
   /** Why there is no checker. */
   readonly unchecked: string;
-  /** What must be done once, by hand, for the file to be of use. */
+  /** One-time manual steps that are needed before the file takes effect. */
   readonly notes: readonly RecipeNote[];
 }
 
@@ -108,7 +108,8 @@ export function readRecipe(folder: string): Recipe {
     throw wrong(messageOf(error), error);
   }
   const name = basename(folder);
-  if (!NAME.test(name)) throw wrong(`'${name}' is no name: up to 64 letters, digits, '_', '-' and '.'`);
+  if (!NAME.test(name))
+    throw wrong(`'${name}' is not a valid name: use up to 64 letters, digits, '_', '-' and '.'`);
   return new Reader(wrong).recipe(name, folder, value);
 }
 
@@ -153,7 +154,8 @@ class Reader {
     const { statuses, why } = this.#object('lists', value);
     const known = this.#texts('lists.statuses', statuses).map((text) => {
       const status = VIEW_STATUSES.find((one) => one === text);
-      if (status === undefined) throw this.#error(`'lists.statuses' holds '${text}', which is no status`);
+      if (status === undefined)
+        throw this.#error(`'lists.statuses' contains '${text}', which is not a member status`);
       return status;
     });
     return { statuses: known, why: this.#text('lists.why', why) };
@@ -162,7 +164,7 @@ class Reader {
   #options(value: unknown): ReadonlyMap<string, RecipeOption> {
     const entries = Object.entries(this.#object('options', value)).map(([name, fields]) => {
       if (!OPTION.test(name))
-        throw this.#error(`'options.${name}': write it in small letters, digits and '_'`);
+        throw this.#error(`'options.${name}': use only lowercase letters, digits and '_'`);
       const option = this.#object(`options.${name}`, fields);
       const preset = option['default'];
       return [
@@ -177,15 +179,16 @@ class Reader {
     return new Map(entries);
   }
 
-  /** All files are installed under the recipe's name, so their endings must differ. */
+  /** All files are installed under the recipe's name, so their extensions must differ. */
   #files(value: unknown): ReadonlyMap<string, string> {
     const files = new Map<string, string>();
     const endings = new Set(['.json', '.recipe']);
     for (const [word, file] of Object.entries(this.#object('files', value))) {
       const path = this.#inside(`files.${word}`, file);
-      if (!OPTION.test(word)) throw this.#error(`'files.${word}': write it in small letters, digits and '_'`);
+      if (!OPTION.test(word))
+        throw this.#error(`'files.${word}': use only lowercase letters, digits and '_'`);
       if (endings.has(extname(path)))
-        throw this.#error(`'files.${word}': no second file may end in '${extname(path)}'`);
+        throw this.#error(`'files.${word}': only one file may end in '${extname(path)}'`);
       endings.add(extname(path));
       files.set(word, path);
     }
@@ -224,12 +227,12 @@ class Reader {
 
   #text(where: string, value: unknown, mayBeEmpty = false): string {
     if (typeof value === 'string' && (mayBeEmpty || value !== '')) return value;
-    throw this.#error(`'${where}' must be a text`);
+    throw this.#error(`'${where}' must be a string`);
   }
 
   #texts(where: string, value: unknown): readonly string[] {
     if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value as string[];
-    throw this.#error(`'${where}' must be a list of texts`);
+    throw this.#error(`'${where}' must be a list of strings`);
   }
 
   /** A path in the recipe's folder. */
@@ -249,7 +252,7 @@ export function recipeNames(directory: string): readonly string[] {
   if (!existsSync(directory)) {
     throw new CodedError(
       'ERR_RECIPE_UNKNOWN',
-      `the recipes are missing, they belong in ${directory}; install the whole package, not only its dist folder`,
+      `the recipes are missing from ${directory}; install the whole package, not only its dist folder`,
     );
   }
   return readdirSync(directory, { withFileTypes: true })
@@ -272,7 +275,7 @@ export function findRecipe(directory: string, word: string): Recipe {
   if (isFolder(word)) {
     const folder = resolve(word);
     if (existsSync(join(folder, RECIPE_FILE))) return readRecipe(folder);
-    throw new CodedError('ERR_RECIPE_UNKNOWN', `${folder} is no recipe: it has no ${RECIPE_FILE}`);
+    throw new CodedError('ERR_RECIPE_UNKNOWN', `${folder} is not a recipe: it has no ${RECIPE_FILE}`);
   }
   const names = recipeNames(directory);
   if (names.includes(word)) return readRecipe(join(directory, word));

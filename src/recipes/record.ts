@@ -8,7 +8,7 @@ import { isSidecarFile } from '../system/read-text.ts';
 import { STATE_VERSION, versionOf } from '../system/state-file.ts';
 import type { Choice } from './options.ts';
 
-/** The record of what `recipe add` wrote: which recipe, what was chosen, and how the files looked. */
+/** The record of a `recipe add`: the recipe, the chosen options, and the hashes of the written files. */
 
 /** An agent reads only the `.json` files of its configuration directory, and so ignores records. */
 const RECORD_EXTENSION = '.recipe';
@@ -19,7 +19,7 @@ export interface Installed {
   /** The name of its recipe, or the path of the recipe's folder if it is not from the package. */
   readonly recipe: string;
   readonly choice: Choice;
-  /** The file that is kept; empty for a handler. */
+  /** The generated file; empty for a handler. */
   readonly target: string;
   /** SHA-256 of each file as it was written, by path. */
   readonly files: ReadonlyMap<string, string>;
@@ -33,7 +33,6 @@ export function recordPath(directory: string, name: string): string {
   return join(directory, name + RECORD_EXTENSION);
 }
 
-/** The text of a record. */
 export function recordText({ recipe, choice, target, files }: Installed): string {
   const record = {
     version: STATE_VERSION,
@@ -70,7 +69,7 @@ export function readRecord(directory: string, name: string): Installed | undefin
   } catch (error) {
     throw new CodedError(
       'ERR_RECIPE_RECORD',
-      `${path}: ${messageOf(error)}; it is written by 'recipe add', which writes it anew with -force`,
+      `${path}: ${messageOf(error)}; run 'recipe add' with -force to recreate it`,
       { cause: error },
     );
   }

@@ -22,7 +22,7 @@ export interface RemovalPlan {
   readonly edited: readonly string[];
 }
 
-/** Finds out what would be removed. Changes nothing. */
+/** Determines which files would be removed. Changes nothing. */
 export function planRemoval(directory: string, installed: Installed): RemovalPlan {
   const there = [...installed.files.keys()].filter((path) => existsSync(path));
   const isConfiguration = (path: string): boolean => path === join(directory, `${installed.name}.json`);
@@ -31,7 +31,7 @@ export function planRemoval(directory: string, installed: Installed): RemovalPla
 }
 
 /**
- * Refuses to remove what somebody edited.
+ * Refuses to remove files that were edited.
  *
  * @throws CodedError `ERR_RECIPE_EDITED`
  */
@@ -90,7 +90,7 @@ export async function cleanBlock(
   block: ManagedBlock,
   path: string | undefined,
 ): Promise<boolean> {
-  // Its program may be gone, with all its directories.
+  // The program that used the file may have been uninstalled, along with its directories.
   if (!existsSync(target)) return false;
   return await withTarget(target, undefined, (opened) =>
     withLock(opened, async () => {

@@ -11,10 +11,10 @@ import { recipeText } from './files.ts';
 import type { Fixture } from './fixtures.ts';
 import type { JsonObject, Recipe } from './recipe.ts';
 
-/** Reads the renderer `name` of a piece of configuration, as an agent would. */
+/** Loads the renderer `name` from a configuration fragment, as an agent would. */
 export type RendererLoader = (fragment: JsonObject, name: string) => RendererSpec;
 
-/** What a renderer or handler made of a fixture. */
+/** The result of running a renderer or handler on a fixture. */
 export interface Outcome {
   readonly bytes: Buffer;
   readonly leftOut: readonly LeftOut[];
@@ -59,7 +59,7 @@ export function compareOutcome(fixture: Fixture, outcome: Outcome): readonly str
   problems.push(...leftOutProblems(fixture, outcome.leftOut));
   if (!existsSync(fixture.expectedPath)) {
     problems.push(
-      `there is no ${basename(fixture.expectedPath)}; 'recipe test -update' writes it for you to read`,
+      `there is no ${basename(fixture.expectedPath)}; 'recipe test -update' writes it for you to review`,
     );
     return problems;
   }

@@ -22,15 +22,15 @@ import { daemonPath } from './checker.ts';
 import type { Fixture, FixtureEvent } from './fixtures.ts';
 import type { JsonObject } from './recipe.ts';
 
-/** Reads the handler `name` of a piece of configuration, or the program of the duty, as an agent would. */
+/** Loads the handler or duty program `name` from a configuration fragment, as an agent would. */
 export type HandlerLoader = (fragment: JsonObject, name: string) => SupervisedSpec;
 
 const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 
-/** The scripts of handlers are short. */
+/** Handler scripts are expected to finish quickly. */
 const RUN_TIMEOUT_MS = 20_000;
 
-/** A handler to try, and where its files really are. */
+/** A handler to test, and the real location of its files. */
 export interface HandlerTrial {
   readonly spec: SupervisedSpec;
   /** The configured target, which is never touched. */
@@ -38,20 +38,20 @@ export interface HandlerTrial {
   /** The real path of each file that the configuration names. */
   readonly files: ReadonlyMap<string, string>;
   readonly path: string | undefined;
-  /** A folder with programs that stand in for real ones; it need not exist. */
+  /** A folder of stub programs that replace real ones. It need not exist. */
   readonly stubDirectory: string;
 }
 
 /**
- * Runs a classic handler on a fixture's events, one after another, in a directory of its own. Returns its target, or `file`
- * there if it has no target; empty if the handler made none.
+ * Runs a classic handler on a fixture's events, in order, in its own directory. Returns the content of its target, or
+ * of `file` in that directory if it has no target; empty if the handler created none.
  *
- * @throws CodedError `ERR_RECIPE` when it cannot be tried or a run fails
+ * @throws CodedError `ERR_RECIPE` if the handler cannot be tested or a run fails
  */
 export function runHandlerFixture(trial: HandlerTrial, fixture: Fixture): Buffer {
   const { spec, target } = trial;
   if (spec.kind !== 'classic') {
-    throw new CodedError('ERR_RECIPE', `handlers of kind '${spec.kind}' cannot be tried with fixtures`);
+    throw new CodedError('ERR_RECIPE', `handlers of kind '${spec.kind}' cannot be tested with fixtures`);
   }
   const work = mkdtempSync(join(tmpdir(), 'reeve-recipe-'));
   try {
@@ -103,7 +103,7 @@ function runOnce(
   throw new CodedError('ERR_RECIPE', `the handler failed on ${event.event}: ${why}`);
 }
 
-/** What the program hears of an event; undefined if it does not want it. */
+/** The program's input for an event; undefined if its filters do not select the event. */
 function handlerInputOf(spec: SupervisedSpec, fixtureEvent: FixtureEvent, self: MemberInfo) {
   const transition = DUTY_TRANSITIONS.find((one) => fixtureEvent.event === `duty-${one}`);
   if (transition !== undefined)
@@ -117,6 +117,6 @@ function eventOf({ event, members }: FixtureEvent): ClusterEvent {
   if (type !== undefined) return { type, members };
   throw new CodedError(
     'ERR_RECIPE',
-    `'${event}' is none of ${[...MEMBER_EVENT_TYPES, ...DUTY_TRANSITIONS.map((transition) => `duty-${transition}`)].join(', ')}`,
+    `'${event}' is not one of ${[...MEMBER_EVENT_TYPES, ...DUTY_TRANSITIONS.map((transition) => `duty-${transition}`)].join(', ')}`,
   );
 }

@@ -17,7 +17,7 @@ import {
 } from './run-fixture.ts';
 import { type HandlerLoader, runHandlerFixture } from './run-handler.ts';
 
-/** Reads pieces of configuration with the agent's own reader. */
+/** Loads configuration fragments with the agent's own parser. */
 export interface Loader {
   readonly renderer: RendererLoader;
   readonly handler: HandlerLoader;
@@ -29,7 +29,7 @@ export interface TestRequest {
   readonly load: Loader;
   /** The search path for programs. */
   readonly path: string | undefined;
-  /** Writes golden files as they come out instead of comparing. */
+  /** Rewrites the golden files with the actual results instead of comparing. */
   readonly update?: boolean;
   /** A user's own recipe need not have all required fixtures. */
   readonly isOwn?: boolean;
@@ -39,7 +39,7 @@ export interface TestRequest {
 export interface FixtureReport {
   readonly fixture: string;
   readonly what: string;
-  /** Empty when all is well; the first line of each says what is wrong. */
+  /** Empty if the fixture passed. The first line of each entry summarizes the problem. */
   readonly problems: readonly string[];
 }
 
@@ -51,9 +51,9 @@ export interface TestReport {
   readonly installed: string | undefined;
   readonly ok: boolean;
   readonly fixtures: readonly FixtureReport[];
-  /** What the program said: how many files it accepted, or why it was not asked. */
+  /** The checker's result: how many files it accepted, or why it did not run. */
   readonly checker: { readonly status: 'accepted' | 'refused' | 'skipped' | 'none'; readonly text: string };
-  /** Fixtures that recipes of the package have and this one has not. */
+  /** Fixtures that bundled recipes have and this recipe lacks. */
   readonly lacks: readonly string[];
   /** How an edited copy differs from the recipe, for information. */
   readonly differences: readonly string[];
@@ -166,7 +166,7 @@ function withMarkersOf(copy: InstalledCopy, { recipe, load }: TestRequest, fixtu
   return { ...fixture, before: Buffer.from(before, 'latin1') };
 }
 
-/** What the recipe makes of a fixture with these options; blocks with the markers of `copy`. */
+/** The outcome of the unmodified recipe on a fixture with these options. Blocks use the markers of `copy`. */
 function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?: InstalledCopy): Outcome {
   const { recipe, load, path } = request;
   const fragment = fragmentOf({ recipe, name: recipe.name, directory: FAKE_CONFIG_DIR, choice });
@@ -217,7 +217,7 @@ function shippedTags(recipe: Recipe, load: Loader, copy: InstalledCopy) {
   return load.renderer(fragment, recipe.name).policy.filter.tags;
 }
 
-/** Programs that only note what they are told, so that a test changes nothing of this host. */
+/** Stub programs that only record their calls, so that a test does not change this host. */
 function stubsOf({ folder }: Recipe): string {
   return join(folder, 'fixtures/bin');
 }

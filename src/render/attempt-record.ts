@@ -6,35 +6,33 @@ import type { Action, ActionReason } from '../policy/governor-types.ts';
 /** How many members a record names. The others are only counted. */
 const MAX_NAMES = 8;
 
-/** What is known of an attempt when it begins. */
 export interface AttemptStart {
   /** The renderer's name. */
   readonly name: string;
   readonly reason: ActionReason;
-  /** 1, or more when earlier ones failed. */
+  /** Counts from 1; higher after failed attempts. */
   readonly attempt: number;
   readonly at: Date;
-  /** The view and what is new in it, in a few words. */
+  /** A short summary of the view and its changes. */
   readonly about: string;
 }
 
-/** How it ended. */
 export interface AttemptEnd {
   readonly ok: boolean;
-  /** The agent ended before the commands did. */
+  /** The agent stopped before the commands finished. */
   readonly interrupted: boolean;
-  /** For people: what happened to the file, and how long each command took. */
+  /** Human-readable: what happened to the file, and how long each command took. */
   readonly text: string;
   /** The command that failed. */
   readonly step: string | undefined;
-  /** What it printed; of an attempt that succeeded, what all commands did. */
+  /** The output of the failed command, or of all commands if the attempt succeeded. */
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Keeps attempts; the agent has one record for handlers and renderers. */
+/** Records attempts. Handlers and renderers share one run history. */
 export interface AttemptRecorder {
-  /** `saved` resolves once the beginning would survive the agent, or when that takes too long; it never rejects. */
+  /** `saved` resolves when the start record is on disk or the wait times out; it never rejects. */
   begin(start: AttemptStart): {
     readonly saved: Promise<void> | undefined;
     readonly end: (end: AttemptEnd) => void;
@@ -44,9 +42,9 @@ export interface AttemptRecorder {
 type AttemptFacts = Pick<AttemptStart, 'name' | 'at'> & { readonly action: Action };
 
 /**
- * The record of one attempt. It is made before anything is done, so that an agent that dies leaves a trace. An attempt that
- * finds the file up to date is recorded at its end. A resync that does so is not recorded at all, because a quiet night must
- * not push everything else out of the record.
+ * The record of one attempt. It is written before any change, so that a crash leaves a trace. An attempt that finds the
+ * file up to date is recorded when it ends. A resync that finds it up to date is not recorded, so that idle periods do
+ * not evict the rest of the history.
  */
 export class AttemptRecord {
   readonly #recorder: AttemptRecorder | undefined;

@@ -7,15 +7,15 @@ import type { RendererSpec } from './spec.ts';
 /** What renderers need from the agent that runs them. */
 export interface RenderContext extends LoopContext {
   self(): MemberInfo;
-  /** The wall clock, for people. */
+  /** The wall clock, for display. */
   date(): Date;
-  /** A directory of the agent for a renderer's helpers; undefined when it keeps nothing on disk. */
+  /** A directory for a renderer's helper files; undefined if the agent keeps no state on disk. */
   spare(name: string): string | undefined;
   /** All configured renderers, some of which may share a file. */
   specs(): readonly RendererSpec[];
   readonly ownWrites: OwnWrites;
-  /** What commands find in their environment. */
+  /** The environment of commands. */
   readonly env: Readonly<Record<string, string>>;
-  /** Where attempts are kept for the next start of the agent. */
+  /** Persists attempts across restarts of the agent. */
   readonly recorder?: AttemptRecorder | undefined;
 }

@@ -21,7 +21,7 @@ import { summaryOf } from './report.ts';
 import { type PreparedRenderer, prepareRenderer, RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
 
-/** How long a check, reload or verify may go on when the agent stops gracefully, and when it stops at once. */
+/** How long a check, reload or verify command may continue during a graceful stop, and during an immediate stop. */
 const STOP_WAIT_MS = 5_000;
 const ABORT_WAIT_MS = 500;
 
@@ -37,18 +37,20 @@ export class Renderers implements Feature {
   } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
   #runners: readonly RendererRunner[] = [];
-  /** Renderers without a good template, and what is wrong. */
+  /** Renderers without a valid template, with the reason. */
   readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
   readonly #ended = new AbortController();
   /** Templates that `prepareReload` has read, for the `reload` that follows. */
   #prepared: readonly PreparedRenderer[] = [];
 
-  /** @param history where attempts are kept */
+  /** @param history stores the attempts */
   constructor(host: FeatureHost, history: RunHistory) {
     this.#context = renderContext(host, history);
   }
 
-  /** Begins to keep the files. One whose template is missing or has a mistake waits for it, and holds up no other. */
+  /**
+   * Starts the renderers. A renderer with a missing or invalid template waits for a fix without blocking the others.
+   */
   async start(specs: readonly RendererSpec[]): Promise<void> {
     for (const spec of specs) this.#waiting.set(spec.name, { spec, reason: '' });
     await this.#startWaiting();
@@ -61,7 +63,7 @@ export class Renderers implements Feature {
     for (const [name, waiting] of this.#waiting) {
       try {
         const runner = new RendererRunner(await prepareRenderer(waiting.spec), this.#context);
-        // A reload or the agent's end may have come in between.
+        // A reload or shutdown may have happened in the meantime.
         if (this.#waiting.get(name) !== waiting || this.#ended.signal.aborted) continue;
         this.#waiting.delete(name);
         this.#runners = [...this.#runners, runner];
@@ -70,7 +72,7 @@ export class Renderers implements Feature {
         const reason = messageOf(error);
         if (reason === waiting.reason) continue;
         waiting.reason = reason;
-        this.#context.log('ERR', `${reason}; its file is not written until the template is right`);
+        this.#context.log('ERR', `${reason}; its file is not written until the template is fixed`);
       }
     }
   }
@@ -83,14 +85,14 @@ export class Renderers implements Feature {
     this.#prepared = await Promise.all(settings.renderers.map(prepareRenderer));
   }
 
-  /** Swaps the set: those that stay render anew, removed ones end and leave their files as they are. */
+  /** Applies the new set: remaining renderers render again, and removed ones stop and leave their files unchanged. */
   async reload(): Promise<void> {
     this.#waiting.clear();
     const known = new Map(this.#runners.map((runner) => [runner.spec.name, runner]));
     const fresh: RendererRunner[] = [];
     this.#runners = this.#prepared.map((one) => {
       const runner = known.get(one.spec.name);
-      // Another target is another file: nothing that was learnt about the old one is true of it.
+      // A different target is a different file, so no state about the old one applies.
       if (runner !== undefined && runner.spec.target === one.spec.target) {
         known.delete(one.spec.name);
         runner.replace(one);
@@ -104,7 +106,7 @@ export class Renderers implements Feature {
     for (const runner of fresh) await runner.start();
   }
 
-  /** A line for each, by name, for statistics. */
+  /** One summary line per renderer, by name, for `stats`. */
   summaries(): ReadonlyMap<string, string> {
     return new Map(this.reports().map((report) => [report.name, summaryOf(report)]));
   }
@@ -148,7 +150,7 @@ export class Renderers implements Feature {
     return attempt === undefined ? { holds } : { attempt, holds };
   }
 
-  /** Lets a held renderer go ahead once: false when nothing holds it, undefined when there is none of this name. */
+  /** Lets a held renderer proceed once. Returns false if it is not held, and undefined if the name is unknown. */
   approve(name: string): boolean | undefined {
     return this.#runners.find((runner) => runner.spec.name === name)?.approve();
   }
@@ -157,7 +159,7 @@ export class Renderers implements Feature {
     return rendererProblems(this.reports());
   }
 
-  /** What each of them counted, summed. */
+  /** The counters, summed over all renderers. */
   counters(): ReadonlyMap<string, number> {
     const sums = new Map<string, number>();
     for (const runner of this.#runners) {
@@ -168,7 +170,7 @@ export class Renderers implements Feature {
     return sums;
   }
 
-  /** Ends them all; a command that runs may finish first, for a moment only unless the end is graceful. */
+  /** Stops all renderers. A running command gets time to finish, but only briefly unless the stop is graceful. */
   async stop(graceful = false): Promise<void> {
     this.#ended.abort();
     const graceMs = graceful ? STOP_WAIT_MS : ABORT_WAIT_MS;
@@ -198,7 +200,7 @@ function renderContext(host: FeatureHost, history: RunHistory): RenderContext {
   };
 }
 
-/** Keeps the attempts of renderers in the record of handler runs, so that there is one place to look. */
+/** Stores renderer attempts in the handlers' run history, so that operators have one place to check. */
 export function attemptRecorder(history: RunHistory): AttemptRecorder {
   return {
     begin({ name, reason, attempt, at, about }) {

@@ -28,7 +28,7 @@ export async function preview(input: PreviewInput): Promise<Preview> {
     path: target.path,
     known: readTarget(target),
   }));
-  // Nothing is written, so even an empty result is fine.
+  // Nothing is written, so an empty result is allowed.
   const steps = composeInSteps({
     spec,
     template,

@@ -13,7 +13,7 @@ const MAX_REJECTED_BEFORE_SUCCESS = 4;
 export type Trial = (members: readonly MemberInfo[]) => Promise<string | undefined>;
 
 /**
- * Bisects `members`, which the check has rejected together. Returns undefined if no few members explain the failure.
+ * Bisects `members`, which the check has rejected together. Returns undefined unless a few of them cause the failure.
  *
  * @param present the current file. The search starts from the members that it names, because other configuration may
  * refer to them, and the check would then reject every file without them.

@@ -8,7 +8,6 @@ import type { RenderResult } from './transaction.ts';
 
 /** Reports about renderers, as plain values for JSON. */
 
-/** What a report is made of. */
 export interface ReportFacts {
   readonly spec: RendererSpec;
   readonly governor: Governor;
@@ -59,7 +58,7 @@ export function attemptOf({ at, durationMs, action, result }: AttemptFacts): Ren
   return { ...common, outcome: 'failed', code: result.error.code, error: result.error.message };
 }
 
-/** One line about a renderer: what it does, what holds it, what went wrong last. */
+/** A one-line summary of a renderer: its state, its holds and its last error. */
 export function summaryOf({ state, members, holds, attempts, leftOut }: RendererRecord): string {
   const parts = [`${state}, ${plural(members, 'member')}`];
   if (leftOut.length > 0) parts.push(`${leftOut.length} left out`);

@@ -6,7 +6,7 @@ import type { Rendered, RenderResult } from './transaction.ts';
 
 const OUTCOME_LABELS = {
   unchanged: 'is right',
-  confirmed: 'is right, reloaded and verified',
+  confirmed: 'is up to date, reloaded and verified',
   created: 'was created',
   replaced: 'was replaced',
   'in-place': 'was written in place',
@@ -29,7 +29,7 @@ export class RendererReporter {
     this.#loggedFailure = '';
   }
 
-  /** How an attempt went. */
+  /** Logs the result of an attempt. */
   attempt(action: Action, result: RenderResult): void {
     const { name, target } = this.#spec();
     for (const note of result.notes) this.#log('WARN', `renderer '${name}': ${note}`);

@@ -27,10 +27,10 @@ import { type Rendered, render } from './transaction.ts';
 
 const READ_BY_ALL = 0o004;
 
-/** Attempts kept for people; the log has them all. */
+/** The number of attempts kept for reports. The log has all of them. */
 const MAX_ATTEMPTS_KEPT = 16;
 
-/** A renderer whose template was read and found good. */
+/** A renderer whose template was read and validated. */
 export interface PreparedRenderer {
   readonly spec: RendererSpec;
   readonly template: Template;
@@ -42,13 +42,13 @@ export interface PreparedRenderer {
  * @throws CodedError `ERR_TEMPLATE` naming the renderer
  */
 export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRenderer> {
-  // Loaded where there is a renderer: an agent without one starts faster.
+  // Loaded on first use, so that an agent without renderers starts faster.
   const { compileInSteps, MAX_TEMPLATE_LENGTH } = await import('./template/template.ts');
   // A reload prepares all renderers at once.
   await yieldToEventLoop();
   let text: string;
   try {
-    // A link of another user's could lead to a secret of root's, and the target be read by everybody.
+    // Another user's symlink could point to a file that only root may read, and the target may be world-readable.
     const found = readFile(spec.template, MAX_TEMPLATE_LENGTH);
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
@@ -69,22 +69,25 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   }
 }
 
-/** In a directory of another user he can put any file of root's in a template's place, and what it says is for everybody. */
+/** The owner of a directory can substitute any of root's files for a template, which would expose its content. */
 function refuseSecret(template: string, { mode }: Stats): void {
   if (process.getuid?.() !== 0 || (mode & READ_BY_ALL) !== 0) return;
   const found = writableByOthers(template);
   if (found === undefined) return;
-  const why = `not everybody may read it, and ${found.who} could have put it there through '${found.path}'`;
-  throw new CodedError('ERR_FOREIGN_WRITER', `${why}; keep templates where only root writes`);
+  const why = `it is not world-readable, and ${found.who} could have put it there through '${found.path}'`;
+  throw new CodedError(
+    'ERR_FOREIGN_WRITER',
+    `${why}; keep templates in a directory that only root can write to`,
+  );
 }
 
-/** Keeps one file in step with the cluster. Its governor decides when to render. */
+/** Keeps one file in sync with the cluster. Its governor decides when to render. */
 export class RendererRunner implements Governed {
   readonly kind = 'renderer';
   readonly #context: RenderContext;
   readonly #loop: GovernorLoop;
   readonly #attempts: RenderAttempt[] = [];
-  /** Ends the commands that run. */
+  /** Terminates running commands. */
   readonly #abortController = new AbortController();
   #prepared: PreparedRenderer;
   #running: Promise<void> | undefined;
@@ -96,7 +99,7 @@ export class RendererRunner implements Governed {
   #foreign: SavedGuardState['foreign'];
   #overwritten: Rendered['overwritten'];
 
-  /** @param isOpen whether somebody has a file open for writing */
+  /** @param isOpen checks whether a process has a file open for writing */
   constructor(prepared: PreparedRenderer, context: RenderContext, isOpen = isBeingWritten) {
     this.#prepared = prepared;
     this.#context = context;
@@ -111,37 +114,36 @@ export class RendererRunner implements Governed {
     return this.#prepared.spec;
   }
 
-  /** Begins: from here on `wake` and its own timer drive it. */
+  /** Starts the renderer. From then on, `wake` and its own timer drive it. */
   async start(): Promise<void> {
     const { spec } = this;
     try {
       const state = await withTarget(spec.target, undefined, readTarget);
       this.#loop.governor.foundContent(holdsContent(spec, state?.bytes));
     } catch {
-      // The first render says what is wrong with the target. Without its directory there is nothing to lose.
+      // The first render reports the problem with the target. If its directory is missing, no content can be lost.
       this.#loop.governor.foundContent(existsSync(dirname(spec.target)));
     }
     this.wake();
   }
 
-  /** Something may have changed: looks, and renders if it is time. Never throws. */
+  /** Checks for changes and renders if one is due. Never throws. */
   wake(): void {
     this.#loop.wake();
   }
 
-  /** Takes a new configuration or template, and always renders: a reload is how people ask for that. */
+  /** Applies a new configuration or template. Always renders, because operators reload to force a render. */
   replace(prepared: PreparedRenderer): void {
     this.#prepared = prepared;
     this.#reporter.reconfigured();
     this.#loop.reload();
   }
 
-  /** Lets what is held back go ahead once. False when nothing is. */
+  /** Lets a held render proceed once. Returns false if nothing is held. */
   approve(): boolean {
     return this.#loop.approve();
   }
 
-  /** The state of this renderer, for people. */
   report(): RendererRecord {
     return reportOf({
       spec: this.spec,
@@ -157,9 +159,9 @@ export class RendererRunner implements Governed {
   }
 
   /**
-   * Renders now, as a reload would, with the template as it is on disk now. Undefined when a guard holds it back.
+   * Renders now with the template currently on disk, as a reload would. Returns undefined if a guard holds the render.
    *
-   * @throws CodedError when the template makes no sense
+   * @throws CodedError if the template is invalid
    */
   async renderNow(): Promise<RenderAttempt | undefined> {
     const { spec } = this;
@@ -174,13 +176,13 @@ export class RendererRunner implements Governed {
   }
 
   /**
-   * What a render now would do, with the template as it is on disk now.
+   * Previews a render with the template currently on disk.
    *
-   * @throws CodedError when the template or the file makes no sense
+   * @throws CodedError if the template or the file is invalid
    */
   async preview(): Promise<Preview> {
     const { template } = await prepareRenderer(this.spec);
-    // Takes the members as they are now. If they have changed, the file is also rendered in due time.
+    // Refreshes the view. If the members have changed, this also schedules a render.
     this.wake();
     const { members, leftOut } = this.#loop.governor.status.view;
     const spec = withSiblings(this.spec, this.#context.specs());
@@ -188,8 +190,8 @@ export class RendererRunner implements Governed {
   }
 
   /**
-   * Starts nothing more. Commands that run may finish for `graceMs` and are then ended. Resolves when all is over, also for
-   * a second call.
+   * Stops starting renders. Running commands get `graceMs` to finish and are then terminated. Resolves when all have
+   * exited, also on a second call.
    */
   async stop(graceMs: Millis): Promise<void> {
     this.#loop.stop();
@@ -199,13 +201,13 @@ export class RendererRunner implements Governed {
     clearTimeout(timer);
   }
 
-  /** For the loop. */
+  /** Called by the governor loop. */
   options(): GovernorOptions {
     const { spec } = this;
     return { ...spec.policy, self: this.#context.self().name, name: spec.name };
   }
 
-  /** For the loop. */
+  /** Called by the governor loop. */
   act(action: Action, done: (ok: boolean) => void): boolean {
     this.#running = this.#render(action).then((ok) => {
       this.#running = undefined;
@@ -214,7 +216,7 @@ export class RendererRunner implements Governed {
     return true;
   }
 
-  /** For the loop. */
+  /** Called by the governor loop. */
   notes(): Pick<SavedGuardState, 'foreign'> {
     return this.#foreign === undefined ? {} : { foreign: this.#foreign };
   }
@@ -253,7 +255,9 @@ export class RendererRunner implements Governed {
     return !('error' in result);
   }
 
-  /** Remembers the lines of others. Where some are gone and nothing had to be written, they may still come back. */
+  /**
+   * Records the number of unmanaged lines. If lines are missing and nothing was written, they may still be restored.
+   */
   #written({ name, target }: RendererSpec, { outcome, stats, foreignLines, overwritten }: Rendered): void {
     const known = this.#foreign?.target === target ? this.#foreign.lines : 0;
     this.#overwritten = overwritten;
@@ -262,6 +266,9 @@ export class RendererRunner implements Governed {
     this.#watch.wasRight(stats, foreignLines);
     if (foreignLines >= known) return;
     const gone = `${known - foreignLines} of ${plural(known, 'line')} outside the block`;
-    this.#context.log('WARN', `renderer '${name}': ${target} has lost ${gone}, and nobody has put them back`);
+    this.#context.log(
+      'WARN',
+      `renderer '${name}': ${target} has lost ${gone}, and they have not been restored`,
+    );
   }
 }

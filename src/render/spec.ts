@@ -4,7 +4,7 @@ import type { GovernorOptions } from '../policy/governor-types.ts';
 import type { BlockSpec } from './file/block.ts';
 import type { FieldRule } from './template/grammar.ts';
 
-/** What may stand before a placeholder: the beginning of an option, never a piece of shell. */
+/** Allowed text before a placeholder: the start of an option, never shell syntax. */
 const BEFORE_PLACEHOLDER = /^[A-Za-z0-9_.:/@=,+-]*$/;
 
 /** Values that commands get, as placeholders in their arguments and as variables in their environment. */
@@ -24,9 +24,11 @@ export type Step = (typeof STEPS)[number];
 
 /** A managed block, and how lines outside it are read. */
 export interface ManagedBlock extends BlockSpec {
-  /** What begins a comment outside the block; empty for nothing. */
+  /** The string that starts a comment outside the block; empty if there is none. */
   readonly comment: string;
-  /** A member is left out if this field of it is already a word outside the block. Undefined lists everybody. */
+  /**
+   * A member is left out if this field's value already appears as a word outside the block. Undefined disables this.
+   */
   readonly unique: string | undefined;
   /** Names are the same with and without this domain, for templates that write both. */
   readonly domain?: string | undefined;
@@ -37,13 +39,13 @@ export interface RendererSpec {
   readonly name: string;
   /** Path of the template. */
   readonly template: string;
-  /** Path of the file that is kept. */
+  /** Path of the generated file. */
   readonly target: string;
   /** Mode of a file that is new; an existing one keeps its own. */
   readonly mode: number;
   /** The file is always written in place, because a container or another program has it open or mounted. */
   readonly inPlace: boolean;
-  /** Undefined: the whole file is ours. */
+  /** Undefined if reeve manages the whole file. */
   readonly block: ManagedBlock | undefined;
   /** Only one member may have each value of this field; case does not matter. A block has its own `unique`. */
   readonly unique: string | undefined;
@@ -54,11 +56,11 @@ export interface RendererSpec {
   readonly commands: { readonly [S in Step]: readonly string[] | undefined };
   /** If the check fails because of a few members, they are left out and the file is written for the others. */
   readonly leaveOutRejected?: boolean;
-  /** Longest run of one command. */
+  /** The timeout of each command. */
   readonly timeoutMs: Millis;
-  /** Which members are listed, when the file is written, and what holds that back. */
+  /** Which members are listed, when the file is written, and which guards apply. */
   readonly policy: Omit<GovernorOptions, 'self' | 'name'>;
-  /** Equal for two specs exactly if they mean the same. */
+  /** Equal only for equivalent specs. */
   readonly fingerprint: string;
 }
 
@@ -76,7 +78,7 @@ export function commandError(step: Step, argv: readonly string[]): string | unde
 }
 
 function argumentError(step: Step, argument: string): string | undefined {
-  if (argument.includes('\0')) return 'no argument may hold a NUL character';
+  if (argument.includes('\0')) return 'an argument must not contain a NUL character';
   const lone = /^\{([a-z]+)\}$/.exec(argument)?.[1];
   const meant = lone === undefined ? undefined : nearest(lone, PLACEHOLDERS);
   if (lone !== undefined && meant !== undefined && meant !== lone) return `did you mean {${meant}}?`;
@@ -84,9 +86,9 @@ function argumentError(step: Step, argument: string): string | undefined {
   if (found === undefined) return undefined;
   const before = argument.slice(0, -(found.length + 2));
   if (!argument.endsWith(`{${found}}`) || !BEFORE_PLACEHOLDER.test(before)) {
-    return `a placeholder stands alone or ends an option; in a shell line write "$${VARIABLES[found]}"`;
+    return `a placeholder must be a whole argument or the end of an option; in a shell command write "$${VARIABLES[found]}"`;
   }
-  if (found === 'staged' && step !== 'check') return `the staged file is there during the check only`;
+  if (found === 'staged' && step !== 'check') return `the staged file exists only during the check`;
   return undefined;
 }
 

@@ -23,16 +23,16 @@ import type { RendererSpec, Step } from './spec.ts';
 import { checkFailure, described, isRejection, runStep } from './step-command.ts';
 import type { Template } from './template/template.ts';
 
-/** How often a render starts again because others write the file at the same time. */
+/** Maximum number of rounds when other programs write the file concurrently. */
 const MAX_ROUNDS = 5;
 
 const NOTHING = new Uint8Array(0);
 
-/** Programs that write the same file, and give no word of it. */
+/** Programs that write the same file without coordinating with reeve. */
 export interface OtherWriters {
-  /** Resolves when they seem to be done, or with the reason why the file has to be left alone. */
+  /** Resolves when they appear to have finished, or with the reason why the file cannot be written yet. */
   quiet(): Promise<string | undefined>;
-  /** Whether one of them may have the file open, and go on writing where he was. */
+  /** Whether one of them may have the file open and continue writing at its old offset. */
   mayBeContinued(): Promise<boolean>;
   /** Records a version that this agent wrote, so that its renderers do not take it for another program's. */
   wrote(stats: Stats): void;
@@ -45,15 +45,15 @@ export interface Transaction {
   readonly self: MemberInfo;
   readonly members: readonly MemberInfo[];
   readonly emptyApproved?: boolean;
-  /** Others who write the lines outside the block. */
+  /** Other programs that write the lines outside the block. */
   readonly others?: OtherWriters | undefined;
-  /** The file after the last render, if somebody may have had it open. */
+  /** The file after the last render, if another program may have had it open. */
   readonly overwritten?: Overwritten | undefined;
-  /** What commands get besides the values of this render. */
+  /** The environment of commands, in addition to the values of this render. */
   readonly env: Readonly<Record<string, string>>;
   /** Where helpers go when the target's directory cannot be written. */
   readonly spare?: string | undefined;
-  /** Ends commands early. What is written by then stays, and the next start continues from there. */
+  /** Terminates commands early. Completed writes are kept, and the next start resumes from there. */
   readonly signal?: AbortSignal | undefined;
   /** Awaited before the file is changed. Not called if it is up to date. */
   readonly begins?: (() => Promise<void>) | undefined;
@@ -85,8 +85,8 @@ export interface FailedRender {
 export type RenderResult = Rendered | FailedRender;
 
 /**
- * Brings the target up to date: compose, stage, check, swap, reload, verify. If one of the last two fails the old file comes
- * back. If the file is up to date already nothing is touched or reloaded. Never rejects.
+ * Updates the target: compose, stage, check, swap, reload, verify. If reload or verify fails, the change is rolled
+ * back. If the file is already up to date, nothing is written or reloaded. Never rejects.
  */
 export async function render(transaction: Transaction): Promise<RenderResult> {
   const run = new Run(transaction);
@@ -110,7 +110,7 @@ class Run {
   #rejected: readonly LeftOut[] = [];
   #foreignLines = 0;
   #overwritten: Overwritten | undefined;
-  /** Somebody may have the file open, so that it has to stay the same file. */
+  /** Another program may have the file open, so its inode must not change. */
   #isShared = false;
   #stats: Stats | undefined;
 
@@ -147,7 +147,7 @@ class Run {
     } finally {
       removeIfThere(target.staged);
     }
-    throw new CodedError('ERR_RENDER_TARGET', `${target.path}: others keep changing it`);
+    throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing it`);
   }
 
   /** Undefined if the render must start again: another program changed the file, or the check rejected members. */
@@ -163,7 +163,7 @@ class Run {
     const bytes = await this.#compose(present);
     if (known?.bytes.equals(bytes) === true) {
       if (!isOurs(target.pending)) return 'unchanged';
-      this.notes.push('an earlier run ended before the file was reloaded and verified: that is done now');
+      this.notes.push('an earlier run ended before the file was reloaded and verified; doing that now');
       await this.#afterSwap(target, bytes);
       return 'confirmed';
     }
@@ -193,7 +193,7 @@ class Run {
     return this.#transaction.spec.inPlace || this.#isShared;
   }
 
-  /** The file as others see it. */
+  /** The content that the other writers intended. */
   #asMeant(known: FileState | undefined): Buffer | undefined {
     const { block } = this.#transaction.spec;
     if (known === undefined || block === undefined || this.#overwritten === undefined) return known?.bytes;
@@ -238,11 +238,11 @@ class Run {
     for (const step of ['reload', 'verify'] as const) {
       const record = await this.#command(step, target);
       if (record === undefined || record.ok) continue;
-      // The agent stops. Its next start finds the mark and continues.
+      // The agent is stopping. At the next start it finds the marker and resumes.
       if (this.#transaction.signal?.aborted === true) {
         throw new CodedError(
           'ERR_RENDER_STOPPED',
-          `${step} was ended with the agent; the next start does it again`,
+          `${step} was interrupted because the agent is stopping; it runs again at the next start`,
         );
       }
       const { block } = this.#transaction.spec;
@@ -255,7 +255,7 @@ class Run {
       const after = again === undefined || again.ok ? '' : `; reloading that failed too: ${described(again)}`;
       throw new CodedError(
         'ERR_RENDER_ROLLED_BACK',
-        `${step} failed, the file is as it was before: ${described(record)}${after}`,
+        `${step} failed, the change was rolled back: ${described(record)}${after}`,
       );
     }
     removeBackup(target);
@@ -281,8 +281,8 @@ class Run {
 }
 
 const RECOVERY_MESSAGES = {
-  completed: 'it is completed now',
-  undone: 'the file is as it was before',
-  whole: 'it had been complete',
-  foreign: 'the file was changed by somebody else since, the journal is put aside',
+  completed: 'it has now been completed',
+  undone: 'the file has its previous content',
+  whole: 'it was already complete',
+  foreign: 'another program has changed the file since, so the journal was moved aside',
 } as const;

@@ -5,7 +5,7 @@ import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { BufferOptions } from '../events/subscription.ts';
 import type { History } from '../history/reader.ts';
 
-/** What the RPC server needs from an agent; the agent supplies it, so the server knows no agent. */
+/** The interface that an agent implements for the RPC server, so that the server does not depend on the agent. */
 export interface RpcBackend {
   /** Every known member, failed and left ones included, sorted by name. */
   members(): readonly MemberInfo[];
@@ -15,17 +15,19 @@ export interface RpcBackend {
   join(
     addresses: readonly string[],
     replay: boolean,
-    /** True for a user who may not do everything: no other join waits for this one. */
+    /** True for an unprivileged client. Other joins do not wait for this one. */
     isUnprivileged: boolean,
-    /** Called with what may still separate the agent from the nodes that answered. */
+    /** Called with problems that may still separate the agent from the nodes that answered. */
     onWarning?: (text: string) => void,
   ): Promise<number>;
   /** Resolves when the graceful leave is over; the agent shuts down after `afterLeave` is called. */
   leave(): Promise<void>;
-  /** The `leave` answer has been written: now the agent may go. */
+  /** Called once the `leave` reply has been written; the agent may now shut down. */
   afterLeave(): void;
   forceLeave(node: string, prune: boolean): Promise<void>;
-  /** Waits a little while the cluster is behind. Rejects after that, and with Serf's texts for one that is too big. */
+  /**
+   * Waits briefly while the cluster is behind, then rejects. Rejects with Serf's messages if the event is too large.
+   */
   userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): Promise<void>;
   /** Starts a query; the iterable ends when the query does. Throws synchronously when it cannot start. */
   query(request: QueryParams): QueryRun;
@@ -43,12 +45,12 @@ export interface RpcBackend {
   coordinate(node: string): Coordinate | undefined;
   /** Cluster-wide key operations. */
   keys(request: KeyRequest): Promise<KeyReport>;
-  /** What this node saw of its cluster. */
+  /** The cluster history as observed by this node. */
   readonly history: History;
   readonly operations: OperationHandlers;
 }
 
-/** A running query: its replies, and after its end the nodes that stayed silent. */
+/** A running query: its replies and, once it has ended, the nodes that did not respond. */
 export interface QueryRun extends AsyncIterable<QueryReply> {
   readonly tally?: { readonly silent: readonly string[] } | undefined;
 }

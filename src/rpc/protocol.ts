@@ -2,7 +2,7 @@ import { mapRpcOperations, OPERATION_LIST } from '../api/operations.ts';
 import { hostPort } from '../base/address.ts';
 import type { MemberEvent, QueryEvent, UserEvent } from '../events/event.ts';
 
-/** The words of the RPC protocol: commands, texts and bodies (agent.md 1-6). Field names are Go's, sorted by byte order. */
+/** The RPC protocol's commands, messages and bodies (agent.md 1-6). Field names are Go's, sorted by byte order. */
 
 /** The only protocol version there is. */
 export const RPC_VERSION = 1;
@@ -19,13 +19,13 @@ export function addressText(address: RpcAddress): string {
 export const OTHERS_MAY = ['none', 'read', 'use', 'all'] as const;
 export type OthersMay = (typeof OTHERS_MAY)[number];
 
-/** Which values travel beside the headers of a command, and who may run it. */
+/** Whether a command's request and reply have bodies, and which clients may run it. */
 export interface CommandShape {
   /** The request header is followed by a body. */
   readonly request: boolean;
   /** Clients read a body after every answer, whatever its error, except `Authentication required`. */
   readonly answer: boolean;
-  /** The lowest `rpc_others` with which everybody may run it. `never`: only trusted clients may. */
+  /** The lowest `rpc_others` level at which any client may run it. `never` means trusted clients only. */
   readonly others: OthersMay | 'never';
 }
 
@@ -78,7 +78,7 @@ export function isCommand(name: string): name is CommandName {
   return Object.hasOwn(COMMANDS, name);
 }
 
-/** Texts old clients compare or show (agent.md 6). */
+/** Error messages that existing clients compare or display (agent.md 6). */
 export const RPC_ERRORS = {
   unsupportedCommand: 'Unsupported command',
   unsupportedVersion: 'Unsupported IPC version',
@@ -100,7 +100,7 @@ export const RPC_ERRORS = {
 export const PING_QUERY = '_serf_ping';
 export const INTERNAL_QUERY_PREFIX = '_serf_';
 
-/** A value msgpackr writes in this dialect; `Encoded` (codec.ts) stands for what it cannot write by itself. */
+/** A value that msgpackr can write in this dialect. `Encoded` (codec.ts) covers values that it cannot write itself. */
 export type WireValue =
   | null
   | boolean
@@ -120,8 +120,8 @@ export type WireStruct = { readonly [field: string]: WireValue };
 export type StreamedQuery = Omit<QueryEvent, 'sourceNode' | 'timeoutMs'>;
 
 /**
- * `dropped` events were lost at this place because the client did not read them in time. Only our agents send this: real
- * ones lose events silently.
+ * Marks the position at which `dropped` events were lost because the client read too slowly. Only reeve agents send
+ * this; Serf agents drop events silently.
  */
 export interface StreamGap {
   readonly type: 'gap';
@@ -140,11 +140,11 @@ export interface MemberFilter {
   /** Empty or absent: any. */
   readonly status?: string;
   readonly name?: string;
-  /** Also tell which members run this program. Real Serf does not know this field. */
+  /** Also report which members run reeve. Serf does not support this field. */
   readonly agents?: boolean;
-  /** Also tell since when each has its status, and who reported it. Real Serf does not know this field. */
+  /** Also report when each member's status changed and which node reported it. Serf does not support this field. */
   readonly since?: boolean;
 }
 
-/** Groups of named texts, as `stats` answers. */
+/** Groups of named strings, as returned by `stats`. */
 export type StatGroups = ReadonlyMap<string, ReadonlyMap<string, string>>;

@@ -14,7 +14,7 @@ import { CodedError } from '../base/errors.ts';
 import { changeSocket } from '../system/clients/socket-file.ts';
 import { codeOf } from '../system/errors.ts';
 
-/** Where an agent's unix socket lies, and where a client on the same machine looks for it. */
+/** Determines the path of an agent's unix socket, and the paths that a local client tries. */
 
 /** The default RPC address of an agent. */
 export const DEFAULT_RPC_ADDRESS = '127.0.0.1:7373';
@@ -25,7 +25,7 @@ const SOCKET_NAME = 'rpc.sock';
 /** In the directories of the shipped service unit, where clients look by default. */
 const SERVICE_SOCKETS = [`/run/reeve/${SOCKET_NAME}`, `/var/lib/reeve/${SOCKET_NAME}`] as const;
 
-/** For agents of root without a directory of their own. In `/tmp` any user could take the name first. */
+/** For agents running as root without their own directory. In `/tmp`, any user could take the name first. */
 const ROOT_DIRECTORY = '/run/reeve-0';
 
 const OTHERS_MAY_WRITE = 0o022;
@@ -50,16 +50,15 @@ export interface SocketOwner {
   readonly env: SocketEnvironment;
   /** The numeric user id; -1 where the system has none. */
   readonly uid: number;
-  /** A group may use it too, so others must be able to reach it. */
+  /** The socket is shared with a group, so other users must be able to reach it. */
   readonly shared?: boolean;
 }
 
 /**
- * The socket an agent listens on when `rpc_socket` is not set: inside its state directory, else inside the runtime
- * directory systemd gave it, else inside a directory of its user, named after its RPC address and network namespace.
- *
- * One that a group shares is in the runtime directory first, which may let others pass. A state directory never does, and at
- * each reload systemd takes it back from a group that it was given to.
+ * The default for `rpc_socket`. The socket is in the state directory, or else in systemd's runtime directory, or else
+ * in a per-user directory, named after the RPC address and network namespace. A socket shared with a group prefers the
+ * runtime directory, which other users may be allowed to traverse. A state directory never allows that, and systemd
+ * resets its group at each reload.
  */
 export function defaultSocketPath({ rpcAddress, stateDir, env, uid, shared = false }: SocketOwner): string {
   const runtime = firstOf(env.RUNTIME_DIRECTORY);
@@ -70,24 +69,24 @@ export function defaultSocketPath({ rpcAddress, stateDir, env, uid, shared = fal
 }
 
 /**
- * The sockets that a client tries by default, best first: those of an agent of the same user on the default RPC address,
- * then those of the installed service. Only directories that nobody else can write to count, so that no other user can pose
- * as the agent. Only sockets of this network namespace count, because a directory may be shared with containers that have
- * agents of their own.
+ * The sockets that a client tries by default, in order: those of the same user's agent on the default RPC address, then
+ * those of the installed service. Directories that other users can write to are skipped, so that they cannot
+ * impersonate the agent. Sockets of other network namespaces are skipped too, because a directory may be shared with
+ * containers that run their own agents.
  */
 export function socketCandidates(env: SocketEnvironment, uid: number): string[] {
   const name = socketName(DEFAULT_RPC_ADDRESS);
   const own = [userDirectory(env, uid), `/run/user/${uid}`, userDirectory({}, uid)]
     .map((directory) => join(directory, name))
     .filter((path) => isSocketIn(path, uid, (directory) => ownedOnlyBy(directory, uid)));
-  // Their parents belong to root, so whoever owns them was appointed by root.
+  // Their parent directories belong to root, so root chose their owner.
   const service = [...SERVICE_SOCKETS, join(ROOT_DIRECTORY, name)].filter((path) =>
     isSocketIn(path, 0, closedToOthers),
   );
   return [...new Set([...own, ...service])].filter(isOfThisNetwork);
 }
 
-/** Looks into the kernel's list of unix sockets in this network namespace. Without the list the answer is yes. */
+/** Checks the kernel's list of unix sockets in this network namespace. Returns true if the list is unavailable. */
 function isOfThisNetwork(path: string): boolean {
   try {
     const rows = readFileSync('/proc/net/unix', 'utf8');
@@ -98,8 +97,8 @@ function isOfThisNetwork(path: string): boolean {
 }
 
 /**
- * Where the installed service runs an agent whose socket is closed to this user: the group that may use it, by name or
- * number, and an empty text for none. The kernel lists sockets for every user.
+ * If the installed service is running and this user cannot access its socket, returns the name or id of the group that
+ * can, or an empty string if there is none. The kernel's socket list is visible to every user.
  */
 export function closedToThisUser(paths: readonly string[] = SERVICE_SOCKETS): string | undefined {
   try {
@@ -133,10 +132,10 @@ function groupOf(path: string): string {
 }
 
 /**
- * Makes the directory of a socket if it is missing, for its owner alone.
+ * Creates the socket's directory, private to its owner, if it is missing.
  *
- * @param make makes a directory that only this user enters, and those above it
- * @throws CodedError `ERR_SOCKET_DIRECTORY` when another user owns it or may write to it
+ * @param make creates a private directory and its parents
+ * @throws CodedError `ERR_SOCKET_DIRECTORY` if another user owns it or can write to it
  */
 export function prepareSocketDirectory(
   socketPath: string,
@@ -153,10 +152,10 @@ export function prepareSocketDirectory(
 }
 
 /**
- * Lets a group use the socket of this agent.
+ * Gives a group access to this agent's socket.
  *
- * @param withDirectory the directory belongs to this agent alone, so the group is let through it as well
- * @throws a system error when this user may not give them to the group
+ * @param withDirectory the directory belongs only to this agent, so the group may traverse it too
+ * @throws a system error if this user cannot change their group
  */
 export function shareSocket(socketPath: string, gid: number, withDirectory: boolean): void {
   changeSocket(socketPath, { mode: SHARED_SOCKET_MODE, gid });
@@ -168,7 +167,7 @@ export function shareSocket(socketPath: string, gid: number, withDirectory: bool
   chmodSync(directory, (mode & 0o777) | GROUP_MAY_PASS);
 }
 
-/** The directory at `path`. Links are followed if root or this user made them, as systemd does for DynamicUser. */
+/** The directory at `path`. Follows symlinks that root or this user created, as systemd does for DynamicUser. */
 function directoryAt(path: string, uid: number): Stats {
   const stats = lstatSync(path);
   return stats.isSymbolicLink() && (stats.uid === 0 || stats.uid === uid) ? statSync(path) : stats;

@@ -14,7 +14,7 @@ const INHERITED_VARIABLES = [
   'DBUS_SESSION_BUS_ADDRESS',
 ];
 
-/** Where programs are when the agent has no PATH of its own. */
+/** Used if the agent has no PATH. */
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export function commandEnvironment(env: Environment): Readonly<Record<string, string>> {

@@ -1,4 +1,4 @@
-/** Texts operators and scripts know from Serf; other codes read as the operating system's own text. */
+/** Messages that operators and scripts know from Serf. Other codes use the operating system's message. */
 const TEXTS: ReadonlyMap<string, string> = new Map([
   ['EACCES', 'permission denied'],
   ['EADDRINUSE', 'address already in use'],
@@ -22,7 +22,7 @@ export function systemText(error: unknown): string {
   const code = codeOf(error);
   const known = TEXTS.get(code);
   if (known !== undefined) return known;
-  // Loaded when needed: importing it would cost every start of a command, and most meet no error.
+  // Loaded on demand: a static import would slow down every command, and most never hit an error.
   const { getSystemErrorMap } = process.getBuiltinModule('node:util');
   for (const [name, text] of getSystemErrorMap().values()) if (name === code) return text;
   return error instanceof Error ? error.message : String(error);

@@ -2,16 +2,15 @@ import { RE2JS } from 're2js';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { costlyClasses, MAX_COSTLY_CLASSES } from '../base/expression-cost.ts';
 
-/** Compiling takes time and memory in proportion; room for a list of some hundred names. */
+/** Compile time and memory grow with the length. This allows a list of several hundred names. */
 const MAX_LENGTH = 8192;
 
-/** What the expressions of one request may take for all that they are asked of: the agent does nothing else meanwhile. */
+/** The time budget for all matching in one request. Matching blocks the event loop. */
 const MAX_MS = 500;
 
-/** Tells which texts an expression matches. */
 export type Matcher = (value: string) => boolean;
 
-/** The regular expressions of one request, which have their limits together: a request may hold thousands. */
+/** The regular expressions of one request. They share their limits, because a request may contain thousands. */
 export class Expressions {
   #length = 0;
   #costly = 0;
@@ -22,7 +21,7 @@ export class Expressions {
     return text === '' ? undefined : this.matching(text);
   }
 
-  /** Asks the expression once for each text: thousands of entries are about few members, and tags have few values. */
+  /** Caches the result for each string: thousands of entries refer to few members, and tags have few values. */
   matching(text: string): Matcher {
     const expression = this.#timed(text, () => this.#anchored(text));
     const answers = new Map<string, boolean>();

@@ -24,46 +24,48 @@ import { codeOf } from './errors.ts';
 import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './safe-path.ts';
 
 /**
- * Writing files so that a crash, a full disk or another user leaves the old content or the new, never half of one and
- * never somebody else's file. Everything is done through descriptors that were opened without following a link.
+ * Safe file writes. A crash, a full disk or another user can leave only the old or the new content, never a partial
+ * file, and cannot redirect the write. All access uses descriptors opened without following symlinks.
  */
 
-/** Only the owner reads what the agent keeps: it may hold keys. */
+/** Only the owner may read the agent's files, because they may contain keys. */
 const PRIVATE_MODE = 0o600;
 
-/** Somebody else may put a file of any size where the agent reads. The largest it writes holds two versions of a rendered file. */
+/**
+ * Another user could plant a file of any size. The largest file the agent writes has two versions of a rendered file.
+ */
 const MAX_FILE_BYTES = 1 << 28;
 /** Keys and tags need a few hundred bytes each. */
 const MAX_SMALL_FILE_BYTES = 1 << 20;
 
-/** Where a new file cannot be put beside the old one or moved over it: a mounted file, a directory of others. */
+/** Errors meaning that the file cannot be replaced by renaming, as with a bind mount or a read-only directory. */
 const NO_RENAME: ReadonlySet<string> = new Set(['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS']);
 
 /** Opening a pipe or a device in the file's place must not block. */
 const SAFE_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 export const SAFE_READ_FLAGS = constants.O_RDONLY | SAFE_OPEN_FLAGS;
 
-/** A file as it was read, with what shows whether it was changed since. */
+/** A file's content, with the metadata needed to detect later changes. */
 export interface FileState {
   readonly bytes: Buffer;
   readonly stats: Stats;
 }
 
-/** False where one of them was not there. */
+/** False if either file does not exist. */
 export function isSameFile(a: Stats | undefined, b: Stats | undefined): boolean {
   return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
 }
 
-/** True for an error that says: this file can only be written over. */
+/** True if the error means that the file can only be overwritten in place. */
 export function needsWritingInPlace(error: unknown): boolean {
   return NO_RENAME.has(codeOf(error));
 }
 
 /**
- * Replaces a file atomically and durably. The mode of an existing file stays unless `mode` is given, and its owner stays,
- * except where somebody could have put his own file there to be given a secret. A new one is for its owner alone. Where it
- * cannot be renamed over, as a file that a container mounts, it is written in place. Throws the system's error, or one of
- * `locate`; the old content is whole then.
+ * Replaces a file atomically and durably. An existing file keeps its mode unless `mode` is given. It also keeps its
+ * owner, unless another user could have planted it to obtain a secret. A new file is private to its owner. If renaming
+ * is impossible, as with a bind mount in a container, the file is written in place. Throws a system error or an error
+ * of `locate`; the old content is then intact.
  */
 export function replaceFile(path: string, content: string | Uint8Array, mode?: number): void {
   const place = locate(path);
@@ -85,15 +87,16 @@ export function replaceFile(path: string, content: string | Uint8Array, mode?: n
   }
 }
 
-/** Somebody else may have put it there, and reads what is written to it. */
+/** True if another user may have planted the file and could read what is written to it. */
 function isForeign(place: PinnedPath, { uid }: Stats): boolean {
   return place.isShared && !isTrustedUser(uid);
 }
 
 /**
- * Opens a file that only the agent's user reads, to write at its end; makes it where there is none. Otherwise as `locate`.
+ * Opens a private file for appending, and creates it if needed. Resolves the path as `locate` does.
  *
- * @throws CodedError `ERR_FOREIGN_LINK` for a file that another user could have put there, `ERR_FILE_KIND` for what is no file
+ * @throws CodedError `ERR_FOREIGN_LINK` if another user could have planted it, `ERR_FILE_KIND` if it is not a regular
+ * file
  */
 export async function openToAppend(path: string): Promise<FileHandle> {
   const place = locate(path);
@@ -136,7 +139,7 @@ export interface Attributes {
   readonly gid?: number | undefined;
 }
 
-/** Writes a file that is not there yet and makes it durable; throws when anything stands there, a link too. */
+/** Creates a file durably. Throws if anything exists at the path, including a symlink. */
 export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid }: Attributes): void {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
   const file = openSync(at, flags, PRIVATE_MODE);
@@ -150,7 +153,7 @@ export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid }: 
   }
 }
 
-/** An ordinary user's agent cannot give files away, and need not: what it replaces was mostly its own. */
+/** An unprivileged agent cannot change a file's owner. It rarely needs to, because it usually owns the old file. */
 function setOwner(file: number, uid: number, gid: number): void {
   const made = fstatSync(file);
   if (made.uid === uid && made.gid === gid) return;
@@ -162,15 +165,15 @@ function setOwner(file: number, uid: number, gid: number): void {
 }
 
 /**
- * Writes over a file that is there, from the front to the back, and cuts it last: what is in front of the first changed
- * byte is never disturbed. When that fails, as on a full disk, the old content is put back, which has its room already.
+ * Overwrites an existing file from start to end and truncates it last, so the content before the first changed byte is
+ * never disturbed. On failure, such as a full disk, the old content is restored; its space is already allocated.
  *
- * @param known the file that was looked at: whoever can put another one in its place must not be given what is written
+ * @param known the file that was inspected; a substituted file must not receive the content
  */
 export function overwriteFile(place: PinnedPath, bytes: Uint8Array, known?: Stats, mode?: number): void {
   const file = openExisting(place, constants.O_RDWR);
   try {
-    if (!isSameFile(fstatSync(file), known)) throw new Error('somebody else has just replaced it');
+    if (!isSameFile(fstatSync(file), known)) throw new Error('another process has just replaced it');
     const before = readFileSync(file);
     try {
       writeOver(file, bytes);
@@ -190,7 +193,7 @@ function writeOver(file: number, bytes: Uint8Array): void {
   fsyncSync(file);
 }
 
-/** Writes every byte, or throws: the system may take a part of them and call that a success. */
+/** Writes every byte or throws. A single write call may succeed after writing only a part. */
 export function writeAll(file: number, bytes: Uint8Array, from?: number): void {
   for (let at = 0; at < bytes.length; ) {
     const written = writeSync(file, bytes, at, bytes.length - at, from === undefined ? null : from + at);
@@ -219,7 +222,7 @@ export function readFile(path: string, limit = MAX_SMALL_FILE_BYTES): FileState 
 }
 
 /**
- * The file at a place, or undefined when there is none.
+ * Reads the file at a pinned path; undefined if it does not exist.
  *
  * @throws CodedError `ERR_FILE_KIND` for a directory, a pipe, or a file larger than `limit` bytes
  */
@@ -257,16 +260,17 @@ function openExisting(place: PinnedPath, flags: number): number {
 }
 
 /**
- * Where others can make names, one with a second name may be root's own file, linked there to be written to.
+ * In a directory that other users can write to, a file with another hard link may be one of root's files, linked there
+ * by an attacker to get it overwritten.
  *
- * @throws CodedError `ERR_FOREIGN_LINK`, or `ERR_FILE_KIND` for what is no file
+ * @throws CodedError `ERR_FOREIGN_LINK`, or `ERR_FILE_KIND` if it is not a regular file
  */
 export function requireOwnContent(place: PinnedPath, stats: Stats): void {
   requireFile(stats);
   if (!place.isShared || stats.nlink === 1) return;
   throw new CodedError(
     'ERR_FOREIGN_LINK',
-    `${place.path} has a second name, and other users write in its directory: it may be a file of somebody else, so it is not written to`,
+    `${place.path} has another hard link, and other users can write to its directory: it may be an unrelated file, so it is not written`,
   );
 }
 
@@ -275,7 +279,7 @@ function requireFile(stats: Stats): void {
 }
 
 /**
- * Makes a directory that only the agent's user enters, and those above it that are missing. Throws the system's error, or one
+ * Creates a directory that only the agent's user can enter, and any missing parents. Throws a system error or an error
  * of `locate`.
  */
 export function makePrivateDirectory(path: string): void {
@@ -299,16 +303,16 @@ export function syncDirectory(place: PinnedPath): void {
       closeSync(directory);
     }
   } catch {
-    // Some file systems cannot; then a power cut may undo a rename, which leaves the old file whole.
+    // Some file systems cannot sync a directory. A power failure may then undo a rename; the old file stays intact.
   }
 }
 
-/** Takes away what somebody else has put in the agent's place. It may be of worth to him, so it keeps its content. */
+/** Renames a foreign entry that occupies one of the agent's paths. It is not deleted, because its owner may need it. */
 export function moveAside(at: string): void {
   renameSync(at, `${at}.${randomUUID()}`);
 }
 
-/** Removes a file of the agent's. A directory, which somebody has put in its place, is moved aside. */
+/** Removes one of the agent's files. A directory at that path is moved aside. */
 export function removeIfThere(at: string): void {
   try {
     unlinkSync(at);

@@ -4,39 +4,39 @@ import { startTimer } from './timers.ts';
 
 /** Process groups: a program and everything it has started. */
 
-/** How often a group that was told to end is looked at. */
+/** How often a terminating group is polled. */
 const POLL_INTERVAL_MS = 20;
-/** After KILL: only a process stuck in the kernel outlives this, and it is not waited for. */
+/** The wait after KILL. Only a process stuck in the kernel survives this long, and it is abandoned. */
 const KILL_WAIT_MS = 1_000;
 
 /**
- * Signals a program that was started here; false when it is gone, or never began. `kill` of Node.js would signal this very process
- * and its whole group for one that could not be started, until its error event has come.
+ * Signals a child process; returns false if it has exited or never started. For a child that failed to spawn, Node's
+ * `kill` would signal the agent and its whole process group until the error event is emitted.
  */
 export function signalChild(child: Pick<ChildProcess, 'pid' | 'kill'>, signal: NodeJS.Signals): boolean {
   return child.pid !== undefined && child.kill(signal);
 }
 
-/** Signals a whole process group (0 only asks); false when it is empty. */
+/** Signals a whole process group (0 only tests for existence). Returns false if the group is empty. */
 export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     process.kill(-pid, signal);
     return true;
   } catch (error) {
-    // EPERM: someone is there who changed user; it must be waited for like the others.
+    // EPERM means that a process in the group has changed its user. It still has to be waited for.
     return codeOf(error) === 'EPERM';
   }
 }
 
-/** A group on its way out. */
+/** A process group that is being terminated. */
 export interface GroupTermination {
-  /** Resolves once it is empty; with false when not even KILL has ended it. */
+  /** Resolves when the group is empty, or with false if it survived KILL. */
   readonly gone: Promise<boolean>;
-  /** Leaves it no more than this grace from now on. */
+  /** Caps the remaining grace period. */
   shortenGrace(graceMs: number): void;
 }
 
-/** Ends a group: TERM to every process in it and, after the grace, KILL to those that are left. */
+/** Sends TERM to every process in a group, then KILL to those that remain after the grace period. */
 export function terminateGroup(pid: number, graceMs: number): GroupTermination {
   let killAt = performance.now() + graceMs;
   let giveUpAt = Number.POSITIVE_INFINITY;

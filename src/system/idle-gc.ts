@@ -2,24 +2,24 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { repeat } from './timers.ts';
 
-/** How often it looks whether the process has become quiet. */
+/** How often to check whether the process is idle. */
 const POLL_INTERVAL_MS = 5000;
 
-/** Processor time between two looks, above which the process is at work: 3 %. */
+/** The process is busy if it uses more CPU time than this between two polls (3%). */
 const BUSY_MS = 150;
 
-/** The least work that leaves enough behind. */
+/** The minimum CPU time that produces enough garbage to justify a collection. */
 const MIN_WORK_MS = 500;
 
-/** To learn of so many members leaves enough behind, however fast it went. With fewer, V8's own collection is enough. */
+/** Adding this many members produces enough garbage, however fast it was. For fewer, V8's own collection suffices. */
 const MIN_NEW_MEMBERS = 300;
 
-/** Work costs at most a tenth more for what is done after it. */
+/** Collections add at most a tenth to the CPU time of the work before them. */
 const WORK_TO_GC_RATIO = 10;
 
 /**
- * Has the garbage collected once after each busy time, and after a large cluster was joined. V8 looks for it when it needs room: a
- * process that was busy and is quiet would stay as large as it has become for days.
+ * Forces one garbage collection after each busy period and after joining a large cluster. V8 collects only when it
+ * needs memory, so a process that has become idle would otherwise stay at its peak size for days.
  */
 export class IdleGc {
   readonly #collect: () => void;
@@ -31,9 +31,9 @@ export class IdleGc {
   #minWorkMs = MIN_WORK_MS;
 
   /**
-   * @param collect collects all garbage
-   * @param cpuMs processor time that this process has used
-   * @param members how many of them the node knows
+   * @param collect runs a full garbage collection
+   * @param cpuMs the CPU time that this process has used
+   * @param members the number of known members
    */
   constructor(collect: () => void, cpuMs: () => number, members: () => number) {
     this.#collect = collect;
@@ -62,7 +62,7 @@ export class IdleGc {
   }
 }
 
-/** Collects the garbage of this process whenever it has become quiet, until the abort. */
+/** Collects garbage whenever this process becomes idle, until `until` aborts. */
 export function collectWhenQuiet(members: () => number, until: AbortSignal): void {
   const collector = new IdleGc(
     collectAll,
@@ -76,16 +76,16 @@ export function collectWhenQuiet(members: () => number, until: AbortSignal): voi
 }
 
 /**
- * Collects all garbage, and gives back the pages that it leaves half empty. Compiled code stays: without it, which is 2 MiB, the
- * next event would take twice as long. V8 takes these flags at any time, and shows `gc` to contexts that are made while it is to
- * be seen.
+ * Runs a full collection and releases partly empty pages. Compiled code (2 MiB) is kept, because the next event would
+ * take twice as long without it. V8 accepts these flags at any time, and exposes `gc` to contexts created while the
+ * flag is set.
  */
 function collectAll(): void {
   const flags = ['expose-gc', 'compact-on-every-full-gc'];
   for (const flag of flags) setFlagsFromString(`--${flag}`);
   try {
     const collect = runInNewContext('gc') as (how?: object) => void;
-    // Later releases keep the pages for the next busy time if not told so. This one would look at new objects only.
+    // Later releases keep the pages unless given options. With options, Node.js 20 would collect only new objects.
     if (process.version.startsWith('v20.')) collect();
     else collect({ type: 'major', flavor: 'last-resort' });
   } finally {

@@ -17,18 +17,18 @@ import { runProgram } from './programs.ts';
 import { isTrustedUser } from './safe-path.ts';
 
 /**
- * Locks of the kernel. They end with the process that has them, however it ends, and know no process ids, which come round
- * again and differ between containers. Node.js cannot ask for one, but flock(1) locks the very descriptor it inherits, and
- * the lock stays when flock is gone. Only the agent's user can open the file, so no other user can hold it.
+ * Kernel file locks. They are released however their process exits, and do not depend on PIDs, which are reused and
+ * differ between containers. Node.js cannot take one, but flock(1) locks the descriptor that it inherits, and the lock
+ * persists after flock exits. Only the agent's user can open the file, so no other user can hold the lock.
  */
 
-/** Somebody who puts a file of his own in the lock's place again and again is not waited for longer. */
+/** Limits the retries if another user keeps planting a file at the lock's path. */
 const MAX_REMOVALS = 16;
 const PRIVATE_MODE = 0o600;
-/** What flock(1) says of a lock that another process has. */
+/** The exit code of flock(1) when another process holds the lock. */
 const IS_LOCKED = 1;
 
-/** Nothing can be made there; the directory itself is locked then. */
+/** With these errors the lock file cannot be created, so the directory itself is locked. */
 const CANNOT_CREATE_CODES: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EROFS']);
 
 export interface Lock {
@@ -36,11 +36,11 @@ export interface Lock {
 }
 
 /**
- * Locks a file, which is there as long as the lock is.
+ * Takes a lock. The lock file exists only while the lock is held.
  *
- * @param waitMs how long to wait while another process has it
- * @returns undefined when it stays locked
- * @throws CodedError `ERR_LOCK_PROGRAM` where there is no flock; otherwise the system's error
+ * @param waitMs how long to wait while another process holds the lock
+ * @returns undefined if the wait times out
+ * @throws CodedError `ERR_LOCK_PROGRAM` if flock is not installed; otherwise a system error
  */
 export async function lockFile(path: string, directory: string, waitMs: number): Promise<Lock | undefined> {
   const until = performance.now() + waitMs;
@@ -49,7 +49,7 @@ export async function lockFile(path: string, directory: string, waitMs: number):
     let isKept = false;
     try {
       if (!(await flock(descriptor, until - performance.now()))) return undefined;
-      // The holder before has removed the file by now, and a new one may be locked by another process.
+      // The previous holder may have removed the file by now, and another process may have locked a new one.
       isKept = !isFile || isStillThere(path, descriptor);
       if (!isKept) continue;
       if (isFile) writeHolder(descriptor);
@@ -60,7 +60,7 @@ export async function lockFile(path: string, directory: string, waitMs: number):
   }
 }
 
-/** The process that says it has a lock: for messages only. */
+/** The PID recorded in a lock file. Use it only in messages. */
 export function holderOf(path: string): number | undefined {
   try {
     const pid = Number.parseInt(readFileSync(path, 'utf8'), 10);
@@ -79,7 +79,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
       const descriptor = openSync(path, flags, PRIVATE_MODE);
       const stats = fstatSync(descriptor);
       if (isOurs(stats)) {
-        // A script of root's may have made it with flock(1), for everybody to open.
+        // A root script may have created it world-readable with flock(1).
         if (isOpen(stats)) fchmodSync(descriptor, PRIVATE_MODE);
         return { descriptor, isFile: true };
       }
@@ -92,7 +92,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
   }
 }
 
-/** Not one that another user has put there, in a directory where he can: neither his own file nor a second name of root's. */
+/** False for a file that another user planted: either their own file or a hard link to one of root's. */
 function isOurs(stats: Stats): boolean {
   return stats.isFile() && isTrustedUser(stats.uid) && (stats.nlink === 1 || !isOpen(stats));
 }
@@ -109,15 +109,15 @@ function isStillThere(path: string, descriptor: number): boolean {
 
 function writeHolder(descriptor: number): void {
   try {
-    // A second name may be the first one of another file.
+    // A file with another hard link may be an unrelated file.
     if (fstatSync(descriptor).nlink !== 1) return;
     writeAll(descriptor, Buffer.from(`${process.pid}\n`.padEnd(12)), 0);
   } catch {
-    // On a full disk messages cannot name the holder. The lock holds all the same.
+    // On a full disk, messages cannot name the holder. The lock still works.
   }
 }
 
-/** Removes the file while it is still locked: a process that opened it before finds it gone, and begins again. */
+/** Removes the file while it is still locked. A process that opened it earlier finds it gone and retries. */
 function release(descriptor: number, path: string | undefined): void {
   try {
     if (path !== undefined && isStillThere(path, descriptor)) unlinkSync(path);
@@ -130,7 +130,7 @@ function release(descriptor: number, path: string | undefined): void {
 /** Resolves with false when another process has the lock for longer than `waitMs`. */
 async function flock(descriptor: number, waitMs: number): Promise<boolean> {
   const { exit, stderr } = await runProgram({
-    // Not every flock can count the seconds itself.
+    // Not every flock implementation supports a timeout.
     argv: ['flock', '-x', ...(waitMs > 0 ? [] : ['-n']), '3'],
     env: process.env,
     timeoutMs: Math.max(waitMs, 10_000),
@@ -141,5 +141,5 @@ async function flock(descriptor: number, waitMs: number): Promise<boolean> {
     throw new CodedError('ERR_LOCK_PROGRAM', `cannot run flock (package util-linux): ${exit.message}`);
   }
   if (exit.type === 'signal' || exit.code <= IS_LOCKED) return exit.type === 'code' && exit.code === 0;
-  throw new CodedError('ERR_LOCK_PROGRAM', `this file system has no locks: ${stderr.trim()}`);
+  throw new CodedError('ERR_LOCK_PROGRAM', `this file system does not support locks: ${stderr.trim()}`);
 }

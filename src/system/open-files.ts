@@ -1,14 +1,14 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 
-/** What processes have open, as far as it can be seen: an ordinary user sees only his own, and only Linux tells at all. */
+/** Lists the open files of processes. Works only on Linux, and an ordinary user sees only their own processes. */
 
-/** Other users' processes are looked at too, but not without end. */
+/** Limits the scan, which includes other users' processes. */
 const MAX_PROCESSES = 4096;
 
 export interface OpenFile {
   /** Its descriptor under `/proc`. */
   readonly at: string;
-  /** A path, or what the kernel calls it, such as `socket:[4711]`. */
+  /** A path, or a kernel name such as `socket:[4711]`. */
   readonly name: string;
 }
 
@@ -25,7 +25,7 @@ export function openFiles(pid: number): readonly OpenFile[] {
   });
 }
 
-/** Processes of other users show less, and any of them may be gone meanwhile. */
+/** Returns `otherwise` if the read fails: the process may belong to another user or may have exited. */
 export function seen<T>(read: () => T, otherwise: T): T {
   try {
     return read();

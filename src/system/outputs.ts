@@ -1,18 +1,17 @@
 import type { Readable } from 'node:stream';
 
-/** What programs print. */
+/** Collects the output of child processes. */
 
-/** How long the output of a program that has ended is waited for: what it printed itself has come long before. */
+/** How long to wait for output after a program has exited. Its own output arrives well within this time. */
 export const OUTPUT_GRACE_MS = 300;
-/** Outputs that are read on; the oldest is closed for a new one. */
+/** Maximum number of abandoned outputs that are still drained. The oldest is closed for a new one. */
 const MAX_LEFT = 64;
 
 const left = new Set<Readable>();
 
 /**
- * For outputs that something still has open after its program has ended: a service, or a job in the background. Nobody waits
- * for it, and it is not ended by that either. Reads on and forgets what comes: the system ends a process that writes to a
- * closed output.
+ * Drains outputs that a daemon or background job still has open after the program has exited. The data is discarded.
+ * Closing the output instead would kill that process with SIGPIPE at its next write.
  */
 export function leaveOutputs(outputs: readonly (Readable | null)[]): void {
   for (const output of outputs) {
@@ -21,7 +20,7 @@ export function leaveOutputs(outputs: readonly (Readable | null)[]): void {
     output.on('error', () => {});
     output.once('close', () => left.delete(output));
     output.resume();
-    // It keeps no process alive that has nothing else to do.
+    // The stream must not keep the process alive.
     if ('unref' in output && typeof output.unref === 'function') output.unref();
     left.add(output);
     const [oldest] = left;
@@ -45,19 +44,19 @@ export class OutputTail {
     return this.#total;
   }
 
-  /** Takes the next bytes, which are only borrowed. */
+  /** Appends a copy of the bytes. */
   push(chunk: Uint8Array): void {
     const last = chunk.subarray(-this.#capacity);
     this.#kept = Buffer.concat([this.#kept, last]).subarray(-this.#capacity);
     this.#total += chunk.length;
   }
 
-  /** What is kept as text; where it is cut inside a character, it begins with U+FFFD. */
+  /** The kept bytes as text. Starts with U+FFFD if they were cut inside a character. */
   text(): string {
     return this.#kept.toString('utf8');
   }
 
-  /** What is kept, oldest byte first. */
+  /** The kept bytes, oldest first. */
   bytes(): Uint8Array {
     return this.#kept;
   }

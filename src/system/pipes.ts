@@ -6,14 +6,14 @@ import { codeOf } from './errors.ts';
 
 /** Linux's flag for a descriptor that names a file without reading or writing it; Node does not export it. */
 const O_PATH = 0o10000000;
-/** Two for each handler that runs; more than this many rarely run at once. */
+/** Each running handler needs two pipes; more than this are rarely in use at once. */
 const MAX_IDLE_PIPES = 64;
 const MAKE_TIMEOUT_MS = 5_000;
 
 /**
- * A pipe held by an O_PATH descriptor, which counts neither as reader nor as writer, so that its ends can be opened
- * anew for each run. Unlike the sockets that Node calls pipes it can be opened through `/dev/stdin` and shared by
- * stdout and stderr; unlike a named pipe, opening it never waits for the other end.
+ * A pipe held by an O_PATH descriptor, which counts as neither reader nor writer, so its ends can be reopened for each
+ * run. Unlike the sockets that Node calls pipes, it can be opened as `/dev/stdin` and shared by stdout and stderr.
+ * Unlike a named pipe, opening it never waits for the other end.
  */
 export interface Pipe {
   readonly fd: number;
@@ -23,20 +23,20 @@ export interface Pipe {
 export interface InputEnds {
   /** For the script; blocking, as scripts expect. */
   readonly reader: number;
-  /** Gives up what is not written. */
+  /** Discards unwritten input. */
   close(): void;
-  /** For input without an end of its own. */
+  /** Set if the caller streams the input. */
   readonly writer?: Writable;
 }
 
 /** The ends of a pipe that carries a script's output. */
 export interface OutputEnds {
   readonly writer: number;
-  /** Not blocking, for our event loop. */
+  /** Non-blocking, for the agent's event loop. */
   readonly reader: number;
 }
 
-/** Makes pipes, and keeps those no process can still read or write. */
+/** Creates pipes, and pools those that no process has open. */
 export class PipePool {
   #idle: Pipe[] = [];
   #closed = false;
@@ -50,7 +50,7 @@ export class PipePool {
     }
   }
 
-  /** Only for a pipe that no process has open any more: another would mix two runs. */
+  /** No process may still have the pipe open, or the data of two runs would mix. */
   putBack(pipe: Pipe): void {
     if (!this.#closed && this.#idle.length < MAX_IDLE_PIPES) this.#idle.push(pipe);
     else discard(pipe);
@@ -63,25 +63,25 @@ export class PipePool {
   }
 }
 
-/** Who must be able to open a pipe by name. */
+/** The user who must be able to open a pipe by path. */
 export interface PipeOwner {
   readonly uid: number;
   readonly gid: number;
 }
 
-/** Hands a pipe to a user, who could otherwise not open it by name (`/dev/stdin`); the agent keeps its own ends. */
+/** Changes a pipe's owner so that the user can open it by path (`/dev/stdin`). The agent keeps its own ends. */
 export function giveTo(pipe: Pipe, owner: PipeOwner): void {
   chownSync(pathOf(pipe), owner.uid, owner.gid);
 }
 
-/** Gives a pipe up; processes that have it open keep it. */
+/** Releases a pipe. Processes that have it open can still use it. */
 export function discard(pipe: Pipe): void {
   closeSync(pipe.fd);
 }
 
 /**
- * Opens a pipe for input and fills it as far as it goes, which is everything for all but huge events; the rest follows as
- * the script reads. Without `input` the caller writes to `writer`, for as long as the reader runs.
+ * Opens a pipe for input and writes as much as fits, which is everything except for huge events. The rest is written as
+ * the script reads. Without `input`, the caller writes to `writer` for as long as the reader runs.
  */
 export function openInput(pipe: Pipe, input?: Uint8Array): InputEnds {
   const path = pathOf(pipe);
@@ -91,12 +91,12 @@ export function openInput(pipe: Pipe, input?: Uint8Array): InputEnds {
     const [reader, fd] = opened as [number, number];
     const rest = input?.subarray(writeWhatFits(fd, input));
     if (rest?.length === 0) {
-      // With everything in the pipe, our end can go: the script reads it to its end.
+      // All input is in the pipe, so the write end can be closed; the script then reads until EOF.
       closeSync(fd);
       return { reader, close: () => {} };
     }
     const writer = new Socket({ fd, readable: false, writable: true });
-    // A script may end without reading its input.
+    // A script may exit without reading its input.
     writer.on('error', () => {});
     const close = (): void => void writer.destroy();
     if (rest === undefined) return { reader, writer, close };
@@ -161,16 +161,16 @@ function writeWhatFits(writer: number, input: Uint8Array): number {
 }
 
 /**
- * A shell with the writing ends of six pipes at its descriptors 4 to 9, each inherited from a pipeline around it. It prints
- * its process id and lasts until its input ends; without `/proc` it ends at once. Only the shell's own words: whatever PATH
- * says, this works.
+ * A shell script that holds the write ends of six pipes on descriptors 4 to 9, each inherited from an enclosing
+ * pipeline. It prints its PID and runs until its input ends; without `/proc` it exits immediately. It uses only shell
+ * builtins, so it does not depend on PATH.
  */
 const HOLDER = `exec 3>&1
 { { { { { { read pid rest < /proc/self/stat && echo $pid >&3 && read hold
 } 4>&1 | read end; } 5>&1 | read end; } 6>&1 | read end; } 7>&1 | read end; } 8>&1 | read end; } 9>&1 | read end`;
 const HELD_DESCRIPTORS = [4, 5, 6, 7, 8, 9];
 
-/** Node cannot make a pipe, but a shell can, and what another process has open can be opened by name. */
+/** Node cannot create a pipe, but a shell can, and the shell's descriptors can be opened through `/proc`. */
 function makePipes(): Promise<Pipe[]> {
   return new Promise((resolve, reject) => {
     if (process.platform !== 'linux') throw new Error(`no pipes to open on ${process.platform}`);
@@ -194,7 +194,7 @@ function makePipes(): Promise<Pipe[]> {
     });
     holder.stdin.on('error', () => {});
     holder.once('error', reject);
-    // Only now are the pipes ours alone: until its end the holder reads them too.
+    // The holder is also a reader of the pipes, so they are usable only after it has exited.
     holder.once('close', () => {
       if (pipes.length > 0) resolve(pipes);
       else reject(new Error('the shell made no pipes'));

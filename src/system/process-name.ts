@@ -1,8 +1,8 @@
 import { closeSync, openSync, readFileSync, readSync, writeFileSync, writeSync } from 'node:fs';
 
 /**
- * Calls this process `name`, which `pgrep`, `killall` and init scripts look for; without this all of them see `node`. Its
- * command line stays as it is, and what it starts has names of its own.
+ * Sets the process name that `pgrep`, `killall` and init scripts match, which would otherwise be `node`. The command
+ * line and the names of child processes are not affected.
  */
 export function nameProcess(name: string): void {
   if (process.platform !== 'linux') return;
@@ -13,14 +13,14 @@ export function nameProcess(name: string): void {
   }
 }
 
-/** A flag with a secret, and the secret, in a command line as the kernel has it. */
+/** Matches the value of a secret flag in the kernel's NUL-separated command line. */
 const SECRETS = /(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+/g;
-/** The field of `/proc/self/stat` that says where the command line begins, counted from behind the name. */
+/** The field of `/proc/self/stat` with the start address of the command line, counted from after the name. */
 const ARGUMENTS_START = 45;
 
 /**
- * Writes `x` over secrets in the command line of this process: `ps` shows it to every user of the host for as long as the process
- * runs. All other words stay as they are. Does nothing where the kernel forbids it.
+ * Overwrites secrets in this process's command line with `x`, because `ps` shows it to every user of the host. Other
+ * arguments are unchanged. Does nothing if the kernel forbids it.
  */
 export function hideSecrets(args: readonly string[] = process.argv): void {
   if (process.platform !== 'linux' || !args.some((word) => /^--?(?:encrypt|rpc-auth)\b/.test(word))) return;
@@ -40,6 +40,6 @@ export function hideSecrets(args: readonly string[] = process.argv): void {
       closeSync(memory);
     }
   } catch {
-    // A hardened kernel lets nobody write there.
+    // A hardened kernel forbids this write.
   }
 }

@@ -5,9 +5,9 @@ import type { Address } from '../base/machine.ts';
 import { kernelHex } from './clients/socket-owner.ts';
 import { openFiles, processIds, seen } from './open-files.ts';
 
-/** What can be known of other processes, for messages; everything here is best effort and Linux has most of it. */
+/** Best-effort information about other processes, for messages. Most of it is available only on Linux. */
 
-/** The program of a process, with the script an interpreter runs; undefined where that cannot be seen. */
+/** The program of a process, with the script if it is an interpreter; undefined if it is not visible. */
 export function commandOf(pid: number): string | undefined {
   const name = readOrEmpty(`/proc/${pid}/comm`).trim();
   if (name === '') return undefined;
@@ -16,7 +16,7 @@ export function commandOf(pid: number): string | undefined {
   return script === undefined ? name : `${name} ${basename(script)}`;
 }
 
-/** A script installed as a command has no ending: it is what node was given first. */
+/** A script installed as a command has no extension, so it is identified as node's first argument. */
 function installedScript(program: string, words: readonly string[]): string | undefined {
   return basename(program) === 'node'
     ? words.find((word) => word !== '' && !word.startsWith('-'))
@@ -24,9 +24,9 @@ function installedScript(program: string, words: readonly string[]): string | un
 }
 
 /**
- * Who has a port of this machine: `process 4711 (serf)`, or undefined when that cannot be seen.
+ * The process bound to a local port, such as `process 4711 (serf)`; undefined if it is not visible.
  *
- * @param protocols which tables are looked at
+ * @param protocols the socket tables to search
  */
 export function ownerOfPort(address: Address, protocols: readonly ('tcp' | 'udp')[]): string | undefined {
   const tables = protocols.flatMap((protocol) => [protocol, `${protocol}6`]);
@@ -52,7 +52,7 @@ export function inodesOf(table: string, address: Address): readonly string[] {
   return rowsOf(table, address).flatMap((fields) => fields[INODE] ?? []);
 }
 
-/** Places of fields in a row of such a table. */
+/** Field indexes in a row of such a table. */
 const USER = 7;
 const INODE = 9;
 

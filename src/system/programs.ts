@@ -9,47 +9,46 @@ import { diagnoseScript } from './scripts/script-diagnostics.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
 import { startTimer, within } from './timers.ts';
 
-/** Between TERM and KILL of a program that took too long. */
+/** Delay between TERM and KILL for a program that timed out. */
 const KILL_GRACE_MS = 2_000;
 
 /** How a program ended. */
 export type ProgramExit =
   | { readonly type: 'code'; readonly code: number }
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
-  /** It never started, or how it ended is not known. */
+  /** It never started, or its exit status is unknown. */
   | { readonly type: 'error'; readonly message: string };
 
-/** The variables of a process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface ProgramOptions {
-  /** The program and its arguments: no shell is between us and it. */
+  /** The program and its arguments. No shell is involved. */
   readonly argv: readonly string[];
   readonly env: Environment;
   readonly timeoutMs: number;
-  /** Ends it early, as its timeout would. */
+  /** Terminates the program early, as a timeout would. */
   readonly signal?: AbortSignal | undefined;
   /** Bytes kept of each output, the last ones. */
   readonly keepBytes: number;
-  /** A program that prints more than is kept is ended, for what is missing counts. */
+  /** The complete output is required, so a program that prints more than `keepBytes` is terminated. */
   readonly needsAll?: boolean;
   /** Set for commands that users write. They may open `/dev/stdout` or `/dev/stderr`, which fails on Node's default sockets. */
   readonly realPipes?: boolean;
-  /** Open files it gets, from descriptor 3 on. */
+  /** Descriptors to pass to the program, numbered from 3. */
   readonly descriptors?: readonly number[];
 }
 
 export interface ProgramEnd {
   readonly exit: ProgramExit;
-  /** What ended it: the program itself, or we. */
+  /** Whether the program exited on its own, or why it was terminated. */
   readonly why: 'finished' | 'timeout' | 'stopped' | 'too-much';
   readonly stdout: string;
   readonly stderr: string;
 }
 
 /**
- * Runs a program in a process group of its own and resolves when it is over; never rejects. What it leaves running is not
- * waited for, but a program that has to be ended takes all it started with it.
+ * Runs a program in its own process group and resolves when it has exited; never rejects. Processes that it leaves
+ * running are not awaited, but if the program has to be terminated, so is its whole group.
  */
 export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   const { argv, env, timeoutMs, signal, keepBytes, needsAll = false } = options;
@@ -100,7 +99,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   const exit = await exitOf(child, (error) => notStarted(program, env['PATH'], error));
   clearTimeout(timer);
   signal?.removeEventListener('abort', onAbort);
-  // Children of a program that was ended have no right to outlive it.
+  // The children of a terminated program must not outlive it.
   ending?.shortenGrace(0);
   await ending?.gone;
   await within(OUTPUT_GRACE_MS, closed);
@@ -108,7 +107,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   return ended(exit);
 }
 
-/** How a child of the agent ends. */
+/** Resolves with the exit status of a child process. */
 export function exitOf(child: ChildProcess, whyNot: (error: Error) => string): Promise<ProgramExit> {
   return new Promise((resolve) => {
     child.once('error', (error) => resolve({ type: 'error', message: whyNot(error) }));
@@ -145,7 +144,7 @@ export const GO_SIGNAL_NAMES: Readonly<Partial<Record<NodeJS.Signals, string>>> 
   SIGTERM: 'terminated',
 };
 
-/** Serf's words for a failed exit: `exit status 3`, `signal: killed`. Undefined for a success. */
+/** Serf's wording for a failed exit: `exit status 3`, `signal: killed`. Undefined on success. */
 export function exitText(exit: ProgramExit): string | undefined {
   switch (exit.type) {
     case 'code':

@@ -61,7 +61,7 @@ function* read(path: string, maxBytes: number, timeoutMs: number): Generator<voi
   }
 }
 
-/** How many bytes were there; undefined where more may still be written. */
+/** The number of bytes read; undefined if none are available yet. */
 function readNow(file: number, buffer: Buffer): number | undefined {
   try {
     return readSync(file, buffer);

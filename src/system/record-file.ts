@@ -3,36 +3,35 @@ import { messageOf } from '../base/errors.ts';
 import { openToAppend } from './files.ts';
 import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts';
 
-/** Grown by this much beyond what is worth keeping, the file is written anew. */
+/** The file is compacted once it exceeds the live records by this much. */
 const MIN_SLACK_BYTES = 1 << 20;
-/** What may wait for a slow disk; beyond it lines are left out, and the file is written anew when the disk is back. */
+/** Maximum data queued for a slow disk. Further lines are dropped, and the file is rewritten when the disk recovers. */
 const MAX_PENDING_BYTES = 4 << 20;
 
-/** After a failure the next try waits so many times as long as that one took: each writes the whole file. */
+/** The backoff after a failed write is this multiple of its duration, because each retry rewrites the whole file. */
 const RETRY_FACTOR = 20;
 
-/** Where records are kept for the next start of the agent. */
+/** Persists records across restarts of the agent. */
 export interface RecordStore<T> {
-  /** What was kept, oldest first; never throws. */
+  /** The stored records, oldest first. Never throws. */
   load(): readonly T[];
-  /** Adds a record, or replaces the one of the same id. `all` is everything there is, should it have to start anew. */
+  /** Adds a record, or replaces the one with the same id. `all` returns every record, in case a rewrite is needed. */
   save(record: T, all: () => readonly T[]): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface RecordFileOptions<T> {
   readonly path: string;
-  /** In messages: `record of handler runs`. */
+  /** The file's description in messages, such as `record of handler runs`. */
   readonly what: string;
   readonly isRecord: (json: unknown) => json is T;
-  /** Called once when trouble begins, with a whole sentence. */
+  /** Called with a full sentence, once when errors begin. */
   readonly warn: (text: string) => void;
 }
 
 /**
- * Keeps records in a file of JSON lines. Of two lines with one id the later one counts.
- * A torn or foreign line costs itself, and a disk that fails costs the record of that time: the next write that works
- * puts everything there again.
+ * Stores records in a JSON Lines file. If two lines have the same id, the later one wins. A torn or invalid line is
+ * skipped. While the disk fails, records are not stored; the next successful write restores all of them.
  */
 export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
   readonly #options: RecordFileOptions<T>;
@@ -59,7 +58,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     try {
       found = this.#state.read();
     } catch (error) {
-      warn(`The ${what} cannot be read, it starts anew: ${messageOf(error)}`);
+      warn(`The ${what} cannot be read, so it starts empty: ${messageOf(error)}`);
       this.#stale = true;
     }
     if (found === undefined) {
@@ -76,10 +75,10 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
       else lost += 1;
     }
     if (lost > 0) {
-      warn(`The ${what} '${path}' has ${lost} lines that make no sense, they are left out`);
+      warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
       this.#stale = true;
     }
-    // A last line without its end must not run into the next one.
+    // A last line without a newline must not be joined with the next one.
     if (text !== '' && !text.endsWith('\n')) this.#stale = true;
     return [...records.values()].sort((a, b) => a.id - b.id);
   }
@@ -104,7 +103,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   }
 
   async #write(): Promise<void> {
-    // Everything noted in one turn of the event loop becomes one write: the end of a run and the start of the next.
+    // Batches all records from one turn of the event loop, such as the end of one run and the start of the next.
     await new Promise((resolve) => setImmediate(resolve));
     while (this.#pending !== '') {
       const text = this.#pending;
@@ -120,7 +119,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     try {
       if (this.#needsRewrite(text)) await this.#rewrite();
       else await this.#append(text);
-      if (this.#failing) warn(`The ${what} is written again`);
+      if (this.#failing) warn(`The ${what} can be written again`);
       this.#failing = false;
     } catch (error) {
       this.#stale = true;
@@ -144,7 +143,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     this.#sizeBytes += bytes.length;
   }
 
-  /** Whole or not at all, and on the disk before it takes the old one's place. */
+  /** Rewrites the file atomically. The new file is synced before it replaces the old one. */
   async #rewrite(): Promise<void> {
     const size = this.#state.write(this.#all);
     await this.#file?.close().catch(() => {});

@@ -15,22 +15,22 @@ import { CodedError } from '../base/errors.ts';
 import { codeOf, systemText } from './errors.ts';
 
 /**
- * Where a file is, so that nobody can move it under our hands. The agent mostly runs as root, and files of it may lie in
- * directories of other users, who could put a link to `/etc/shadow` in their place. So links are followed only where
- * nobody but root and the agent's own user could have made them, and the directory is held open from then on: its files
- * are reached through the descriptor, whatever is renamed above it meanwhile.
+ * Path resolution that is safe against symlink attacks. The agent usually runs as root, and its files may be in
+ * directories of other users, who could replace them with a symlink to `/etc/shadow`. A symlink is therefore followed
+ * only if no user except root and the agent's user could have created it. The directory is then held open, and its
+ * files are accessed through the descriptor, so later renames of its parents have no effect.
  */
 
 /** Linux's flag for a descriptor that names something without reading or writing it; Node.js does not export it. */
 export const O_PATH = 0o10000000;
 
-/** Descriptors can be reached by name. Elsewhere the directory's own name has to do. */
+/** Whether descriptors can be accessed by path. If not, the directory's own path is used. */
 export const HAS_DESCRIPTOR_NAMES = existsSync('/proc/self/fd');
 
 const DIRECTORY_FLAGS =
   constants.O_DIRECTORY | constants.O_NOFOLLOW | (HAS_DESCRIPTOR_NAMES ? O_PATH : constants.O_RDONLY);
 
-/** As many as the kernel follows. */
+/** The kernel's limit. */
 const MAX_SYMLINKS = 40;
 
 const GROUP_WRITES = 0o020;
@@ -39,31 +39,31 @@ const STICKY = 0o1000;
 
 /** A name in a directory that is held open. */
 export interface PinnedPath {
-  /** Behind all links; for people and for other programs. */
+  /** The path with all symlinks resolved, for messages and other programs. */
   readonly path: string;
   readonly directory: string;
   readonly name: string;
-  /** Somebody else can make names here: one that exists may be a second name of a file elsewhere. */
+  /** Other users can create entries here, so an existing entry may be a hard link to a file elsewhere. */
   readonly isShared: boolean;
-  /** The path by which this process reaches the file, or another one beside it. Whoever opens it follows no link. */
+  /** The path by which this process accesses the file or a sibling. Open it without following symlinks. */
   at(name?: string): string;
-  /** Lets the directory go; `at` is void then. */
+  /** Closes the directory. `at` is invalid afterwards. */
   close(): void;
 }
 
 interface Held {
   readonly descriptor: number;
   readonly path: string;
-  /** Only root and the agent's user could have made, or moved here, what is in it under their names. */
+  /** Entries owned by root or the agent's user cannot have been created or moved here by another user. */
   readonly isTrusted: boolean;
   readonly isShared: boolean;
 }
 
 /**
- * Finds the directory of a file, which itself need not be there. Throws the system's error where a directory is missing.
+ * Opens the directory of a file; the file itself need not exist. Throws a system error if a directory is missing.
  *
- * @param onForeignLink follows links that another user could have made too, and is told of each
- * @throws CodedError `ERR_FOREIGN_LINK` for such a link otherwise
+ * @param onForeignLink if set, symlinks that another user could have created are followed and reported to it
+ * @throws CodedError `ERR_FOREIGN_LINK` for such a symlink otherwise
  */
 export function locate(path: string, onForeignLink?: (link: string) => void): PinnedPath {
   const names = namesOf(resolve(path));
@@ -81,7 +81,7 @@ export function locate(path: string, onForeignLink?: (link: string) => void): Pi
         held = moveTo(held, hold(pathIn(held, name), resolve(held.path, name), held.isTrusted));
       } else return pinnedPathOf(held, name);
     }
-    throw new CodedError('ERR_FILE_KIND', `more than ${MAX_SYMLINKS} links in a row`);
+    throw new CodedError('ERR_FILE_KIND', `more than ${MAX_SYMLINKS} levels of symlinks`);
   } catch (error) {
     closeSync(held.descriptor);
     throw error;
@@ -125,7 +125,7 @@ function hold(at: string, path: string, isBelowTrusted: boolean): Held {
   };
 }
 
-/** Throws the system's error, with the path that people know. */
+/** Throws a system error that names `path` instead of the descriptor path. */
 function openDirectory(at: string, path: string): number {
   try {
     return openSync(at, DIRECTORY_FLAGS);
@@ -136,7 +136,7 @@ function openDirectory(at: string, path: string): number {
   }
 }
 
-/** What a link says; undefined for anything else, and for nothing. */
+/** The target of a symlink; undefined if the entry is missing or is not a symlink. */
 function linkAt(held: Held, name: string, onForeign?: (link: string) => void): string | undefined {
   if (name === '..') return undefined;
   const at = pathIn(held, name);
@@ -150,26 +150,26 @@ function linkAt(held: Held, name: string, onForeign?: (link: string) => void): s
   }
   throw new CodedError(
     'ERR_FOREIGN_LINK',
-    `${link} is a link that another user could have made, so it is not followed: name the file behind it, or keep it where only root and the agent's user write`,
+    `${link} is a symlink that another user could have created, so it is not followed: use the path of its target, or move it to a directory that only root and the agent's user can write to`,
   );
 }
 
-/** Where somebody else can change a file, or put another in its place. */
+/** A path through which another user can modify or replace a file. */
 export interface WritableByOthers {
   readonly path: string;
   readonly who: string;
-  /** What closes it, for people. */
+  /** The fix, for messages. */
   readonly remedy: string;
-  /** It belongs to that one user, whom somebody may have chosen; false where whoever comes by can write. */
+  /** True if the writer is the path's owner, which may be intended; false if arbitrary users can write. */
   readonly isOwner: boolean;
 }
 
 /**
- * The file, a link that leads to it, or a directory above them that others than root and the agent's user can change; undefined
- * when there is none. One that whoever comes by can write to goes before one that only belongs to another user. Throws the
- * system's error for a file that is not there.
+ * Finds the file, a symlink to it, or a parent directory that a user other than root and the agent's user can modify.
+ * Returns undefined if there is none. A path that arbitrary users can write is reported before one that merely belongs
+ * to another user. Throws a system error if the file does not exist.
  *
- * @param user one more who may, such as the one that is to run the file
+ * @param user an additional trusted user, such as the one that will run the file
  */
 export function writableByOthers(path: string, user?: number): WritableByOthers | undefined {
   const traversed: string[] = [];
@@ -180,9 +180,10 @@ export function writableByOthers(path: string, user?: number): WritableByOthers 
 }
 
 /**
- * Refuses for root what whoever comes by could have written or put there. Throws the system's error for what is not there.
+ * When running as root, rejects a path that arbitrary users could have written or planted. Throws a system error if it
+ * does not exist.
  *
- * @throws CodedError `ERR_FOREIGN_WRITER` with the command that closes it
+ * @throws CodedError `ERR_FOREIGN_WRITER` with the command that fixes it
  */
 export function refuseUntrustedPath(path: string): void {
   if (process.getuid?.() !== 0) return;
@@ -192,13 +193,13 @@ export function refuseUntrustedPath(path: string): void {
   throw new CodedError('ERR_FOREIGN_WRITER', `${found.who} can change ${how}; ${found.remedy}`);
 }
 
-/** For root: somebody else has taken a name where everybody can make names. What stands there is not the agent's. */
+/** When running as root: true if another user has created this entry in a world-writable directory. */
 export function isPlanted(path: string): boolean {
   if (process.getuid?.() !== 0) return false;
   try {
     return !isTrustedUser(lstatSync(path).uid) && isLikeTmp(dirname(path));
   } catch {
-    // Nothing stands there, or nothing can.
+    // The path does not exist or cannot exist.
     return false;
   }
 }
@@ -209,7 +210,7 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
     const stats = lstatSync(at);
     const { uid, gid, mode } = stats;
     if (!isTrustedUser(uid) && uid !== user && uid !== userOfSudo()) {
-      // Where everybody can make names, as in /tmp, nobody has chosen this user: he was the first to take the name.
+      // In a directory like /tmp, ownership implies no trust: the owner was merely first to create the entry.
       const isOwner = !isLikeTmp(dirname(at));
       const chown = stats.isSymbolicLink() ? 'chown -h' : 'chown';
       const found = { path: at, who: `user ${uid}`, remedy: `run: ${chown} root ${at}`, isOwner };
@@ -220,7 +221,7 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
     const isClosed =
       stats.isSymbolicLink() ||
       (stats.isDirectory() && (isSticky(stats) || isWritableOnlyByEmptyGroup(stats)));
-    // A user's group of his own number has nobody else in it.
+    // A group with the same id as the user is that user's private group.
     if (!isClosed && isOpenToWriters(at, stats) && (isWorldWritable || gid !== uid)) {
       const who = isWorldWritable ? 'every user' : `group ${gid}`;
       return { path: at, who, remedy: `run: chmod go-w ${at}`, isOwner: false };
@@ -229,7 +230,7 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
   }
 }
 
-/** Who became root by `sudo` to start this agent: he can run whatever he likes as root. */
+/** The user who started this agent with `sudo`, and who can therefore already run anything as root. */
 function userOfSudo(): number | undefined {
   const user = process.env['SUDO_UID'];
   return user === undefined ? undefined : Number(user);
@@ -240,15 +241,15 @@ function isLikeTmp(directory: string): boolean {
   return isSticky(stats) && (stats.mode & OTHERS_WRITE) !== 0 && isOpenToWriters(directory, stats);
 }
 
-/** Other users may write in a file, or make names in a directory. */
+/** True if other users can write to the file or create entries in the directory. */
 export function isOpenToWriters(path: string, { mode, gid }: Pick<Stats, 'mode' | 'gid'>): boolean {
   const isWritableByOthers = (mode & OTHERS_WRITE) !== 0 || ((mode & GROUP_WRITES) !== 0 && !isOwnGroup(gid));
   return isWritableByOthers && !isReadOnly(path);
 }
 
 /**
- * It is mounted read-only for everybody here, so its mode says nothing: Kubernetes gives containers their configuration in
- * such directories of mode 0777. A sandbox, as systemd makes it, shows the agent alone something read-only that others write.
+ * True if the path is mounted read-only for the whole system or container, so that its mode is irrelevant. Kubernetes
+ * mounts configuration this way, with mode 0777. A systemd sandbox does not count: it is read-only for the agent alone.
  */
 function isReadOnly(path: string): boolean {
   try {
@@ -260,8 +261,8 @@ function isReadOnly(path: string): boolean {
 }
 
 /**
- * This process sees other mounts than the first of its system or container; true also where that cannot be known. In a pod of
- * Kubernetes the first process may be that of another container (`shareProcessNamespace`), and there are no such sandboxes.
+ * True if this process has different mounts from PID 1, or if that cannot be determined. Kubernetes pods have no such
+ * sandboxes, and their PID 1 may belong to another container (`shareProcessNamespace`).
  */
 function isInSandbox(): boolean {
   if (process.env['KUBERNETES_SERVICE_HOST'] !== undefined) return false;
@@ -272,12 +273,12 @@ function isInSandbox(): boolean {
   }
 }
 
-/** In such a directory users may remove and rename only what is theirs. */
+/** In a sticky directory, users can remove and rename only their own entries. */
 function isSticky({ mode }: Pick<Stats, 'mode'>): boolean {
   return (mode & STICKY) !== 0;
 }
 
-/** Root, the agent's user, and whoever the system itself belongs to: in a user namespace that may be another one. */
+/** Root, the agent's user, and the owner of the system's files, which may be another uid in a user namespace. */
 export function isTrustedUser(uid: number): boolean {
   return uid === 0 || uid === process.getuid?.() || uid === lstatSync('/').uid;
 }

@@ -7,8 +7,9 @@ import { repeat, sleep } from './timers.ts';
  */
 
 /**
- * From this version on, the command waits until systemd has processed the message. Older versions exit at once with 0, and
- * systemd drops the message if it can no longer find the sender's unit. Such a loss cannot be detected, only outnumbered.
+ * From this version on, the command waits until systemd has processed the message. Older versions exit immediately with
+ * 0, and systemd drops the message if it can no longer find the sender's unit. That loss cannot be detected, so more
+ * messages are sent.
  */
 const FIRST_RELIABLE_VERSION = 246;
 /** Watchdog pings per `WatchdogSec`. One of them has to arrive. */
@@ -20,18 +21,21 @@ const MAX_COMMAND_MS = 10_000;
 /** Each ping starts a process, so a very short `WatchdogSec` does not raise the rate further. */
 const MIN_PERIOD_MS = 200;
 
-/** The variables by which systemd asks. Nobody inherits them: a handler's `haproxy -W` would answer for the agent. */
+/**
+ * systemd's notification variables. Children must not inherit them, or a handler's `haproxy -W` would report for the
+ * agent.
+ */
 const VARIABLES = ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID'] as const;
 
 /** Whether a message has arrived when the command succeeds. */
 export type Delivery = 'reliable' | 'lossy';
 
 export interface ServiceManagerOptions {
-  /** What systemd set for this service. */
+  /** The value of `NOTIFY_SOCKET`. */
   readonly socket: string;
   /** The unit's `WatchdogSec`; 0 if this process has no watchdog. */
   readonly watchdogMs: number;
-  /** How the command is found. */
+  /** The PATH used to find `systemd-notify`. */
   readonly searchPath: string | undefined;
   readonly command?: string;
   readonly retryMs?: number;
@@ -42,12 +46,12 @@ export class ServiceManager {
   readonly #options: ServiceManagerOptions;
   #isPinging = false;
 
-  /** Takes what systemd asks for out of the environment; undefined where it asks for nothing. */
+  /** Reads systemd's notification variables and removes them from the environment. Undefined if none are set. */
   static take(env: NodeJS.ProcessEnv, pid = process.pid): ServiceManager | undefined {
     const [socket = '', usec = '', watched = ''] = VARIABLES.map((name) => env[name]);
     for (const name of VARIABLES) delete env[name];
     if (socket === '') return undefined;
-    // A wrapper between systemd and the agent is watched then, not the agent.
+    // If `WATCHDOG_PID` names another process, the watchdog applies to a wrapper and not to the agent.
     const isWatched = /^[1-9]\d*$/.test(usec) && (watched === '' || watched === String(pid));
     const watchdogMs = isWatched ? Number(usec) / 1_000 : 0;
     return new ServiceManager({ socket, watchdogMs, searchPath: env['PATH'] });

@@ -1,13 +1,15 @@
 /**
- * Every timer of the agent starts here. Node.js counts a timer's milliseconds in 31 bits, and one that is to last longer
- * than 24.8 days is over after a millisecond. Operators may write `720h` wherever a duration belongs, so a longer wait is
- * made of several equal ones.
+ * All of the agent's timers are created here. Node.js stores a timer's milliseconds in 31 bits, so a timer longer than
+ * 24.8 days fires after one millisecond. Operators may write `720h` for any duration, so longer waits are split into
+ * equal parts.
  */
 
-/** The longest wait that one timer of Node.js takes. */
+/** The longest delay that a single Node.js timer supports. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** Ends with `clearTimeout`. A short one starts anew with `refresh`, which costs a third of another timer. */
+/**
+ * Cancel it with `clearTimeout`. A short timer can be restarted with `refresh`, at a third of the cost of a new one.
+ */
 export type Timer = NodeJS.Timeout;
 
 /** Calls `action` once, after `ms`; `Infinity` is never. */
@@ -46,9 +48,9 @@ export function repeat(action: () => void, ms: number, until: AbortSignal): void
 }
 
 export interface SleepOptions {
-  /** Ends the pause early. */
+  /** Ends the sleep early. */
   readonly signal?: AbortSignal | undefined;
-  /** False lets the process end meanwhile. */
+  /** If false, the sleep does not keep the process alive. */
   readonly ref?: boolean;
 }
 
@@ -70,7 +72,7 @@ export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Pr
   });
 }
 
-/** What `work` comes to, or undefined once it has taken `ms`. */
+/** The result of `work`, or undefined if it takes longer than `ms`. */
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = startTimer(() => resolve(undefined), ms);

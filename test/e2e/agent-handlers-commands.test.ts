@@ -116,7 +116,7 @@ describe('handlers of a running agent', () => {
     await client.call('approve', { name: 'view' });
     await until(async () => (await client.call('handlers'))[2]?.last?.state === 'ok', 'the approved run');
     expect(JSON.parse(readFileSync(join(directory, 'view'), 'utf8'))).toMatchObject({ reason: 'approve' });
-    await expect(client.call('approve', { name: 'echo' })).rejects.toThrow("Nothing holds 'echo' back");
+    await expect(client.call('approve', { name: 'echo' })).rejects.toThrow("'echo' is not held");
     await expect(client.call('handler-log', { name: 'nobody', limit: 0 })).rejects.toThrow(
       "No handler 'nobody'",
     );

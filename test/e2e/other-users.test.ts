@@ -275,7 +275,7 @@ describe.skipIf(!isRoot)('a link of another user in the place of', () => {
     symlinkSync(own, join(theirs, 'file'));
     for (const path of [theirs, join(theirs, 'file')]) lchownSync(path, NOBODY, NOBODY);
     await startWith(join(theirs, 'file'));
-    await logged(`${theirs}/file is a link that another user could have made`);
+    await logged(`${theirs}/file is a symlink that another user could have created`);
     expect(readFileSync(own, 'utf8')).toBe(text);
   });
 

@@ -2,17 +2,17 @@ import { ipText } from '../../base/address.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { handlerInput } from './stdin.ts';
 
-/** Something that the program of a duty has to hear. */
+/** A transition that a duty's program must be notified of. */
 export interface DutyCall {
-  /** The duty's. */
+  /** The name of the duty. */
   readonly name: string;
   readonly transition: 'acquired' | 'lost';
-  /** 0: this node never had it. */
+  /** 0 if this node has never held the duty. */
   readonly epoch: number;
   readonly self: MemberInfo;
 }
 
-/** What the program of a duty is given: variables, and a line on standard input. */
+/** The environment variables and the line of standard input for a duty's program. */
 export function dutyWork({ name, transition, epoch, self }: DutyCall) {
   return {
     input: handlerInput({ type: 'member-update', members: [self] }),

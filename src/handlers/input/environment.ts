@@ -31,17 +31,17 @@ export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSourc
   return supervisedEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
 }
 
-/** What sets a supervised handler's environment apart. */
+/** The variables that are specific to a supervised handler. */
 export interface SupervisedVariables {
   readonly rule: EnvironmentRule;
   readonly user: HandlerUser | undefined;
-  /** What the run is about, over everything else. */
+  /** Variables that describe the run. They override all others. */
   readonly about: Iterable<readonly [name: string, value: string]>;
 }
 
 /**
- * The environment of a supervised handler: what it may inherit, its user's home and name, what it sets, then Serf's
- * variables, which win.
+ * The environment of a supervised handler, in increasing precedence: inherited variables, its user's home and name, its
+ * configured variables, and Serf's variables.
  */
 export function supervisedEnvironment(
   { inherited, secretNames, self }: EnvironmentSource,
@@ -82,8 +82,8 @@ export function* eventVariables(event: ClusterEvent): Generator<readonly [string
 }
 
 /**
- * Upper-cases each code point alone, as Go does, and makes `_` of everything outside `A-Z0-9_`. A code point whose
- * upper form is longer stays itself: `straße` becomes `STRA_E`, not `STRASSE`.
+ * Upper-cases each code point separately, as Go does, and replaces everything outside `A-Z0-9_` with `_`. A code point
+ * whose uppercase form is longer is not converted: `straße` becomes `STRA_E`, not `STRASSE`.
  */
 function tagVariable(tag: string): string {
   let out = '';
@@ -95,7 +95,7 @@ function tagVariable(tag: string): string {
   return out;
 }
 
-/** No environment can hold a NUL, and one in a peer's tag must not keep the handler from running. */
+/** Environment values cannot contain NUL, and a NUL in a peer's tag must not prevent the handler from running. */
 function passable(value: string): string {
   return value.replaceAll('\0', '\ufffd');
 }

@@ -3,9 +3,8 @@ import { type EventFilter, matchesAny } from '../../events/filter.ts';
 import { selects, type ViewFilter } from '../../policy/view.ts';
 
 /**
- * What of an event concerns a handler: a member event is narrowed to the selected members, and one without any is
- * undefined. User events and queries are about no member and only pass the event filters. The type of a member event
- * says what became of its members, so their status does not count.
+ * Narrows a member event to the members that the handler selects; returns undefined if none remain. User events and
+ * queries only have to pass the event filters. Member status is ignored, because the event type already implies it.
  */
 export function selectEvent(
   filters: readonly EventFilter[],

@@ -15,19 +15,19 @@ export function handlerInput(event: ClusterEvent): Uint8Array {
   }
 }
 
-/** `NAME \t ADDRESS \t ROLE \t TAGS \n`, without the blanks. */
+/** `NAME \t ADDRESS \t ROLE \t TAGS \n`, without the spaces. */
 function memberLine(member: MemberInfo): string {
   const tags = [...member.tags].map(([name, value]) => `${name}=${value}`).join(',');
   const role = member.tags.get('role') ?? '';
   return `${escaped(member.name)}\t${addressText(member.addr)}\t${escaped(role)}\t${escaped(tags)}\n`;
 }
 
-/** Backslashes stay as they are, as in Serf: the escape is for reading by line and column, not for reversing. */
+/** As in Serf, backslashes are not escaped: the escaping only preserves lines and columns and is not reversible. */
 function escaped(text: string): string {
   return text.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }
 
-/** Go's text for an IP, which for bytes of a wrong length is not an address at all. */
+/** Formats an IP as Go does. If the length is invalid, the result is not an address. */
 function addressText(bytes: Uint8Array): string {
   const text = ipText(bytes);
   if (text !== undefined) return text;

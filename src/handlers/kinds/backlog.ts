@@ -1,6 +1,6 @@
 import type { SupervisedSpec } from '../supervised.ts';
 
-/** Tells of events lost to a full queue: when that begins, and how many it were once the handler has caught up. */
+/** Logs when a full queue starts to drop events, and logs their number once the handler has caught up. */
 export class BacklogNotice {
   readonly #spec: Pick<SupervisedSpec, 'name' | 'queue'>;
   readonly #warn: (text: string) => void;

@@ -39,7 +39,10 @@ export function classicUnit(spec: SupervisedSpec, parts: UnitParts): EventUnit {
   );
 }
 
-/** A script or module of `event_handlers`, named by its configured text: with Serf's queue, its words and no second try. */
+/**
+ * A script or module from `event_handlers`, named by its configured text. Uses Serf's queue and messages, and never
+ * retries.
+ */
 export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
   const { context, limits } = parts;
   return new EventUnit(
@@ -62,18 +65,18 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
   );
 }
 
-/** Equal for the same text in `event_handlers`. */
+/** Identical entries of `event_handlers` have the same fingerprint. */
 export function scriptFingerprint({ text }: HandlerSpec): string {
   return `event_handlers:${text}`;
 }
 
-/** The runs that each query has started so far, over all handlers, which are given the same event. */
+/** The runs started so far for each query, across all handlers. All handlers receive the same event object. */
 const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
 
-/** How long an answer waits for handlers before this one: one query takes one answer, and Serf's is that of the first. */
+/** How long a response waits for earlier handlers. A query accepts one response, and Serf uses the first handler's. */
 const EARLIER_WAIT_MS = 250;
 
-/** Starts a run, and gives it the end of the runs before it on the same query. */
+/** Starts a run and passes it a promise for the completion of the earlier runs on the same query. */
 function startInOrder(
   event: ClusterEvent,
   begin: (earlier: Promise<unknown> | undefined) => Promise<HandlerRun>,
@@ -91,7 +94,7 @@ async function start(
   earlier: Promise<unknown> | undefined,
 ): Promise<HandlerRun> {
   const { context, limits, inherited } = parts;
-  // Nobody waits for the answer to a query of the past.
+  // A replayed query has no client waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
   if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
   return await runHandlerProgram({

@@ -21,23 +21,23 @@ import { backoffAfter, triesAgain } from './retry.ts';
 export interface Job {
   readonly event: ClusterEvent;
   readonly cause: RunCause;
-  /** Told how the last run for it went; undefined when it was dropped before. */
+  /** Called with the outcome of the job's last run, or with undefined if the job was dropped first. */
   readonly settled?: (outcome: RunOutcome | undefined) => void;
 }
 
-/** What sets one kind of event handler apart from another. */
+/** The behaviour that differs between kinds of event handlers. */
 export interface EventWork {
   readonly spec: UnitSpec & Pick<SupervisedSpec, 'queue' | 'concurrency' | 'retry'>;
-  /** The runs that an event means: none, one, or several; with what concerns the handler of it. */
+  /** Returns one event for each run to start (possibly none), narrowed to the part that the handler selects. */
   readonly concerns: (event: ClusterEvent) => readonly ClusterEvent[];
   readonly run: (job: Job) => HandlerRun | Promise<HandlerRun>;
-  /** What its run finds in its environment, besides what is inherited. */
+  /** The variables of a run, in addition to the inherited ones. */
   readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
 }
 
 /**
- * A handler that runs once for each event: in order, as many at a time as it may, what failed tried again after a pause,
- * and a bounded number waiting. What overflow drops is counted; the log says when that begins and when it is over.
+ * A handler that runs once per event, in order and up to its concurrency limit. Failed runs are retried with backoff.
+ * The queue is bounded: dropped events are counted, and the start and end of an overflow are logged.
  */
 export class EventUnit implements HandlerUnit {
   readonly spec: EventWork['spec'];
@@ -46,7 +46,7 @@ export class EventUnit implements HandlerUnit {
   readonly #backlog: BacklogNotice;
   readonly #waiting: Ring<Job>;
   readonly #running = new Set<HandlerRun>();
-  /** What fails after its abort has failed. */
+  /** Once this is aborted, failures are not retried. */
   readonly #abortController = new AbortController();
   #workers = 0;
   #idle: (() => void)[] = [];

@@ -4,7 +4,7 @@ import type { ClusterEvent } from '../../events/event.ts';
 import { eventJson } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 
-/** Queries that a process may still answer; older ones are past their deadline anyway. */
+/** Maximum number of queries that a process may still answer. Older ones are past their deadline anyway. */
 const MAX_OPEN_QUERIES = 1_024;
 
 interface Sent {
@@ -14,17 +14,17 @@ interface Sent {
 }
 
 /**
- * The events of one persistent handler on their way to its process: waiting in a bounded queue, sent as JSON lines, and
- * where acknowledgements are wanted, kept until they come. Ids count up from 1 and are never used again; what is sent
- * again after a restart keeps its id and comes first, in order.
+ * Delivers events to the process of a persistent handler. Events wait in a bounded queue and are sent as JSON lines. If
+ * acknowledgements are enabled, an event is kept until it is acknowledged. Ids count up from 1 and are never reused.
+ * After a restart, resent events keep their ids and go first, in order.
  */
 export class Feed {
   readonly counts = {
-    /** Events acknowledged, or written where no acknowledgement is wanted. */
+    /** Events that were acknowledged, or written if acknowledgements are disabled. */
     delivered: 0,
     /** Lost to a full queue. */
     dropped: 0,
-    /** Sent as often as allowed and never acknowledged. */
+    /** Sent the maximum number of times and never acknowledged. */
     givenUp: 0,
   };
   readonly #spec: SupervisedSpec;
@@ -47,7 +47,7 @@ export class Feed {
     return this.#inFlight.size;
   }
 
-  /** False when something had to go for it, or it had to go itself. */
+  /** Returns false if this event or an older one was dropped. */
   offer(event: ClusterEvent): boolean {
     const { limit, overflow } = this.#spec.queue;
     if (overflow === 'drop-newest' && this.#waiting.size >= limit) {
@@ -59,13 +59,15 @@ export class Feed {
     return lost === undefined;
   }
 
-  /** The next line to write, with its newline; undefined when nothing waits or too much is unacknowledged. */
+  /**
+   * The next line to write, with its newline. Undefined if the queue is empty or too many events are unacknowledged.
+   */
   next(): string | undefined {
     const { acknowledge, inFlight } = this.#spec;
     if (acknowledge && this.#inFlight.size >= inFlight) return undefined;
     const sent = this.#again.shift() ?? this.#fresh();
     if (sent === undefined) return undefined;
-    // Without acknowledgements a line written is delivered.
+    // Without acknowledgements, a line counts as delivered once it is written.
     if (acknowledge) this.#inFlight.set(sent.id, sent);
     else this.counts.delivered += 1;
     if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
@@ -73,21 +75,21 @@ export class Feed {
     return `${jsonText({ id: sent.id, ...eventJson(sent.event), ...again })}\n`;
   }
 
-  /** The process has dealt with an event. False when it was not waited for. */
+  /** Marks an event as processed. Returns false if it was not awaiting an acknowledgement. */
   acknowledge(id: number): boolean {
     if (!this.#inFlight.delete(id)) return false;
     this.counts.delivered += 1;
     return true;
   }
 
-  /** The handle of the query that was sent under this id, once. */
+  /** Removes and returns the handle of the query that was sent under this id. */
   takeQuery(id: number): number | undefined {
     const handle = this.#queries.get(id);
     this.#queries.delete(id);
     return handle;
   }
 
-  /** The process is gone: what it did not acknowledge is sent again, unless that was tried often enough. */
+  /** Call after the process has exited. Unacknowledged events are resent unless they have used up their attempts. */
   restarted(): void {
     const { attempts } = this.#spec.retry;
     const again: Sent[] = [];
@@ -99,7 +101,7 @@ export class Feed {
     this.#again = [...again, ...this.#again].sort((a, b) => a.id - b.id);
   }
 
-  /** Forgets what waits; returns how many events that were. */
+  /** Discards the queued events and returns their number. */
   clear(): number {
     const lost = this.queued;
     while (this.#waiting.size > 0) this.#waiting.shift();
@@ -123,7 +125,7 @@ export class Feed {
   }
 }
 
-/** What a persistent handler says about an event it was given. */
+/** A persistent handler's reply to an event. */
 export interface Acknowledgement {
   /** The event's id. */
   readonly ack: number;
@@ -139,10 +141,10 @@ export function acknowledgementIn(line: string): Acknowledgement | undefined {
     : undefined;
 }
 
-/** A line longer than this is cut: nothing a handler says is so long. */
+/** Longer lines are truncated; no valid reply is this long. */
 const MAX_LINE_CHARS = 65_536;
 
-/** Cuts a stream of bytes into lines, given to `onLine` without their ends; invalid UTF-8 reads as U+FFFD. */
+/** Splits a byte stream into lines and passes them to `onLine` without line endings. Invalid UTF-8 becomes U+FFFD. */
 export function lineSplitter(onLine: (line: string) => void): (bytes: Uint8Array) => void {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   let rest = '';

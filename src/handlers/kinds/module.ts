@@ -32,14 +32,14 @@ export interface ModuleHandlerOptions {
   readonly event: ClusterEvent;
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
-  /** The event is a query that waits for an answer; one of the past takes none. */
+  /** True if the event is a query that awaits a response. A replayed query does not. */
   readonly isAsked: boolean;
 }
 
 /**
- * Calls an ES module's `handle` and waits for what it returns. The module runs inside the agent, so a loop that never
- * yields stops the agent too; anything that is merely slow is left behind after its timeout and the grace period. A
- * module changed on disk is loaded anew at the next event.
+ * Calls an ES module's `handle` and awaits the result. The module runs inside the agent, so a loop that never yields
+ * blocks the agent too. A call that is merely slow is abandoned after its timeout and the grace period. A module that
+ * changed on disk is reloaded at the next event.
  */
 export function runModuleHandler(options: ModuleHandlerOptions): HandlerRun {
   const { path, context, limits } = options;
@@ -50,7 +50,7 @@ export function runModuleHandler(options: ModuleHandlerOptions): HandlerRun {
     giveUp = reject;
   });
   const end = (why: string, graceMs: number): void => {
-    // The first reason and the shortest grace count.
+    // The first reason and the shortest grace period win.
     abort.abort(new CodedError('ERR_HANDLER_ENDED', why));
     timers.push(startTimer(() => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), graceMs));
   };
@@ -71,7 +71,7 @@ export function runModuleHandler(options: ModuleHandlerOptions): HandlerRun {
     .finally(() => {
       for (const timer of timers) clearTimeout(timer);
     });
-  return { done, stop: (graceMs) => end('ended because the agent stops', graceMs) };
+  return { done, stop: (graceMs) => end('terminated because the agent is stopping', graceMs) };
 }
 
 async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise<void> {
@@ -83,11 +83,14 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
     signal,
     respond(payload) {
       if (event.type !== 'query') {
-        throw new CodedError('ERR_NOT_A_QUERY', `'${describeEvent(event)}' is no query and takes no answer`);
+        throw new CodedError(
+          'ERR_NOT_A_QUERY',
+          `'${describeEvent(event)}' is not a query, so it cannot be answered`,
+        );
       }
       if (isAsked) context.respond(event.id, typeof payload === 'string' ? Buffer.from(payload) : payload);
     },
-    // A module is not type-checked: whatever it logs is shown.
+    // Modules are not type-checked, so accept any value.
     log: (text) => context.log('INFO', String(text)),
   });
 }
@@ -99,7 +102,7 @@ async function load(path: string): Promise<Handle> {
   const url = pathToFileURL(await realpath(path));
   const { ino, ctimeMs } = await stat(url);
   url.searchParams.set('version', `${ino}-${ctimeMs}`);
-  // The installed program imports by its launcher (bin/launch.ts).
+  // The installed build imports modules through its launcher (bin/launch.ts).
   const launcher: unknown = Reflect.get(globalThis, Symbol.for('reeve.import'));
   const module: unknown = await (typeof launcher === 'function' ? launcher(url.href) : import(url.href));
   if (typeof module === 'object' && module !== null && 'handle' in module) {

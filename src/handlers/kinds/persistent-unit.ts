@@ -16,14 +16,14 @@ import { BacklogNotice } from './backlog.ts';
 import { acknowledgementIn, Feed, lineSplitter } from './feed.ts';
 import { backoffAfter } from './retry.ts';
 
-/** Lines are gathered up to this size, for few system calls. */
+/** Lines are batched up to this size to reduce system calls. */
 const BATCH_CHARACTERS = 65_536;
-/** A process that lived this long did not fail at its start: the pauses begin anew. */
+/** A process that ran this long started successfully, so the backoff is reset. */
 const STABLE_MS = 60_000;
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
 
-/** A handler that is one process reading events as JSON lines, started again whenever it ends. */
+/** A handler that is a single long-running process reading events as JSON lines. It is restarted whenever it exits. */
 export class PersistentUnit implements HandlerUnit {
   readonly spec: SupervisedSpec;
   readonly #parts: UnitParts;
@@ -34,13 +34,14 @@ export class PersistentUnit implements HandlerUnit {
   #cancelBackoff: () => void = () => {};
   #pumping = false;
   #finishing = false;
-  /** Set when the process is to end: what is left of its time. */
+  /** The remaining grace period. Set once the process must stop. */
   #graceMs: number | undefined;
   #starts = 0;
   #failures = 0;
   #hasLoggedStray = false;
-  /** Runs while the process owes something; it had delivered so much when that began. */
+  /** Runs while the process has input to read or events to acknowledge. */
   #watchdog: Timer | undefined;
+  /** The delivery count when the watchdog was started. */
   #deliveredBefore = 0;
 
   constructor(spec: SupervisedSpec, parts: UnitParts) {
@@ -73,7 +74,7 @@ export class PersistentUnit implements HandlerUnit {
     if (part !== undefined) this.#take(part);
   }
 
-  /** With an event it is handed to the process; without one the process is started anew. */
+  /** Sends the event to the process. Without an event, restarts the process. */
   again(event: ClusterEvent | undefined): Promise<RunOutcome | undefined> {
     if (event === undefined) {
       this.#stopProcess(this.spec.stopGraceMs);
@@ -96,7 +97,7 @@ export class PersistentUnit implements HandlerUnit {
     };
   }
 
-  /** Writes what waits, ends the input, and waits for the process to end by itself. */
+  /** Writes the queued events, closes the input, and waits for the process to exit. */
   finish(): Promise<void> {
     this.#finishing = true;
     this.#schedulePump();
@@ -126,7 +127,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#schedulePump();
   }
 
-  /** Starts the process again whenever it ends, until the agent stops. Never rejects. */
+  /** Restarts the process whenever it exits, until the agent stops. Never rejects. */
   async #keepRunning(): Promise<void> {
     let failures = 0;
     while (!this.#isDone) {
@@ -150,7 +151,7 @@ export class PersistentUnit implements HandlerUnit {
     if (lost === 0) return;
     const { attempts } = this.spec.retry;
     const what = `${plural(lost, 'event')} that it was sent ${attempts} times`;
-    this.#parts.context.log('ERR', `Handler '${this.spec.name}' never acknowledged ${what}, given up`);
+    this.#parts.context.log('ERR', `Handler '${this.spec.name}' never acknowledged ${what}; giving up`);
   }
 
   get #isDone(): boolean {
@@ -161,7 +162,7 @@ export class PersistentUnit implements HandlerUnit {
     if (this.#graceMs !== undefined) return;
     this.#parts.context.log(
       'WARN',
-      `Handler '${this.spec.name}' has ended (${outcome.exit}${lastLine(outcome.errors)}), started again in ${(ms / 1000).toFixed(1)}s`,
+      `Handler '${this.spec.name}' has exited (${outcome.exit}${lastLine(outcome.errors)}); restarting in ${(ms / 1000).toFixed(1)}s`,
     );
     const pausing = new AbortController();
     this.#cancelBackoff = () => pausing.abort();
@@ -210,7 +211,7 @@ export class PersistentUnit implements HandlerUnit {
     });
   }
 
-  /** Writes as long as the process takes it and may have more. */
+  /** Writes events while the process accepts input and is allowed more. */
   #pump(): void {
     const process = this.#process;
     if (process === undefined) {
@@ -232,13 +233,13 @@ export class PersistentUnit implements HandlerUnit {
     this.#watch();
   }
 
-  /** Whether the process has taken what was written before: so what is held for a slow one stays small. */
+  /** Whether the process has consumed the earlier writes. This keeps the buffer for a slow process small. */
   get #takesInput(): boolean {
     const input = this.#process?.input;
     return input?.writable === true && !input.writableNeedDrain;
   }
 
-  /** Sees to it that a process that should take input or acknowledge an event does so before its time is over. */
+  /** Enforces the timeout on a process that has input to read or an event to acknowledge. */
   #watch(): void {
     const { inFlight, queued, counts } = this.#feed;
     const { delivered } = counts;
@@ -256,7 +257,7 @@ export class PersistentUnit implements HandlerUnit {
     const { timeoutMs, stopGraceMs } = this.spec;
     this.#parts.context.log(
       'ERR',
-      `Handler '${this.spec.name}' has taken and acknowledged nothing for ${timeoutMs / 1000}s, it is ended`,
+      `Handler '${this.spec.name}' has not read or acknowledged any event for ${timeoutMs / 1000}s; terminating it`,
     );
     this.#process?.stop(stopGraceMs);
   }
@@ -289,7 +290,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#hasLoggedStray = true;
     context.log(
       'WARN',
-      `Handler '${this.spec.name}' printed a line that is no acknowledgement {"ack": ID}: ${line.slice(0, 200)}`,
+      `Handler '${this.spec.name}' printed a line that is not an acknowledgement {"ack": ID}: ${line.slice(0, 200)}`,
     );
   }
 }

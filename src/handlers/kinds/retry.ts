@@ -1,11 +1,11 @@
 import type { RetryRule } from '../supervised.ts';
 
-/** Failures after which a pause no longer grows; keeps the power of two finite. */
+/** The backoff stops growing after this many failures, which keeps the power of two finite. */
 const MAX_DOUBLINGS = 30;
 
 /**
- * Milliseconds to wait after the `failures`-th failure in a row (from 1): doubling from `backoffMs` to `maxBackoffMs`,
- * varied by the jitter share so that a fleet does not try again in the same instant. `random` is uniform in [0, 1).
+ * Milliseconds to wait after `failures` consecutive failures (from 1). The delay doubles from `backoffMs` to
+ * `maxBackoffMs`, with jitter so that a fleet does not retry at the same instant. `random` is uniform in [0, 1).
  */
 export function backoffAfter(failures: number, rule: RetryRule, random: number): number {
   const doublings = Math.min(Math.max(0, failures - 1), MAX_DOUBLINGS);
@@ -13,7 +13,7 @@ export function backoffAfter(failures: number, rule: RetryRule, random: number):
   return pause * (1 + rule.jitter * (2 * random - 1));
 }
 
-/** Whether there is another try after `failures` of them. */
+/** Whether another attempt is allowed after this many failures. */
 export function triesAgain(failures: number, rule: RetryRule): boolean {
   return rule.attempts === 0 || failures < rule.attempts;
 }

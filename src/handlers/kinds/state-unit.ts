@@ -16,8 +16,8 @@ import { type DryRun, type HandlerUnit, recordedRun, type UnitParts } from '../u
 type StartRun = (action: Action, spec: SupervisedSpec) => HandlerRun | Promise<HandlerRun>;
 
 /**
- * A handler of the whole view. Its governor (src/policy) decides when it runs. An event only makes the governor look: the
- * handler gets the member table as it is then.
+ * A handler that receives the whole membership view. Its governor (src/policy) decides when it runs. An event only
+ * wakes the governor; the handler gets the member table as it is at the time of the run.
  */
 export class StateUnit implements HandlerUnit, Governed {
   readonly kind = 'handler';
@@ -33,7 +33,7 @@ export class StateUnit implements HandlerUnit, Governed {
   /** Whether the latest run succeeded; false before the first. */
   #lastOk = false;
   #applied: readonly MemberInfo[] = [];
-  /** Who wants to know how the next run goes. */
+  /** Callbacks that wait for the outcome of the next run. */
   #waiting: ((outcome: Promise<RunOutcome> | undefined) => void)[] = [];
 
   constructor(spec: SupervisedSpec, parts: UnitParts, clock: Clock = SYSTEM_CLOCK, start?: StartRun) {
@@ -72,7 +72,7 @@ export class StateUnit implements HandlerUnit, Governed {
     if (event.type !== 'user' && event.type !== 'query') this.#loop.wake();
   }
 
-  /** Always runs after a change of its configuration, which may do something else with the same view. */
+  /** Always triggers a run, because the new configuration may produce a different result from the same view. */
   reconfigure(spec: SupervisedSpec): void {
     this.#spec = spec;
     this.#forced = true;
@@ -104,7 +104,7 @@ export class StateUnit implements HandlerUnit, Governed {
       holds !== ''
         ? `is held back: ${holds}`
         : isUnchanged(change)
-          ? 'would not run: the view is the one of the last run'
+          ? 'would not run: the view has not changed since the last run'
           : 'would run on this view';
     return {
       verdict,
@@ -133,10 +133,10 @@ export class StateUnit implements HandlerUnit, Governed {
     this.#run?.stop(graceMs);
   }
 
-  /** For the loop. */
+  /** Called by the governor loop. */
   options(): GovernorOptions {
     const { name, members, policy, retry } = this.#spec;
-    // Random, so that the agents of a fleet do not all try again at the same moment.
+    // Jitter keeps the agents of a fleet from retrying at the same moment.
     const share = 1 + retry.jitter * (2 * Math.random() - 1);
     const varied = (ms: number): number => ms * share;
     return {
@@ -153,7 +153,7 @@ export class StateUnit implements HandlerUnit, Governed {
     return this.#forced || !this.#lastOk || reason === 'approve' || selfChanged || !isUnchanged(change);
   }
 
-  /** For the loop. */
+  /** Called by the governor loop. */
   act(action: Action, done: (ok: boolean) => void): boolean {
     if (!this.#isNeeded(action)) {
       this.#skipped += 1;
@@ -171,20 +171,20 @@ export class StateUnit implements HandlerUnit, Governed {
       if (ok) this.#applied = action.view.members;
       else this.#failures += 1;
       done(ok);
-      // The next run, which somebody asked for meanwhile, may be held back.
+      // A run that was requested in the meantime may be held.
       if (this.#run === undefined) this.#settleWaiting();
     });
     for (const resolve of this.#waiting.splice(0)) resolve(run.done);
     return true;
   }
 
-  /** Tells those who wait for a run that there will be none. */
+  /** Notifies the waiting callers that no run will happen. */
   #settleWaiting(): void {
     for (const resolve of this.#waiting.splice(0)) resolve(undefined);
   }
 }
 
-/** The program of the handler, with the view on its standard input. */
+/** Runs the handler's program with the view on its standard input. */
 function programRun(action: Action, spec: SupervisedSpec, parts: UnitParts): Promise<HandlerRun> {
   return runSupervised(spec, parts, {
     input: encoded(stateInput(action, parts.context.self())),
@@ -199,7 +199,7 @@ function encoded(input: StateInput): Uint8Array {
   return bytesOfText(`${jsonText(input)}\n`);
 }
 
-/** Whether the last successful run saw any members: then an empty view would wipe something out. */
+/** Whether the last successful run had any members. If so, an empty view would erase content. */
 function leftContent(parts: UnitParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
   return last !== undefined && !last.event.startsWith('0 ');

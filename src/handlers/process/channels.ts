@@ -29,20 +29,20 @@ export interface StartedProgram {
 
 /** Standard input and output for one run. */
 export interface Channels {
-  /** Starts a program in a process group of its own. Throws when the system refuses. */
+  /** Starts a program in its own process group. Throws if the system cannot start it. */
   spawn(launch: SpawnSpec): StartedProgram;
-  /** Ends the use of the channels; `drained` means that the outputs were read to their end. */
+  /** Releases the channels. `drained` means that the outputs were read to EOF. */
   release(drained: boolean): void;
 }
 
-/** Joins the two outputs, then becomes the very process that the plain call would be. */
+/** Redirects stderr to stdout, then uses `exec` so that no extra shell process remains. */
 const JOINED_OUTPUT = 'exec "$@" 2>&1';
 
 /**
- * Makes channels that behave as Serf's do. Node's own stdio pipes are sockets, which `/dev/stdin` and `/dev/stderr`
- * cannot be opened through, and cannot be shared between stdout and stderr. So input and output are real pipes; one
- * for both outputs keeps the order of arrival. Where a system offers none, Node's sockets serve, with a shell that
- * joins the outputs.
+ * Creates channels that behave like Serf's. Node's stdio pipes are sockets: they cannot be opened as `/dev/stdin` or
+ * `/dev/stderr`, and stdout and stderr cannot share one. Real pipes are used instead, and a single pipe for both
+ * outputs preserves their order. If pipes are unavailable, the fallback is Node's sockets with a shell that joins the
+ * outputs.
  */
 export class ChannelPool {
   readonly #onFallback: (reason: string) => void;
@@ -54,7 +54,7 @@ export class ChannelPool {
     this.#onFallback = onFallback;
   }
 
-  /** Channels whose input holds `input`, or is written while the program runs when that is undefined. */
+  /** Returns channels whose input contains `input`. If it is undefined, the caller writes while the program runs. */
   async acquire(input: Uint8Array | undefined, launch: SpawnSpec): Promise<Channels> {
     const taken: Pipe[] = [];
     try {
@@ -82,7 +82,7 @@ function pipeChannels(
   input: InputEnds,
   outputPipes: readonly Pipe[],
 ): Channels {
-  // Pipes that belong to another user now are of no further use.
+  // Pipes that were given to another user cannot be reused.
   let isReusable = true;
   return {
     spawn(launch) {
@@ -103,7 +103,7 @@ function pipeChannels(
     },
     release(drained) {
       input.close();
-      // A process left behind may still read the input; it must not get that of a later run.
+      // A leftover process may still read this pipe, and must not receive the input of a later run.
       discard(inputPipe);
       for (const pipe of outputPipes) {
         if (drained && isReusable) pool.putBack(pipe);
@@ -124,7 +124,7 @@ function socketChannels(input: Uint8Array | undefined): Channels {
             ['pipe', 'pipe', 'ignore'],
           );
       const { stdin, stdout, stderr } = child;
-      // A script may end without reading its input.
+      // A script may exit without reading its input.
       stdin?.on('error', () => {});
       if (input !== undefined) stdin?.end(input);
       child.once('exit', () => stdin?.destroy());

@@ -12,26 +12,26 @@ import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 /** One run of a handler's program. */
 export interface ProgramOptions {
   readonly parts: UnitParts;
-  /** The handler in the log, such as `Script 'notify.sh'`. */
+  /** The handler's name in log lines, such as `Script 'notify.sh'`. */
   readonly who: string;
-  /** What a line about a failure begins with. */
+  /** The prefix of the log line for a failure. */
   readonly failed: string;
-  /** As configured. A failure also says what is wrong with a file that it names. */
+  /** The configured command. After a failure, the files that it names are diagnosed. */
   readonly command: string;
-  /** Made when the run begins; what it throws is how the run failed. */
+  /** Called when the run starts. If it throws, the run fails with that error. */
   readonly launch: () => SpawnSpec;
   /** Standard input. */
   readonly input: Uint8Array;
   readonly timeoutMs: number;
   readonly termGraceMs: number;
   readonly onSlow?: (() => void) | undefined;
-  /** Tells the log what it printed. */
+  /** Logs the program's output. */
   readonly logOutput: (result: ScriptResult) => void;
-  /** Gets stdout of a run that succeeded and printed something. */
+  /** Receives stdout if the run succeeded and printed something. */
   readonly answer: (output: Uint8Array) => void;
 }
 
-/** Runs a program once and logs how it went. Never rejects. */
+/** Runs a program once and logs the outcome. Never rejects. */
 export async function runHandlerProgram(options: ProgramOptions): Promise<HandlerRun> {
   const { parts, input, timeoutMs, termGraceMs, onSlow } = options;
   try {
@@ -58,7 +58,7 @@ function report(options: ProgramOptions, result: ScriptResult): RunOutcome {
   }
   options.logOutput(result);
   if (result.outputHeld) {
-    context.log('INFO', `${who} has exited; what it left running prints for nobody now`);
+    context.log('INFO', `${who} has exited; the output of processes that it left running is discarded`);
   }
   const failure = failureText(result, timeoutMs, command);
   if (failure !== undefined) context.log('ERR', `${failed}: ${failure}${lastLine(errors)}`);
@@ -66,18 +66,18 @@ function report(options: ProgramOptions, result: ScriptResult): RunOutcome {
   return outcomeOf(result, failure);
 }
 
-/** A run as it is recorded; `failure` is undefined for a success. */
+/** Builds the outcome for the run history. `failure` is undefined on success. */
 export function outcomeOf({ output, errors }: ScriptResult, failure: string | undefined): RunOutcome {
   return { ok: failure === undefined, exit: failure ?? SUCCESS, output, errors };
 }
 
 /**
- * Why a run failed, in Serf's words where it has them, and what is wrong with a script that `command` names; undefined for a
- * success.
+ * Why a run failed, in Serf's wording if there is one, with a diagnosis of any script that `command` names. Undefined
+ * on success.
  */
 function failureText({ why, exit }: ScriptResult, timeoutMs: number, command: string): string | undefined {
   if (why === 'timeout') return `ended after its timeout of ${timeoutMs / 1000}s`;
-  if (why === 'stopped') return 'ended because the agent stops';
+  if (why === 'stopped') return 'terminated because the agent is stopping';
   const diagnosis = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
   return diagnosis === undefined ? exitText(exit) : `${exitText(exit)}; ${diagnosis}`;
 }
@@ -85,18 +85,18 @@ function failureText({ why, exit }: ScriptResult, timeoutMs: number, command: st
 /** The longest excerpt of an error output that goes into the log. */
 const MAX_EXCERPT = 200;
 
-/** What a program said last before it failed is mostly why. */
+/** The last line of stderr, which usually explains the failure. */
 export function lastLine(errors: Uint8Array): string {
   const line = asBuffer(errors).toString('utf8').trimEnd().split('\n').at(-1)?.trim() ?? '';
   return line === '' ? '' : `: ${line.slice(-MAX_EXCERPT)}`;
 }
 
-/** What one run of a supervised handler is about. */
+/** The subject of one run of a supervised handler. */
 export interface SupervisedWork {
   readonly input: Uint8Array;
-  /** Variables that say it. */
+  /** Environment variables that describe the subject. */
   readonly about: ReadonlyMap<string, string>;
-  /** The same for the log. */
+  /** A description for the log. */
   readonly subject: string;
   readonly answer?: (output: Uint8Array) => void;
 }
@@ -127,7 +127,7 @@ export function runSupervised(
   });
 }
 
-/** What a supervised handler's program starts with: its own user, directory and environment. */
+/** The spawn settings of a supervised handler: its own user, directory and environment. */
 export function launchOf(
   spec: SupervisedSpec,
   about: ReadonlyMap<string, string>,

@@ -7,7 +7,7 @@ import { startTimer, type Timer, within } from '../../system/timers.ts';
 import type { Channels, StartedProgram } from './channels.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
-/** Bytes of output kept, the last ones: an answer to a query is at most a packet (agent.md 14.2). */
+/** How many trailing bytes of output are kept. A query response must fit in one packet (agent.md 14.2). */
 export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
 /** Node.js reports the exit of a process a moment after it is gone. */
@@ -22,7 +22,7 @@ export interface ScriptResult {
   readonly outputBytes: number;
   /** The last bytes of stderr, where it has a stream of its own. */
   readonly errors: Uint8Array;
-  /** It exited, and something it left running has the output open. */
+  /** The script exited, but a process that it left running still has the output open. */
   readonly outputHeld: boolean;
   readonly tookMs: number;
 }
@@ -35,14 +35,15 @@ export interface ScriptOptions {
   readonly termGraceMs: number;
   /** Called once when the run exceeds a second. */
   readonly onSlow?: (() => void) | undefined;
-  /** Gets stdout as it comes; the bytes are only borrowed. */
+  /** Receives stdout as it arrives. The bytes are valid only during the call. */
   readonly onOutput?: (bytes: Uint8Array) => void;
 }
 
 /**
- * One run of a script in a process group of its own. It is over when the script has exited and its output is closed, or
- * has been waited for a little longer: Serf waits for whatever a script left running. The group is signalled only when the
- * timeout or the stopping agent ends a script that still runs: what it left running after its own exit is left alone.
+ * One run of a script in its own process group. The run is complete when the script has exited and its output has
+ * closed or a short wait has expired; Serf instead waits for every process that the script left running. The group is
+ * signalled only if the script is still running at its timeout or when the agent stops. Processes left behind after a
+ * normal exit are not signalled.
  */
 export class ScriptProcess {
   readonly done: Promise<ScriptResult>;
@@ -54,7 +55,7 @@ export class ScriptProcess {
   #settle: (result: ScriptResult) => void = () => {};
   #program: StartedProgram | undefined;
   #exit: ProgramExit | undefined;
-  /** Outputs that have not ended, and whether all others were read whole. */
+  /** The number of outputs still open, and whether the closed ones were read completely. */
   #unclosed = 0;
   #isWhole = true;
   #why: ScriptResult['why'] = 'finished';
@@ -75,14 +76,14 @@ export class ScriptProcess {
     }
   }
 
-  /** Its standard input, where that stays open; closed when it exits. */
+  /** The script's standard input, if it is kept open. Closed when the script exits. */
   get input(): Writable | undefined {
     return this.#program?.input;
   }
 
   /**
-   * Ends the script with TERM and, after the grace, KILL; `done` follows within the grace and a second. A script that
-   * is being ended already gets no more than this grace.
+   * Sends TERM, then KILL after the grace period. `done` resolves within the grace period plus one second. If
+   * termination is already in progress, its grace period is capped at `graceMs`.
    */
   stop(graceMs: number): void {
     this.#end('stopped', graceMs);
@@ -91,7 +92,7 @@ export class ScriptProcess {
   #watch({ outputs, exited, input }: StartedProgram): void {
     const { onOutput, onSlow, timeoutMs, termGraceMs } = this.#options;
     this.#tails = outputs.map((output, i) => this.#follow(output, i === 0 ? onOutput : undefined));
-    // A script may end without reading its input; its exit says how it went.
+    // A script may exit without reading its input; the exit status determines the outcome.
     input?.on('error', () => {});
     void exited.then((exit) => {
       this.#exit ??= exit;

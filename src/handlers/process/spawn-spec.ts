@@ -8,25 +8,25 @@ import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
 import type { HandlerEnvironment } from '../input/environment.ts';
 import type { HandlerUser, SupervisedSpec } from '../supervised.ts';
 
-/** A program to start: in a process group of its own, with nothing of the agent's but what is said here. */
+/** A program to start in its own process group. It inherits only what is specified here. */
 export interface SpawnSpec {
   readonly file: string;
   readonly args: readonly string[];
-  /** Undefined: the agent's own. */
+  /** Undefined means the agent's working directory. */
   readonly directory?: string | undefined;
   readonly environment: HandlerEnvironment;
-  /** Who must be able to open the standard streams by name, when that is not the agent's own user. */
+  /** The user who must be able to open the standard streams by path, if not the agent's user. */
   readonly owner?: PipeOwner | undefined;
   /** Whether stdout and stderr are kept apart; otherwise they share one stream in order of arrival. */
   readonly apart: boolean;
 }
 
-/** Lone surrogates only, which stand for such bytes (base/bytes.ts): with the `u` flag a pair never matches. */
+/** Matches lone surrogates, which represent non-UTF-8 bytes (base/bytes.ts). With the `u` flag a pair never matches. */
 const NOT_UTF8 = /[\udc80-\udcff]/u;
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 /**
- * A Serf handler script: one line for the shell, both outputs in one.
+ * The spawn settings of a Serf handler script: one shell command, with stdout and stderr combined.
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
@@ -39,8 +39,8 @@ export function scriptLaunch(script: string, environment: HandlerEnvironment): S
 }
 
 /**
- * Node writes an environment as UTF-8. Where a value holds bytes of another encoding (a tag in Latin-1), the shell sets
- * it again to what the peer sent, as Serf hands it over. The underscore keeps a newline at the end.
+ * Node encodes the environment as UTF-8. If a value contains other bytes (such as a Latin-1 tag), the shell resets it
+ * to the bytes that the peer sent, which is what Serf passes. The underscore preserves a trailing newline.
  */
 function rawVariables(variables: HandlerEnvironment): string {
   let lines = '';
@@ -54,7 +54,7 @@ function rawVariables(variables: HandlerEnvironment): string {
 }
 
 /**
- * What a supervised handler starts.
+ * The spawn settings of a supervised handler.
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
@@ -78,7 +78,7 @@ function asUser({ uid, gid }: HandlerUser): readonly string[] {
   return ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--init-groups', '--'];
 }
 
-/** Why a program could not be started. The system says ENOENT also when it is the directory that is missing. */
+/** Why a program could not be started. The system also reports ENOENT if the working directory is missing. */
 export function launchFailure({ file, directory, environment }: SpawnSpec, error: unknown): string {
   if (directory !== undefined && !existsSync(directory)) return `directory '${directory}' does not exist`;
   const diagnosis = diagnoseScript(file, { directory, path: environment['PATH'] });

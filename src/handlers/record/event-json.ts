@@ -11,9 +11,8 @@ import {
 import type { Action } from '../../policy/governor-types.ts';
 import type { HandlerSelf } from '../context.ts';
 
-/** Events and members as JSON: what persistent and state handlers read, and what the record of runs keeps. */
+/** The JSON form of events and members, used by persistent handlers, state handlers and the run history. */
 
-/** A member, for handlers. */
 export interface MemberJson {
   readonly name: string;
   readonly addr: string;
@@ -24,7 +23,7 @@ export interface MemberJson {
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** A member; tags are sorted so that equal members are equal texts. */
+/** Tags are sorted so that equal members serialize identically. */
 function memberJson(member: MemberInfo): MemberJson {
   const tags = [...member.tags].sort(([a], [b]) => compareText(a, b));
   return {
@@ -54,7 +53,7 @@ export function eventJson(event: ClusterEvent): object {
   }
 }
 
-/** A payload that is UTF-8 stands in `payload`, any other one as base64 beside it. */
+/** A UTF-8 payload goes in `payload`. Any other payload is base64-encoded in a separate field. */
 function payloadJson(payload: Uint8Array | null): object {
   const bytes = payload ?? NO_BYTES;
   try {
@@ -64,7 +63,7 @@ function payloadJson(payload: Uint8Array | null): object {
   }
 }
 
-/** The event that `json` tells of, or undefined when it is none. What JSON leaves out gets the value of a plain node. */
+/** Parses an event; returns undefined if `json` is not one. Missing fields get the defaults of an ordinary node. */
 export function eventOfJson(json: unknown): ClusterEvent | undefined {
   if (!isObject(json)) return undefined;
   const type = json['event'];
@@ -121,13 +120,13 @@ export interface StateInput {
   /** `start`, `change`, `reload`, `resync`, `retry` after a failure, or `approve` by an operator. */
   readonly reason: string;
   readonly self: { readonly name: string; readonly tags: Readonly<Record<string, string>> };
-  /** The whole view, by name. */
+  /** The whole view, sorted by name. */
   readonly members: readonly MemberJson[];
-  /** What is different from the view of the last run that succeeded; removed members as they were. */
+  /** Changes since the last successful run. Removed members have their previous values. */
   readonly added: readonly MemberJson[];
   readonly removed: readonly MemberJson[];
   readonly changed: readonly MemberJson[];
-  /** Raised whenever the view changes; counts from the start of the agent. */
+  /** Incremented whenever the view changes; counts from the start of the agent. */
   readonly generation: number;
 }
 
@@ -146,7 +145,7 @@ export function stateInput(
   };
 }
 
-/** A view in a few words: `12 members, generation 7`. */
+/** Summarizes a view: `12 members, generation 7`. */
 export function viewText({ view }: Pick<Action, 'view'>): string {
   const { members, generation } = view;
   return `${plural(members.length, 'member')}, generation ${generation}`;

@@ -5,10 +5,10 @@ import type { RunStore } from './history.ts';
 const STATES = ['running', 'ok', 'failed', 'interrupted'];
 
 /**
- * Keeps runs in a file: each has a line when it starts and one when it ends. Without its end on record a run counts as
- * interrupted, which one that outlives the record is.
+ * Stores runs in a file, with one line at the start of a run and one at its end. A run without an end line counts as
+ * interrupted, including a run that is still active when the file is closed.
  *
- * @param warn called once when trouble begins, with a whole sentence
+ * @param warn called with a full sentence, once when errors begin
  */
 export function runFile(path: string, warn: (text: string) => void): RunStore {
   return new RecordFile({ path, what: 'record of handler runs', isRecord, warn });
@@ -21,7 +21,7 @@ const orAbsent =
   (value: unknown): boolean =>
     value === undefined || fits(value);
 
-/** What each field of a record holds. */
+/** A validator for each field of a record. */
 const FIELDS: Readonly<Record<keyof RunRecord, (value: unknown) => boolean>> = {
   id: Number.isSafeInteger,
   handler: isText,

@@ -8,47 +8,45 @@ import { eventJson } from './event-json.ts';
 
 /** Runs kept for each handler and each renderer. */
 export const MAX_RUNS_PER_HANDLER = 50;
-/** Handlers and renderers kept; those removed long ago go first. */
+/** Maximum number of handlers and renderers in the history. Those removed longest ago are evicted first. */
 const MAX_HANDLERS = 256;
 /** Last bytes of each output kept with a run. */
 const TAIL_BYTES = 2_048;
-/** How long a run waits for the note of its start to reach the disk. */
+/** How long a run waits for its start record to reach the disk. */
 const SAVE_WAIT_MS = 250;
 /** An event larger than this is recorded without its content, and cannot be run again from the record. */
 const MAX_EVENT_BYTES = 16_384;
 
-/** What a run begins with. */
 export interface RunStart {
   readonly handler: string;
   readonly cause: RunCause;
   readonly attempt: number;
   readonly about: ClusterEvent | string;
   readonly kind?: RunKind;
-  /** When it began, if not just now. */
+  /** The start time; defaults to now. */
   readonly at?: Date;
 }
 
-/** What a run ends with. */
 export interface RunEnd extends RunOutcome {
   readonly step?: string | undefined;
-  /** The agent ends before the work is done; the next start goes on from there. */
+  /** The agent stopped before the work was done. The work resumes at the next start. */
   readonly interrupted?: boolean;
 }
 
-/** Where runs are kept for the next start of the agent. */
+/** Persists runs across restarts of the agent. */
 export type RunStore = RecordStore<RunRecord>;
 
 export interface RunHistoryOptions {
-  /** Absent: runs are remembered until the agent ends. */
+  /** If absent, runs are kept in memory only. */
   readonly store?: RunStore;
   readonly now?: () => Date;
-  /** Told of each run that is over. */
+  /** Called for each finished run. */
   readonly onOver?: (record: RunRecord) => void;
-  /** Sees what a run printed, and may add a line that explains it. */
+  /** Receives a run's output and may return an extra line that explains it. */
   readonly explain?: (printed: string) => string | undefined;
 }
 
-/** The record of all runs, bounded for each handler. */
+/** The run history, bounded per handler. */
 export class RunHistory {
   readonly #store: RunStore | undefined;
   readonly #now: () => Date;
@@ -56,11 +54,11 @@ export class RunHistory {
   readonly #explain: RunHistoryOptions['explain'];
   /** Key → runs, oldest first. In the order of their latest run. */
   readonly #runs = new Map<string, RunRecord[]>();
-  /** Runs that were interrupted by the end of the former agent, oldest first. */
+  /** Runs that were interrupted when the previous agent process stopped, oldest first. */
   readonly interrupted: readonly RunRecord[];
   #lastId = 0;
 
-  /** Runs that a former agent did not see the end of are marked interrupted at once. */
+  /** Runs that the previous agent process left unfinished are marked as interrupted immediately. */
   constructor({ store, now = () => new Date(), onOver, explain }: RunHistoryOptions = {}) {
     this.#explain = explain;
     this.#store = store;
@@ -82,7 +80,9 @@ export class RunHistory {
     return this.#runs.get(keyOf(handler, kind))?.at(-1);
   }
 
-  /** Notes a start. `saved` resolves once it would survive the agent, or the disk is slow; it never rejects. */
+  /**
+   * Records the start of a run. `saved` resolves when the record is on disk or the wait times out; it never rejects.
+   */
   begin({ handler, cause, attempt, about, kind, at }: RunStart): {
     readonly id: number;
     readonly saved: Promise<void> | undefined;
@@ -104,19 +104,19 @@ export class RunHistory {
     return { id: record.id, saved: saving && within(SAVE_WAIT_MS, saving) };
   }
 
-  /** Notes a run that is over. */
+  /** Records a run that has already finished. */
   note(start: Pick<RunStart, 'handler' | 'kind' | 'about' | 'at'>, outcome: RunEnd): void {
     const { id } = this.begin({ ...start, cause: 'event', attempt: 1 });
     this.end(start.handler, id, outcome, start.kind);
   }
 
-  /** Notes how a run ended; nothing when so many began since that it is forgotten. */
+  /** Records the end of a run. Does nothing if newer runs have already evicted it. */
   end(handler: string, id: number, outcome: RunEnd, kind?: RunKind): void {
     const begun = this.#runs.get(keyOf(handler, kind))?.findLast((record) => record.id === id);
     if (begun === undefined) return;
     const [stdout, stderr] = [tailText(outcome.output), tailText(outcome.errors)];
     const hint = stdout === '' && stderr === '' ? undefined : this.#explain?.(`${stdout}\n${stderr}`);
-    // Ten times as fast as to spread `begun` before new fields.
+    // Ten times faster than spreading `begun` before the new fields.
     const record: RunRecord = Object.assign({}, begun, {
       state: outcome.ok ? 'ok' : outcome.interrupted === true ? 'interrupted' : 'failed',
       duration_ms: Math.max(0, this.#now().getTime() - Date.parse(begun.started)),
@@ -128,7 +128,7 @@ export class RunHistory {
     void this.#save(record);
   }
 
-  /** Resolves when everything is where it is kept. */
+  /** Resolves when all records have been stored. */
   async close(): Promise<void> {
     await this.#store?.close();
   }
@@ -166,7 +166,7 @@ function keyOf(name: string, kind: RunKind | undefined): string {
   return `${kind ?? 'handler'}:${name}`;
 }
 
-/** The last bytes as text; what is no UTF-8, as after a cut inside a character, reads as U+FFFD. */
+/** Decodes the last bytes. Invalid UTF-8, such as a truncated character, becomes U+FFFD. */
 function tailText(bytes: Uint8Array): string {
   if (bytes.length === 0) return '';
   return asBuffer(bytes.subarray(Math.max(0, bytes.length - TAIL_BYTES))).toString('utf8');

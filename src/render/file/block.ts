@@ -1,19 +1,19 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** A managed block: the lines between two markers, in a file whose other lines belong to somebody else. */
+/** A managed block: the lines between two markers, in a file whose other lines reeve does not manage. */
 export interface BlockSpec {
-  /** The whole line above, without its line end. */
+  /** The whole begin marker line, without its line ending. */
   readonly begin: string;
-  /** The whole line below. */
+  /** The whole end marker line. */
   readonly end: string;
   /** The blocks that other renderers of this agent manage in the same file. */
   readonly siblings?: readonly BlockSpec[];
 }
 
-/** A file split at its block. Each character stands for one byte, so that the lines of others stay exactly as they are. */
+/** A file split at its block. Each character represents one byte, so that unmanaged lines are preserved exactly. */
 export interface SplitFile {
   readonly before: string;
-  /** What stands between the markers; undefined when the file has none yet. */
+  /** The text between the markers; undefined if the file has no markers yet. */
   readonly inside: string | undefined;
   readonly after: string;
   /** The marker lines as the file has them, with their indentation and line ends. */
@@ -52,7 +52,7 @@ export function splitAtBlock(path: string, text: string, { begin, end }: BlockSp
     const where = [...begins, ...ends].map(({ at }) => lineNumber(text, at)).sort((a, b) => a - b);
     throw new CodedError(
       'ERR_RENDER_BLOCK',
-      `${path}: ${problem} (line ${where.join(', ')}); '${begin}' and '${end}' must each stand there once, in this order: mend the file by hand`,
+      `${path}: ${problem} (line ${where.join(', ')}); '${begin}' and '${end}' must each appear once, in this order: fix the file by hand`,
     );
   }
   return {
@@ -79,7 +79,7 @@ export function markerInside(inside: string, block: BlockSpec): string | undefin
   return markers.find((marker) => markerLines(`\n${inside}`, marker).length > 0);
 }
 
-/** How many lines that are not blank belong to other programs: those outside the block and outside its siblings. */
+/** The number of non-blank lines that belong to other programs: those outside the block and its siblings. */
 export function linesOutside({ before, after }: SplitFile, siblings: readonly BlockSpec[] = []): number {
   let text = withoutBom(before + after);
   for (const { begin, end } of siblings) {
@@ -92,7 +92,7 @@ export function linesOutside({ before, after }: SplitFile, siblings: readonly Bl
   return count;
 }
 
-/** Each word outside the block in lower case, without comments. Lists of blocked hosts have hundreds of thousands. */
+/** Yields each word outside the block in lower case, without comments. Host blocklists have hundreds of thousands. */
 export function* foreignWords({ before, after }: SplitFile, comment: string): Generator<string> {
   const text = withoutBom(before + after);
   const parts = comment === '' ? [text] : text.split(comment);
@@ -106,9 +106,9 @@ function endOfLine(text: string): number {
 }
 
 function markerError(begins: readonly Line[], ends: readonly Line[]): string | undefined {
-  if (begins.length === 0) return 'the end of the block stands there without its beginning';
-  if (ends.length === 0) return 'the block is not ended';
-  if (begins.length > 1 || ends.length > 1) return 'a marker stands there more than once';
+  if (begins.length === 0) return 'the block has an end marker but no begin marker';
+  if (ends.length === 0) return 'the block has no end marker';
+  if (begins.length > 1 || ends.length > 1) return 'a marker appears more than once';
   return (begins[0]?.at ?? 0) < (ends[0]?.at ?? 0) ? undefined : 'the block ends before it begins';
 }
 

@@ -10,7 +10,7 @@ export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'need
   readonly step: string;
 }
 
-/** Runs a command and resolves with what is put on record; never rejects. */
+/** Runs a command and resolves with its record. Never rejects. */
 export async function runCommand({ step, ...options }: CommandRequest): Promise<CommandRecord> {
   const began = performance.now();
   const end = await runProgram({ ...options, keepBytes: OUTPUT_TAIL_BYTES, realPipes: true });

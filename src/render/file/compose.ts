@@ -24,9 +24,9 @@ export interface ComposeInput {
   readonly template: Template;
   readonly self: MemberInfo;
   readonly members: readonly MemberInfo[];
-  /** The file as it is; undefined when there is none. */
+  /** The current content; undefined if the file does not exist. */
   readonly present: Uint8Array | undefined;
-  /** Somebody has approved that nothing replaces something. */
+  /** An operator has approved replacing existing content with an empty result. */
   readonly emptyApproved?: boolean;
 }
 
@@ -41,7 +41,7 @@ export interface Composed {
 /**
  * The new content of the target.
  *
- * @throws CodedError `ERR_TEMPLATE`, `ERR_RENDER_BLOCK`, or `ERR_RENDER_EMPTY` when nothing would replace something
+ * @throws CodedError `ERR_TEMPLATE`, `ERR_RENDER_BLOCK`, or `ERR_RENDER_EMPTY` if an empty result would erase content
  */
 export function compose(input: ComposeInput): Composed {
   return runAtOnce(composeInSteps(input));
@@ -95,9 +95,9 @@ const MAX_DNS_NAME_LENGTH = 253;
 const NO_WORDS: readonly string[] = [];
 
 /**
- * Leaves out members whose `field` is taken: by a word outside the block (`foreign`), or by another member with the same
- * value in other letters, since names have no case. Of several spellings the one in lower case without the domain stays, or
- * else the first.
+ * Leaves out members whose `field` is already used by a word outside the block (`foreign`) or by another member. Names
+ * are compared case-insensitively. Among several spellings, the lowercase one without the domain wins, or else the
+ * first.
  */
 function unique(
   members: readonly MemberInfo[],
@@ -179,7 +179,7 @@ function refuseNothing({ spec, emptyApproved }: ComposeInput, next: string, befo
   if (emptyApproved === true || spec.policy.guards.allowEmpty) return;
   throw new CodedError(
     'ERR_RENDER_EMPTY',
-    `${spec.target}: nothing would replace what stands there; set guards.allow_empty if that is meant`,
+    `${spec.target}: the result is empty and would erase the existing content; set guards.allow_empty to allow this`,
   );
 }
 

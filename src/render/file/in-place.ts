@@ -12,8 +12,8 @@ import {
 import { isOurs, readTarget, type Target, targetError } from './target.ts';
 
 /**
- * Writes over a file that cannot be replaced by renaming, such as a bind-mounted `/etc/hosts`. Both versions go into a
- * journal first. After a kill or a power cut the next render can see from it that the file is torn, and repair it.
+ * Overwrites a file that cannot be replaced by renaming, such as a bind-mounted `/etc/hosts`. Both versions are written
+ * to a journal first. After a kill or a power failure, the next render uses it to detect and repair a torn write.
  */
 
 /** The first word of a journal, with the version of its format. */
@@ -29,30 +29,30 @@ interface Journal {
   readonly after: Buffer;
 }
 
-/** What was found of an earlier write. */
+/** The result of recovering from an earlier write. */
 export type Recovery =
   /** No journal: nothing was interrupted. */
   | 'none'
   /** The file was torn, and has the new content now. */
   | 'completed'
-  /** The write had not begun, or could not be completed: the old content is there. */
+  /** The write had not started or could not be completed. The file has the old content. */
   | 'undone'
-  /** The write had been complete. */
+  /** The write was already complete. */
   | 'whole'
-  /** Somebody else has changed the file since. It was left alone, and the journal was renamed. */
+  /** Another program has changed the file since. The file was left untouched, and the journal was renamed. */
   | 'foreign';
 
 /**
- * Writes `after` over the file `before`, which must be its content now, with a journal beside it meanwhile. A write that
- * fails, as on a full disk, is undone.
+ * Overwrites the file with `after`, protected by a journal. `before` must be its current content. A failed write, such
+ * as on a full disk, is rolled back.
  */
 export function writeInPlace(target: Target, before: Buffer, after: Buffer): void {
   replaceIn(target.helpers, basename(target.journal), encode({ before, after }), PRIVATE);
-  // That took a moment, in which somebody else may have written a line.
+  // Another program may have written to the file while the journal was being written.
   const known = readTarget(target);
   if (known?.bytes.equals(before) === false) {
     removeIfThere(target.journal);
-    throw new Error('somebody else has just changed it');
+    throw new Error('another process has just changed it');
   }
   try {
     overwriteFile(target.place, after, known?.stats);
@@ -66,9 +66,9 @@ export function writeInPlace(target: Target, before: Buffer, after: Buffer): voi
 }
 
 /**
- * Completes or undoes a write that was interrupted. Call it under the lock of the directory.
+ * Completes or rolls back an interrupted write. The caller must hold the directory's lock.
  *
- * @throws CodedError `ERR_RENDER_JOURNAL` for a journal that is none
+ * @throws CodedError `ERR_RENDER_JOURNAL` for an invalid journal
  */
 export function recover(target: Target): Recovery {
   const name = basename(target.journal);
@@ -117,7 +117,7 @@ function isTorn(now: Buffer, before: Buffer, after: Buffer): boolean {
   return true;
 }
 
-/** Puts the old content back if it is not there. True if that worked; it needs no more room on the disk. */
+/** Restores the old content if necessary and returns true on success. Needs no additional disk space. */
 function isUndone(target: Target, before: Buffer): boolean {
   try {
     const now = readTarget(target);
@@ -152,7 +152,7 @@ function decode(path: string, { bytes }: FileState): Journal {
   }
   throw new CodedError(
     'ERR_RENDER_JOURNAL',
-    `${path} is no journal of ours: look at the file it belongs to, then remove it`,
+    `${path} is not a reeve journal: check the target file, then remove the journal`,
   );
 }
 

@@ -6,9 +6,9 @@ import type { Target } from './target.ts';
 const LOCK_WAIT_MS = 30_000;
 
 /**
- * Runs `work` while nobody else who asks does so for the same file: another agent, or one of the event handler scripts.
+ * Runs `work` under an advisory lock on the file, which excludes other agents and the event handler scripts.
  *
- * @throws CodedError `ERR_RENDER_LOCK` when it stays locked, or there is no flock (util-linux)
+ * @throws CodedError `ERR_RENDER_LOCK` if the wait times out or flock (util-linux) is not installed
  */
 export async function withLock<T>(target: Target, work: () => Promise<T>): Promise<T> {
   let lock: Lock | undefined;

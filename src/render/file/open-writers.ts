@@ -5,20 +5,21 @@ import { type OpenFile, openFiles, processIds, seen } from '../../system/open-fi
 import { runProgram } from '../../system/programs.ts';
 import { locate } from '../../system/safe-path.ts';
 
-/** So many processes are looked at before others have their turn. */
+/** The number of processes scanned before yielding to the event loop. */
 const SCAN_BATCH = 16;
-/** The bits of a descriptor's flags that say how it may be used; 0 is reading. */
+/** The access mode bits of a descriptor's flags; 0 is read-only. */
 const ACCESS_MODE = 0o3;
 
 /**
- * Asks for a lease to read, which the kernel refuses while anybody may write: a process of any user, and of any container
- * too. Node.js cannot ask, but Perl can; Debian and Ubuntu always have it. The lease is gone when Perl ends.
+ * Requests a read lease, which the kernel refuses while any process, of any user or container, has the file open for
+ * writing. Node.js cannot request leases, but Perl can, and Debian and Ubuntu always include it. The lease is released
+ * when Perl exits.
  */
 const ASK_FOR_LEASE = 'open F, "<&=3" or exit 255; exit(fcntl(F, 1024, 0) ? 0 : $! + 0)';
 /** "Resource temporarily unavailable": there is a writer. */
 const EAGAIN = 11;
 
-/** Whether another process has this file open and may write to it; undefined if that cannot be told. */
+/** Whether another process has this file open for writing; undefined if that cannot be determined. */
 export async function isBeingWritten(path: string): Promise<boolean | undefined> {
   if (seen(() => statSync(path), undefined) === undefined) return false;
   return (await isLeaseRefused(path)) ?? ((await isSeenWriting(path)) ? true : undefined);
@@ -35,7 +36,7 @@ async function isLeaseRefused(path: string): Promise<boolean | undefined> {
       timeoutMs: 5_000,
       keepBytes: 0,
     });
-    // Somebody who wants to write while Perl has the lease ends it by a signal.
+    // If a process opens the file for writing while Perl holds the lease, a signal kills Perl.
     if (exit.type === 'signal') return true;
     if (exit.type === 'error') return undefined;
     return exit.code === 0 ? false : exit.code === EAGAIN || undefined;
@@ -53,12 +54,12 @@ function openNoFollow(path: string): number {
   }
 }
 
-/** Looks through all processes: an ordinary user sees only his own, and a sandboxed root none with more rights. */
+/** Scans all processes. An ordinary user sees only their own, and a sandboxed root cannot see more privileged ones. */
 async function isSeenWriting(path: string): Promise<boolean> {
   const wanted = seen(() => statSync(path), undefined);
   if (wanted === undefined) return false;
   const isWriter = ({ at, name }: OpenFile): boolean => {
-    // Looking at names first is cheap, and a file that is open keeps its own.
+    // Comparing names first is cheap, and an open file keeps its name.
     if (basename(name) !== basename(path)) return false;
     const found = seen(() => statSync(at), undefined);
     return found?.ino === wanted.ino && found.dev === wanted.dev && (flagsOf(at) & ACCESS_MODE) !== 0;

@@ -2,18 +2,18 @@ import { type BlockSpec, splitAtBlock } from './block.ts';
 
 const LINE_END = 10;
 
-/** A file that was written in place while somebody else may have had it open. */
+/** A file that was written in place while another program may have had it open. */
 export interface Overwritten {
-  /** As he left it. */
+  /** The content that the other program left. */
   readonly theirs: Buffer;
-  /** With our block. */
+  /** The content after reeve wrote its block. */
   readonly ours: Buffer;
 }
 
 /**
- * A program that has a file open goes on where it was. By then our block is there: what it writes covers the first part of
- * it, and the rest of the block stays behind as rubbish. Returns what that program takes the file to be, or undefined when
- * it is not that what happened to the file.
+ * A program that has the file open continues writing at its old offset. It then overwrites the start of reeve's block
+ * and leaves the rest behind as garbage. Returns the content that the program intended, or undefined if the file was
+ * changed in some other way.
  */
 export function asContinued(
   now: Buffer,
@@ -25,18 +25,18 @@ export function asContinued(
   if (now.length < ours.length || !now.subarray(0, kept).equals(ours.subarray(0, kept))) return undefined;
   let first = from;
   while (first < now.length && now[first] === ours[first]) first += 1;
-  // Lines that were put at the end disturb nothing, and somebody may also have edited ours. Who was further than our end
-  // has left a hole, which reads as zeros.
+  // Appended lines are harmless, and reeve's lines may also have been edited. A writer whose offset was past the end of
+  // the file has left a hole, which reads as zeros.
   const isOther =
     first >= ours.length ? now[ours.length] !== 0 : first > endOfLine(ours, from) && isComplete(now, block);
   if (isOther) return undefined;
   let end = now.length;
   while (now[end - 1] === ours[end - 1]) end -= 1;
-  // Of two different lines the last characters may be the same.
+  // Two different lines may end in the same characters.
   return Buffer.concat([theirs, now.subarray(from, endOfLine(now, end - 1))]);
 }
 
-/** Where the line begins that follows the one at `at`. */
+/** The offset of the line after the one that contains `at`. */
 function endOfLine(text: Buffer, at: number): number {
   const end = text.indexOf(LINE_END, at);
   return end < 0 ? text.length : end + 1;

@@ -1,17 +1,17 @@
 import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 
-/** How long a file that others write is left alone. */
+/** Determines how long to wait before writing a file that other programs also write. */
 
-/** After this time without a change nobody is still writing a file that has all its lines. */
+/** A file that has all its lines is considered complete after this long without a change. */
 const QUIET_MS: Millis = 3_000;
 
-/** A file that was emptied in its place, and has fewer lines than before, may not be complete yet. */
+/** A file that was truncated in place and has fewer lines than before may be incomplete, so it gets a longer wait. */
 const CUT_QUIET_MS: Millis = 30_000;
 
 /**
- * Nobody wants a file without a line of his own, and who has it open has more to write. But the file is written after this
- * time in any case, also if it changes again and again.
+ * The wait for a file that has lost all unmanaged lines or is still open for writing: more writes are likely. After
+ * this time the file is written regardless, even if it keeps changing.
  */
 const MAX_WAIT_MS: Millis = 5 * 60_000;
 
@@ -23,13 +23,13 @@ export interface FileSample {
   readonly ageMs: Millis;
   /** Lines outside the block. */
   readonly lines: number;
-  /** Another program has it open for writing; undefined if that cannot be told. */
+  /** Another program has it open for writing; undefined if that cannot be determined. */
   readonly isOpen: boolean | undefined;
-  /** It was made anew and put in the place of the one before. */
+  /** It is a new file that replaced the previous one. */
   readonly isNew: boolean;
 }
 
-/** Decides when a file that somebody else has changed may be written again. */
+/** Decides when a file that another program has changed may be written again. */
 export class QuietPeriod {
   /** Lines outside the block that were there after the last render. */
   readonly #known: number;
@@ -41,14 +41,14 @@ export class QuietPeriod {
     this.#known = known;
   }
 
-  /** Undefined when the file may be written, or else why it may not yet. */
+  /** Returns undefined if the file may be written, or else the reason to wait. */
   observe(now: Millis, { identity, ageMs, lines, isOpen, isNew }: FileSample): string | undefined {
     if (identity !== this.#identity) this.#changedAt = now - ageMs;
     this.#identity = identity;
     this.#beganAt ??= this.#changedAt;
     const gone = this.#known - lines;
     const isGone = lines === 0 && gone > 0;
-    // Who puts a whole file in the place of another has written it before.
+    // A program that replaces a file by renaming has finished writing it first.
     const isCut = gone > 0 && !(isNew && isOpen === false);
     const quietMs = isCut ? CUT_QUIET_MS : QUIET_MS;
     if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
@@ -57,9 +57,10 @@ export class QuietPeriod {
       return undefined;
     }
     if (isOpen === true) return 'another program has it open for writing';
-    if (isGone) return 'everything outside the block is gone, and somebody may be about to write it again';
+    if (isGone)
+      return 'everything outside the block is gone, and another program may be about to write it again';
     if (isCut)
-      return `${plural(gone, 'line')} fewer than before outside the block, and somebody may be about to write more`;
+      return `${plural(gone, 'line')} fewer than before outside the block, and another program may be about to write more`;
     return 'another program is writing it';
   }
 }

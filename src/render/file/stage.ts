@@ -5,14 +5,14 @@ import { type FileState, isSameFile, removeIfThere } from '../../system/files.ts
 import { runCommand } from './command.ts';
 import type { Target } from './target.ts';
 
-/** Copying attributes touches no content and takes no time. */
+/** Copying attributes does not touch the content, so it is fast. */
 const COPY_TIMEOUT_MS = 10_000;
 
 /** A new version that is ready to take the target's place. */
 export interface Staged {
   /** The staged file has the mode and owner of the one it replaces, so that it may take its place. */
   readonly sameAttributes: boolean;
-  /** Why extended attributes may be missing, if they may. */
+  /** Set if extended attributes may be missing, with the reason. */
   readonly warning: string | undefined;
 }
 
@@ -46,7 +46,7 @@ export async function stage(
     const sameAttributes = made.uid === stats.uid && made.gid === stats.gid && made.mode === stats.mode;
     const warning = copied.ok
       ? undefined
-      : `cp could not carry all attributes: ${copied.outcome} ${copied.stderr}`;
+      : `cp could not copy all attributes: ${copied.outcome} ${copied.stderr}`;
     return { sameAttributes, warning: warning?.trim() };
   } finally {
     await staged.close();
@@ -59,11 +59,12 @@ async function copyAttributes(
   to: FileHandle,
   path: string | undefined,
 ): Promise<CommandRecord> {
-  // Somebody may have put a pipe in its place by now.
+  // The file may have been replaced with a FIFO in the meantime.
   const source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
-    // The content is that of the file that was read. Another one may have an owner who must not see it, or be a setuid program.
-    if (!isSameFile(await source.stat(), known)) throw new Error('somebody else has just replaced it');
+    // The content comes from the file that was read. A substituted file could be setuid, or have an owner who must not
+    // see that content.
+    if (!isSameFile(await source.stat(), known)) throw new Error('another process has just replaced it');
     return await runCommand({
       step: 'stage',
       argv: ['cp', '--attributes-only', '--preserve=all', '--', '/dev/fd/3', '/dev/fd/4'],

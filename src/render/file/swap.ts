@@ -18,15 +18,15 @@ import type { Staged } from './stage.ts';
 import { isOurs, isThere, readTarget, type Target, targetError } from './target.ts';
 
 const NOTHING = new Uint8Array(0);
-/** Helpers are for the agent's user alone. */
+/** Only the agent's user may access helper files. */
 const PRIVATE = { mode: 0o600 };
 
 /** How the target got its new version. */
 export type SwapKind = 'created' | 'replaced' | 'in-place';
 
 /**
- * Keeps the last good version beside the target, and a mark that the new one is not verified yet. While the mark is there
- * the good version stays, however many unverified ones follow.
+ * Saves the last good version next to the target, with a marker that the new version is not yet verified. While the
+ * marker exists, the backup is kept, however many unverified versions follow.
  */
 export function keepBackup(target: Target, known: FileState | undefined): void {
   if (isOurs(target.pending)) return;
@@ -36,7 +36,7 @@ export function keepBackup(target: Target, known: FileState | undefined): void {
   replaceIn(target.helpers, basename(target.pending), NOTHING, PRIVATE);
 }
 
-/** Gives a file a second name; false where the file system cannot. */
+/** Creates a hard link. Returns false if the file system cannot. */
 function isLinked(from: string, to: string): boolean {
   try {
     linkSync(from, to);
@@ -46,17 +46,17 @@ function isLinked(from: string, to: string): boolean {
   }
 }
 
-/** Removes what `keepBackup` made: the new version is verified, or was taken back. */
+/** Removes the files of `keepBackup` after the new version was verified or rolled back. */
 export function removeBackup(target: Target): void {
-  // In this order: an old version without a mark is a leftover. A mark without an old version means that there was no file.
+  // The order matters: a backup without a marker is a leftover, but a marker without a backup means there was no file.
   removeIfThere(target.pending);
   removeIfThere(target.old);
 }
 
 /**
- * Gives the target its new version: by renaming the staged file, or by writing over the target where that is impossible.
+ * Installs the new version by renaming the staged file, or by overwriting the target if renaming is impossible.
  *
- * @param staged undefined to write over a file that is there in any case
+ * @param staged undefined to always overwrite an existing file in place
  */
 export function swapIn(
   target: Target,
@@ -81,7 +81,7 @@ export function swapIn(
   return 'in-place';
 }
 
-/** Puts back the version that `keepBackup` kept. */
+/** Restores the version that `keepBackup` saved. */
 export function rollBack(target: Target, inPlace = false): void {
   if (!isThere(target.old)) {
     removeIfThere(target.file);
@@ -102,8 +102,8 @@ export function rollBack(target: Target, inPlace = false): void {
 }
 
 /**
- * Puts back the old block alone, if others have changed the file since it was `written`: their new lines stay. False where
- * they have not.
+ * Restores only the old block if other programs have changed the file since it was `written`, so that their new lines
+ * are kept. Returns false if they have not changed it.
  */
 export function rollBackBlock(target: Target, written: Buffer, block: BlockSpec): boolean {
   const now = readTarget(target)?.bytes;
@@ -122,7 +122,7 @@ function overwriteWith(target: Target, before: Buffer, after: Buffer): void {
   } catch (error) {
     throw new CodedError(
       'ERR_RENDER_TARGET',
-      `${target.path}: it cannot be replaced by renaming, and not be written in place: ${whyNotWritten(error)}`,
+      `${target.path}: it can be neither replaced by renaming nor written in place: ${whyNotWritten(error)}`,
       { cause: error },
     );
   }
@@ -135,11 +135,11 @@ function overwriteWith(target: Target, before: Buffer, after: Buffer): void {
 export function whyNotWritten(error: unknown): string {
   const text = messageOf(error);
   return codeOf(error) === 'EROFS'
-    ? `${text}; a sandbox opens only what is there when its unit starts, and loses a file that is replaced: systemctl restart reeve`
+    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started; run systemctl restart reeve`
     : text;
 }
 
-/** Turns the kept version into a copy if it is a link to the target, which is about to be overwritten. */
+/** Turns the backup into a copy if it is a hard link to the target, which is about to be overwritten. */
 function unshareBackup(target: Target, known: FileState | undefined): void {
   if (known === undefined || !isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats))
     return;
@@ -147,7 +147,7 @@ function unshareBackup(target: Target, known: FileState | undefined): void {
   writeNewFile(target.old, known.bytes, PRIVATE);
 }
 
-/** How many links of ours the file has: its own name, and the one from `keepBackup`. */
+/** The number of expected hard links: the file's own name, and the link from `keepBackup`. */
 function linksOf(target: Target, known: FileState): number {
   return isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats) ? 2 : 1;
 }

@@ -4,50 +4,50 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
 import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
-/** No file that a template writes to is larger than this. */
+/** The maximum size of a target file. */
 const MAX_FILE_BYTES = 64 << 20;
 
 /**
- * A renderer's file, and the hidden helper files beside it. Their directories are kept open, so that nobody can redirect us
- * by moving them or putting links in their place.
+ * A renderer's file and its hidden helper files. Their directories are held open, so that an attacker cannot redirect
+ * writes by moving them or replacing them with symlinks.
  */
 export interface Target {
-  /** The real path after all links, for people and for commands. */
+  /** The path with all symlinks resolved, for messages and commands. */
   readonly path: string;
   /** The new version until it is swapped in, for commands. */
   readonly stagedPath: string;
   readonly place: PinnedPath;
-  /** Where the helpers are: beside the file, or elsewhere where nothing can be put beside it. */
+  /** The location of the helper files: next to the target, or elsewhere if its directory is not writable. */
   readonly helpers: PinnedPath;
   /** The file itself. This path and those below work in this process only. */
   readonly file: string;
   readonly staged: string;
   /** The last version known to be good, while a newer one is not yet verified. */
   readonly old: string;
-  /** The same for commands. */
+  /** The path of `old` for commands. */
   readonly oldPath: string;
-  /** There from the swap until the new version is verified. */
+  /** A marker that exists from the swap until the new version is verified. */
   readonly pending: string;
-  /** Both versions, while one is written over the other in place. */
+  /** Holds both versions during an in-place write. */
   readonly journal: string;
-  /** Held by whoever writes the file. */
+  /** Locked by the process that writes the file. */
   readonly lock: string;
-  /** Closes the directories. The paths are useless afterwards. */
+  /** Closes the directories. The paths are invalid afterwards. */
   close(): void;
 }
 
 /**
- * Follows the links of a target, even if the file does not exist yet. Only links of root and the agent's user are followed.
+ * Resolves a target, which need not exist yet. Follows only symlinks of root and the agent's user.
  *
- * @param spare a directory for the helpers if the target's own is not writable, as in a sandbox that opens a single file of
- * `/etc`. It is made when needed
+ * @param spare a directory for the helper files if the target's directory is not writable, as in a sandbox that allows
+ * a single file in `/etc`. It is created on demand
  * @throws CodedError `ERR_RENDER_TARGET`
  */
 export function openTarget(target: string, spare?: string): Target {
   const place = reported(target, () => locate(target));
   try {
     const known = lstatSync(place.at(), { throwIfNoEntry: false });
-    if (known !== undefined && !known.isFile()) throw targetError(target, 'it is no regular file');
+    if (known !== undefined && !known.isFile()) throw targetError(target, 'it is not a regular file');
     const isBeside = spare === undefined || isWritable(place);
     const helpers = isBeside ? place : reported(spare, () => madeDirectory(spare));
     const nameOf = (what: string): string => `.${place.name}.reeve-${what}`;
@@ -75,7 +75,7 @@ export function openTarget(target: string, spare?: string): Target {
   }
 }
 
-/** Works with a target that is open for that long. */
+/** Opens a target for the duration of the callback. */
 export async function withTarget<T>(
   target: string,
   spare: string | undefined,
@@ -90,16 +90,16 @@ export async function withTarget<T>(
 }
 
 /**
- * Refuses to begin if no helper can be written, because then there is no place for a staged version or a journal. Also
- * refuses a missing file that could only be written in place.
+ * Throws if helper files cannot be written, because a render needs a staged file or a journal. Also throws for a
+ * missing file that could only be written in place.
  *
- * @throws CodedError `ERR_RENDER_TARGET` with the two ways out
+ * @throws CodedError `ERR_RENDER_TARGET` with the two possible fixes
  */
 export function requireHelpers({ path, file, place, helpers }: Target): void {
   if (helpers !== place && !isThere(file)) {
     throw targetError(
       path,
-      `it is not there, and nothing can be made in ${place.directory}; make it empty and let the agent's user write it (a sandboxed agent is started again then), or let that user write in ${place.directory}`,
+      `it does not exist and cannot be created in ${place.directory}; create an empty file that the agent's user can write (then restart a sandboxed agent), or let that user write in ${place.directory}`,
     );
   }
   if (isWritable(helpers)) return;
@@ -109,7 +109,7 @@ export function requireHelpers({ path, file, place, helpers }: Target): void {
       : "let the agent's user write in its 'state_dir', where the journal belongs";
   throw targetError(
     path,
-    `nothing can be written in ${helpers.directory}, so a new version has no place to be checked; ${fixes}`,
+    `${helpers.directory} is not writable, so a new version cannot be staged and checked; ${fixes}`,
   );
 }
 
@@ -122,7 +122,7 @@ export function readTarget({ path, place }: Target): FileState | undefined {
   return reported(path, () => readState(place, place.name, MAX_FILE_BYTES));
 }
 
-/** True when the file is not the one that was read: another content, another file, or none. */
+/** True if the file was modified, replaced or removed since it was read. */
 export function isChangedSince({ file }: Target, before: FileState | undefined): boolean {
   const now = lstatSync(file, { throwIfNoEntry: false });
   if (now === undefined || before === undefined) return now !== before?.stats;
@@ -130,12 +130,12 @@ export function isChangedSince({ file }: Target, before: FileState | undefined):
   return !isSameFile(now, stats) || now.size !== stats.size || now.mtimeMs !== stats.mtimeMs;
 }
 
-/** Names a file, whatever its content. */
+/** Identifies a file, regardless of its content. */
 export function fileOf({ dev, ino }: Stats): string {
   return `${dev} ${ino}`;
 }
 
-/** Names one version of a file. */
+/** Identifies one version of a file. */
 export function identityOf(stats: Stats): string {
   return `${fileOf(stats)} ${stats.size} ${stats.mtimeMs}`;
 }
@@ -144,7 +144,7 @@ export function isThere(at: string): boolean {
   return lstatSync(at, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Whether there is a mark or a journal of ours. Those of other users do not count, and are replaced. */
+/** Whether a trusted marker or journal exists at this path. Files of other users are ignored and replaced. */
 export function isOurs(at: string): boolean {
   const stats = lstatSync(at, { throwIfNoEntry: false });
   return stats !== undefined && isTrustedUser(stats.uid);

@@ -9,20 +9,20 @@ import { QuietPeriod } from './quiet-period.ts';
 import { OwnWrites } from './siblings.ts';
 import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
 
-/** Notices when others write the same file: a package's script, a DHCP client, a person with an editor. */
+/** Detects other writers of the same file, such as a package script, a DHCP client or an editor. */
 
-/** How often the file is looked at. Unlike notifications, this works on every file system. */
+/** Polling works on every file system, unlike change notifications. */
 const POLL_INTERVAL_MS: Millis = 1_000;
 
-/** A render waits so long for others, and is tried again later: whoever asked for it wants an answer. */
+/** How long a render waits for other writers before it is deferred. The client that requested it needs a reply. */
 const WRITER_TIMEOUT_MS: Millis = 5_000;
 
-/** Where nothing tells who has a file open, somebody who changed it may go on for that long. */
+/** If open files cannot be detected, a program that changed the file is assumed to keep writing for this long. */
 const RECENT_WRITER_MS: Millis = 10 * 60_000;
 
 type Watched = Pick<RendererSpec, 'target' | 'block'>;
 
-/** What is known of a file that others write too. */
+/** Tracks the state of a file that other programs also write. */
 export class TargetWatch {
   readonly #onChange: () => void;
   readonly #isBeingWritten: typeof isBeingWritten;
@@ -33,26 +33,26 @@ export class TargetWatch {
     if (identity !== identityOf(before) && identity !== this.#left) this.#onChange();
   };
   #watched: Watched | undefined;
-  /** The file as we left it, and how many lines of others it had. */
+  /** The file's identity after the last render, and its number of unmanaged lines. */
   #left = '';
   #leftFile = '';
   #lines = 0;
   #quietPeriod = new QuietPeriod(0);
-  /** When somebody else last changed it. */
+  /** When another program last changed the file. */
   #changedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Resolves when nobody seems to be writing the file. */
+  /** Resolves when no other program appears to be writing the file. */
   #quiet: Promise<void> | undefined;
   #why = 'another program may be writing it';
   #abortController = new AbortController();
 
-  /** @param isOpen whether somebody has a file open for writing */
+  /** @param isOpen checks whether a process has a file open for writing */
   constructor(onChange: () => void, isOpen: typeof isBeingWritten, ownWrites = new OwnWrites()) {
     this.#ownWrites = ownWrites;
     this.#onChange = onChange;
     this.#isBeingWritten = isOpen;
   }
 
-  /** Watches this file instead of the one before. `lines` of others are known to belong there. */
+  /** Switches to watching this file. `lines` is the expected number of unmanaged lines. */
   start(watched: Watched, lines = 0): void {
     const isSame = watched.target === this.#watched?.target;
     if (!isSame) {
@@ -72,7 +72,7 @@ export class TargetWatch {
     this.#quiet = undefined;
   }
 
-  /** The file was up to date in this state, with so many lines of others. */
+  /** Records that the file was up to date in this state, with this many unmanaged lines. */
   wasRight(stats: Stats | undefined, lines: number): void {
     this.#left = stats === undefined ? '' : identityOf(stats);
     this.#leftFile = stats === undefined ? '' : fileOf(stats);
@@ -86,8 +86,8 @@ export class TargetWatch {
   }
 
   /**
-   * Waits until nobody else seems to be writing the file. Resolves with the reason if it has to be left alone for longer;
-   * when that is over, the watch tells of a change.
+   * Waits until no other program appears to be writing the file. If a longer wait is needed, resolves with the reason
+   * and reports a change when that wait is over.
    */
   async quiet(): Promise<string | undefined> {
     this.#quiet ??= this.#untilQuiet(this.#abortController.signal).finally(() => {
@@ -98,15 +98,15 @@ export class TargetWatch {
       WRITER_TIMEOUT_MS,
       this.#quiet.then(() => true),
     );
-    if (signal.aborted) return 'the agent ends, or has another file to write';
+    if (signal.aborted) return 'the agent is stopping, or the target has changed';
     if (isQuiet === true) return undefined;
-    // Nothing else tells that somebody has closed the file.
+    // No other signal indicates that the writer has closed the file.
     const again = (): void => (signal.aborted ? undefined : this.#onChange());
     void this.#quiet?.then(again, again);
     return this.#why;
   }
 
-  /** Whether somebody else may have the file open, and go on writing where he was. */
+  /** Whether another program may have the file open and continue writing at its old offset. */
   async mayBeContinued(): Promise<boolean> {
     const isOpen = this.#watched && (await this.#isBeingWritten(this.#watched.target));
     return isOpen ?? performance.now() - this.#changedAt < RECENT_WRITER_MS;
@@ -136,7 +136,7 @@ export class TargetWatch {
   }
 }
 
-/** The time of the last change of any kind: programs set the other one as they like. A clock that was set back makes it new. */
+/** Uses ctime, because programs can set mtime freely. If the clock was set back, the file counts as new. */
 function ageOf(found: FileState | undefined): Millis {
   return found === undefined ? 0 : Math.max(0, Date.now() - found.stats.ctimeMs);
 }

@@ -7,7 +7,7 @@ import { addressAndPort } from './values.ts';
 
 /** Filters that templates have in addition to Liquid's: addresses, order, quoting. A wrong use is an error. */
 
-/** Something with an address and tags, as templates hold members. */
+/** A member as templates see it: an object with an address and tags. */
 interface HasAddress {
   readonly addr: string;
   readonly name: string;
@@ -34,7 +34,7 @@ export const FILTERS = {
       const tags = new Map([MAINT_TAG, HEALTH_TAG].map((tag) => [tag, tagOf(member, tag)]));
       return outOfService({ status: member.status, tags }) === undefined;
     }),
-  /** By address in the order of numbers, not of text: 10.0.0.9 before 10.0.0.10, IPv4 first. */
+  /** Sorts numerically by address: 10.0.0.9 before 10.0.0.10, IPv4 first. */
   sort_by_addr: (value: unknown): readonly HasAddress[] =>
     [...listOf('sort_by_addr', value)].sort(
       (a, b) => compareText(addressKey(a.addr), addressKey(b.addr)) || compareText(a.name, b.name),
@@ -58,11 +58,11 @@ export const FILTERS = {
     const suffix = `.${textOf(domain).toLowerCase()}`;
     return suffix !== '.' && name.toLowerCase().endsWith(suffix) ? name.slice(0, -suffix.length) : name;
   },
-  /** One word of a POSIX shell, whatever it holds. */
+  /** Quotes any value as a single POSIX shell word. */
   shell_quote: (value: unknown): string => `'${textOf(value).replaceAll("'", `'\\''`)}'`,
-  /** A JSON text with its quotes; also right in YAML, TOML and most quoted strings. */
+  /** A quoted JSON string; also valid in YAML, TOML and most other quoted strings. */
   quote: (value: unknown): string => JSON.stringify(textOf(value)),
-  /** Letters, digits, `_`, `.` and `-`; anything else becomes `_`. Two different texts may become one. */
+  /** Replaces everything except letters, digits, `_`, `.` and `-` with `_`. Different inputs may collide. */
   identifier: (value: unknown): string => textOf(value).replace(/[^A-Za-z0-9_.-]/g, '_'),
 } as const satisfies Readonly<Record<string, (value: unknown, ...args: unknown[]) => unknown>>;
 
@@ -103,7 +103,7 @@ function isV4(addr: string): boolean {
   return addr !== '' && !addr.includes(':');
 }
 
-/** A text that sorts as the address does. */
+/** A string that sorts in address order. */
 function addressKey(addr: string): string {
   const bytes = ipBytes(addr);
   if (bytes === undefined) return '';

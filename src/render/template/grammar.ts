@@ -4,19 +4,19 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
 
 /**
- * What a field of a member may contain to get into a file. Tags and names come from other machines. A member with a value
- * that does not fit is left out of the file. The value is never changed to make it fit.
+ * Validates member fields before they are written to a file, because names and tags come from other hosts. A member
+ * with an invalid value is left out of the file. Values are never modified to make them valid.
  */
 
-/** Longer values fit no grammar; tags as a whole have 512 bytes. */
+/** Longer values match no grammar. All tags together are limited to 512 bytes. */
 const MAX_VALUE_LENGTH = 512;
 
-/** A tab lays a line out and cannot end it. */
+/** Tabs are allowed, because they cannot end a line. */
 const CONTROL = /(?!\t)\p{Cc}/u;
 
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/i;
 
-/** Names that programs take for this very host or a special group, whatever a hosts file says. */
+/** Names that programs interpret as the local host or a special group, regardless of the hosts file. */
 const RESERVED =
   /^(?:localhost[46]?|loopback|broadcasthost|ip6-.*)(?:\.localdomain[46]?)?$|\.localhost$|^localdomain[46]?$/i;
 
@@ -24,7 +24,7 @@ const RESERVED =
 const LINK_LOCAL = /^fe[89ab][0-9a-f]:/i;
 
 export interface Grammar {
-  /** What fits, in words. */
+  /** A description of the valid values. */
   readonly means: string;
   readonly test: (text: string) => boolean;
 }
@@ -62,15 +62,15 @@ export const GRAMMARS = {
 export interface FieldRule extends Grammar {
   /** `name`, `addr`, `status`, `port` or `tags.NAME`. */
   readonly field: string;
-  /** A member without the tag is listed all the same. */
+  /** A member without the tag is still listed. */
   readonly optional: boolean;
 }
 
 const FIELDS = ['name', 'addr', 'status', 'port'];
 
 /**
- * Reads `fields` of a configuration: the field, with `?` behind it when it may be missing, and the name of a grammar or
- * a regular expression between slashes that the whole value must match.
+ * Parses the `fields` setting. Each key is a field, followed by `?` if it is optional. Each value is the name of a
+ * grammar, or a regular expression between slashes that must match the whole value.
  *
  * @throws CodedError `ERR_RENDERER` naming the field
  */
@@ -81,7 +81,7 @@ export function fieldRules(fields: ReadonlyMap<string, string>): readonly FieldR
     if (!FIELDS.includes(field) && !/^tags\../.test(field)) {
       throw new CodedError(
         'ERR_RENDERER',
-        `fields: '${field}' is no field of a member; write ${FIELDS.join(', ')} or tags.NAME`,
+        `fields: '${field}' is not a member field; write ${FIELDS.join(', ')} or tags.NAME`,
       );
     }
     return { field, optional, ...grammarOf(field, text) };
@@ -110,7 +110,7 @@ export function grammarOf(field: string, text: string): Grammar {
     const known = Object.keys(GRAMMARS).join(', ');
     throw new CodedError(
       'ERR_RENDERER',
-      `fields: '${text}' of '${field}' is no grammar; write one of ${known}, or /REGEXP/`,
+      `fields: '${text}' of '${field}' is not a known grammar; write one of ${known}, or /REGEXP/`,
     );
   }
   try {
@@ -119,7 +119,7 @@ export function grammarOf(field: string, text: string): Grammar {
   } catch (error) {
     throw new CodedError(
       'ERR_RENDERER',
-      `fields: ${text} of '${field}' is no regular expression: ${messageOf(error)}`,
+      `fields: ${text} of '${field}' is not a valid regular expression: ${messageOf(error)}`,
       { cause: error },
     );
   }

@@ -26,31 +26,31 @@ export function readMembers(path: string): readonly MemberInfo[] {
 }
 
 /**
- * The members of a value that was read: an object with `members`, or the list itself.
+ * Extracts the members from parsed JSON: an object with `members`, or the list itself.
  *
- * @param wrong makes the error from what is wrong
+ * @param wrong creates the error from a description of the problem
  */
 export function membersOf(value: unknown, wrong: (why: string) => CodedError): readonly MemberInfo[] {
   const list: unknown = Array.isArray(value) ? value : fieldsOf(value)['members'];
   // Serf writes null for a list without entries.
   if (list === null) return [];
-  if (!Array.isArray(list)) throw wrong("it holds no list 'members'; write it with 'members -format=json'");
+  if (!Array.isArray(list)) throw wrong("it has no 'members' list; write it with 'members -format=json'");
   return list.map((entry: unknown, index) => memberOf(entry, (why) => wrong(`members[${index}]: ${why}`)));
 }
 
 function memberOf(entry: unknown, wrong: (why: string) => CodedError): MemberInfo {
   const fields = fieldsOf(entry);
   const { name, addr, status = 'alive', tags = {}, port } = fields;
-  if (typeof name !== 'string') throw wrong("'name' must be a text");
-  if (typeof addr !== 'string') throw wrong("'addr' must be a text, such as 10.0.0.7:7946");
+  if (typeof name !== 'string') throw wrong("'name' must be a string");
+  if (typeof addr !== 'string') throw wrong("'addr' must be a string, such as 10.0.0.7:7946");
   const [, v6, v4, suffix] = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d+))?$/.exec(addr) ?? [];
   const host = v6 ?? v4 ?? addr;
   const bytes = host === '' ? new Uint8Array(0) : ipBytes(host);
-  if (bytes === undefined) throw wrong(`'addr' is ${JSON.stringify(addr)}, which is no address`);
+  if (bytes === undefined) throw wrong(`'addr' is ${JSON.stringify(addr)}, which is not an IP address`);
   const known = MEMBER_STATUSES.find((one) => one === status);
   if (known === undefined) throw wrong(`'status' must be one of ${MEMBER_STATUSES.join(', ')}`);
   const texts = Object.entries(fieldsOf(tags));
-  if (texts.some(([, text]) => typeof text !== 'string')) throw wrong("'tags' must be an object of texts");
+  if (texts.some(([, text]) => typeof text !== 'string')) throw wrong("'tags' must be an object of strings");
   return {
     ...placeholderMember(name),
     addr: bytes,

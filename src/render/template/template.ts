@@ -8,10 +8,10 @@ import { findUnknownName } from './names.ts';
 import { parse } from './parse.ts';
 import type { TemplateValues } from './values.ts';
 
-/** Longest template, in characters; a page of configuration is a thousandth of it. */
+/** Maximum template length in characters, about a thousand pages of configuration. */
 export const MAX_TEMPLATE_LENGTH = 1 << 20;
 
-/** Longest text a template may make, in characters. */
+/** Maximum output length in characters. */
 const MAX_OUTPUT_LENGTH = 16 << 20;
 
 /** The CPU time that a render may use, and the extra time for a template of the maximum length. */
@@ -48,10 +48,10 @@ const TAGS = [
 /** The names of `TemplateValues`. */
 const VALUES = ['self', 'members', 'vars'];
 
-/** Filters that depend on more than their input: the clock, chance, or expressions in texts. */
+/** Filters that depend on more than their input: the clock, randomness, or expressions in strings. */
 const REFUSED_FILTERS = /^(?:date|sample|shuffle|.*_exp$|inspect$)/;
 
-/** A template that was read and found good. */
+/** A parsed and validated template. */
 export interface Template {
   /**
    * The text for these values.
@@ -64,10 +64,10 @@ export interface Template {
 }
 
 /**
- * Reads a Liquid template. Templates contain no code. They see only the values they are given, and no files. Values are never
- * read as templates. A line with nothing but tags leaves no line in the output.
+ * Compiles a Liquid template. Templates cannot run code or read files; they see only the values passed to them. Values
+ * are never evaluated as templates. A line that contains only tags produces no output line.
  *
- * @param name how messages call it
+ * @param name the template's name in error messages
  * @throws CodedError `ERR_TEMPLATE` with line and column
  */
 export function compileTemplate(name: string, text: string): Template {
@@ -90,7 +90,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
     );
     if (output.length <= MAX_OUTPUT_LENGTH) return output;
     throw valueError(
-      new CodedError('ERR_TEMPLATE', `${name}: makes more than ${MAX_OUTPUT_LENGTH} characters`),
+      new CodedError('ERR_TEMPLATE', `${name}: produces more than ${MAX_OUTPUT_LENGTH} characters`),
     );
   }
   return { renderInSteps, render: (values) => runAtOnce(renderInSteps(values)) };
@@ -102,9 +102,9 @@ function newEngine(): Liquid {
     strictVariables: true,
     lenientIf: true,
     ownPropertyOnly: true,
-    // Blank trimming takes no more than one line end.
+    // Whitespace trimming removes at most one line ending.
     greedy: false,
-    // With this empty table of templates it never looks for a file.
+    // An empty template table keeps the library from searching for files.
     templates: {},
     memoryLimit: MAX_RENDER_MEMORY,
   });
@@ -127,7 +127,7 @@ function refuseFilteredLoops(name: string, text: string): void {
   );
 }
 
-/** `if`, `assign` and `default` take a name that does not exist for nothing: a typo there would empty the file. */
+/** `if`, `assign` and `default` treat an unknown name as nil, so a typo there would empty the file. */
 function* refuseUnknownNames(name: string, parsed: readonly LiquidTemplate[]): Steps<void> {
   const unknown = yield* findUnknownName(parsed, VALUES);
   if (unknown === undefined) return;
@@ -156,7 +156,7 @@ function* explained<T>(name: string, work: Steps<T>): Steps<T> {
   try {
     return yield* work;
   } catch (cause) {
-    // The first line names what and where; the library adds an excerpt of the template below.
+    // The first line has the error and its position; the library appends an excerpt of the template.
     const [text = ''] = messageOf(cause).split('\n', 1);
     const error = new CodedError('ERR_TEMPLATE', `${name}: ${shortened(text)}`, { cause });
     throw dependsOnValues(cause) ? valueError(error) : error;

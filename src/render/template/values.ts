@@ -3,7 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import { compareText } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 
-/** What templates see. These objects inherit nothing, so that templates find only the values that we put there. */
+/** The values available to templates. These objects have no prototype, so templates cannot reach anything else. */
 
 /** One member, in a template. */
 export interface MemberValues {
@@ -11,7 +11,7 @@ export interface MemberValues {
   readonly status: string;
   /** The IP, such as `10.0.0.7` or `fd00::7`; empty when a member announced none. */
   readonly addr: string;
-  /** The IP as it stands in URLs and before ports: `10.0.0.7`, `[fd00::7]`. */
+  /** The IP as written in URLs and before a port: `10.0.0.7`, `[fd00::7]`. */
   readonly host: string;
   /** The gossip port. */
   readonly port: number;
@@ -29,7 +29,7 @@ export interface TemplateValues {
   readonly vars: Readonly<Record<string, string>>;
 }
 
-/** What a template is rendered for. */
+/** The inputs of a render. */
 export interface ValueSources {
   readonly self: MemberInfo;
   /** In the order the template sees them. */
@@ -61,7 +61,7 @@ function memberValues(member: MemberInfo, self: string): MemberValues {
   return new Proxy(values, FIELDS_ONLY);
 }
 
-/** Templates ask so for a field. `if` and `assign` would take a missing one for nothing, and a typo would empty the file. */
+/** Rejects unknown fields. `if` and `assign` would treat them as nil, so a typo would empty the file. */
 const FIELDS_ONLY: ProxyHandler<MemberValues> = {
   getOwnPropertyDescriptor(values, key) {
     const found = Reflect.getOwnPropertyDescriptor(values, key);

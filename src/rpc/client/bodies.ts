@@ -14,17 +14,17 @@ export function queryBody(query: ClientQuery): WireStruct {
     FilterNodes: wireTexts(query.filterNodes ?? []),
     FilterTags: wireTextMap(query.filterTags ?? new Map()),
     Name: wireText(query.name),
-    // An empty payload is not nil to newer agents, which then refuse a ping.
+    // Newer agents distinguish an empty payload from nil, and would reject a ping that has one.
     Payload: query.payload?.length ? query.payload : null,
     RelayFactor: query.relayFactor ?? 0,
     RequestAck: query.requestAck ?? false,
     Timeout: wireInteger(BigInt(Math.round((query.timeoutMs ?? 0) * NANOSECONDS_PER_MS))),
-    // Serf's agents know only deadlines.
+    // Serf agents support only deadlines.
     ...((query.until ?? 'deadline') === 'deadline' ? {} : { Until: query.until }),
   };
 }
 
-/** `Force` travels only when it is wanted: real Serf has no such field. */
+/** `Force` is sent only if set, because Serf has no such field. */
 export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
   return force ? { Force: true, Key: wireText(key) } : { Key: wireText(key) };
 }

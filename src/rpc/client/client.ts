@@ -36,13 +36,13 @@ import { type ClientQuery, keyBody, queryBody } from './bodies.ts';
 import { type Answer, Connection, protocolError } from './connection.ts';
 import { dial } from './dial.ts';
 
-/** What dialling and ordinary answers may take. */
+/** The timeout for connecting and for ordinary replies. */
 const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** Joins of dead addresses, leaves and key changes of large clusters are slow and still succeed. */
+/** Joining dead addresses, leaving, and key changes in large clusters can be slow and still succeed. */
 const DEFAULT_LONG_TIMEOUT_MS = 300_000;
 
-/** Records held for a reader that is slower than the agent; the oldest go first. */
+/** Records buffered for a slow reader. On overflow the oldest are dropped. */
 export const CLIENT_STREAM_CAPACITY = 1024;
 
 type EventStream = { offer(item: WithAnyTime<StreamedEvent>): void } & Subscription<StreamedEvent>;
@@ -52,33 +52,33 @@ export interface ConnectOptions {
   /** Absent or empty: no authentication is tried. */
   readonly authKey?: string;
   /**
-   * Called after the handshake and before the first key is sent; rejects if this agent must not learn a key. For default
-   * addresses, where any user could listen.
+   * Called after the handshake and before the first key is sent; rejects if this agent must not receive a key. Intended
+   * for default addresses, on which any user could be listening.
    */
   readonly beforeKeys?: (socket: Socket) => Promise<void>;
   readonly timeoutMs?: number;
   /** For join, leave, force-leave, tags and keys. */
   readonly longTimeoutMs?: number;
-  /** Aborting gives up connecting, later closes the client. */
+  /** Aborting cancels the connection attempt, or closes the client once it is connected. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * A connection to an agent, ours or Serf's. Calls reject with a CodedError: `ERR_RPC_REMOTE` with the agent's own text,
- * `ERR_RPC_CLOSED` (`client closed`), `ERR_RPC_TIMEOUT`, or `ERR_RPC_PROTOCOL` when its answer cannot be read.
+ * A connection to a reeve or Serf agent. Calls reject with a CodedError: `ERR_RPC_REMOTE` with the agent's message,
+ * `ERR_RPC_CLOSED` (`client closed`), `ERR_RPC_TIMEOUT`, or `ERR_RPC_PROTOCOL` if the reply cannot be decoded.
  */
 export class RpcClient {
   readonly #connection: Connection;
   readonly #timeoutMs: number;
   readonly #longTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
-  /** Rejects where the agent must not learn a key. */
+  /** Rejects if the agent must not receive a key. */
   readonly #verifyPeerForKeys: () => Promise<void> | undefined;
   readonly #abort = (): void => void this.close();
 
   /**
-   * Connects and authenticates. A connection that cannot be made is `ERR_RPC_CONNECT`, in Go's words. A bad address is
-   * `ERR_ARGUMENT`.
+   * Connects and authenticates. Throws `ERR_RPC_CONNECT` with Go's wording if the connection fails, and `ERR_ARGUMENT`
+   * for an invalid address.
    */
   static async connect(options: ConnectOptions): Promise<RpcClient> {
     if (typeof options?.address !== 'object' || options.address === null) {
@@ -115,7 +115,7 @@ export class RpcClient {
     this.#signal?.addEventListener('abort', this.#abort, { once: true });
   }
 
-  /** Hangs up. Streams end, calls under way reject with `client closed`. */
+  /** Closes the connection. Streams end, and pending calls reject with `client closed`. */
   async close(): Promise<void> {
     this.#signal?.removeEventListener('abort', this.#abort);
     await this.#connection.close();
@@ -136,8 +136,8 @@ export class RpcClient {
   }
 
   /**
-   * Returns how many of the addresses answered. `onWarning` is called first, with sentences about what may still separate
-   * the agent from them, such as a name that is taken. Real agents only write this to their log.
+   * Returns how many of the addresses answered. `onWarning` is called first with any problems that may still separate
+   * the agent from them, such as a name conflict. Serf agents only log these.
    */
   async join(
     addresses: readonly string[],
@@ -160,7 +160,7 @@ export class RpcClient {
     return this.#ask('members', undefined, membersField);
   }
 
-  /** `onWarning` is called with sentences about why the list may be wrong. Real agents have none. */
+  /** `onWarning` is called with reasons why the list may be inaccurate. Serf agents send none. */
   async membersFiltered(
     filter: MemberFilter,
     onWarning?: (text: string) => void,
@@ -187,7 +187,7 @@ export class RpcClient {
     return this.#ask('stats', undefined, statGroups);
   }
 
-  /** The state of every renderer of the agent. Real Serf answers `Unsupported command`. */
+  /** The state of every renderer of the agent. Serf agents answer `Unsupported command`. */
   async renderers(): Promise<readonly RendererRecord[]> {
     return this.call('renderers');
   }
@@ -254,8 +254,8 @@ export class RpcClient {
   }
 
   /**
-   * Asks the cluster. Acks and answers come until the deadline. One of our own agents also ends the query as `until` says,
-   * and then names the nodes that stayed silent. Leaving the loop only stops listening.
+   * Sends a query. Acks and responses arrive until the deadline. A reeve agent also ends the query according to
+   * `until`, and then lists the nodes that did not respond. Leaving the loop does not cancel the query.
    */
   async query(query: ClientQuery): Promise<Subscription<ClientQueryRecord>> {
     return this.#subscribe<ClientQueryRecord>('query', queryBody(query), (stream, fields, seq) => {

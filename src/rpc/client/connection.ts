@@ -6,18 +6,17 @@ import { encodeFrame, wireInteger } from '../wire/codec.ts';
 import { type Fields, fieldsOf, NO_FIELDS, textField, uint64Field } from '../wire/fields.ts';
 import { AGENT_LIMITS, FrameReader } from '../wire/framing.ts';
 
-/** What an answer brought. */
 export interface Answer {
   /** The agent's error text; empty is success. */
   readonly error: string;
-  /** Without fields for commands that have no answer body. */
+  /** Empty for commands whose reply has no body. */
   readonly body: Fields;
 }
 
-/** Where the records of one stream go. A throw ends the connection. */
+/** Receives the records of one stream. An exception closes the connection. */
 export interface RecordSink {
   record(body: Fields): void;
-  /** The connection is over: by the peer with a reason, by ourselves without. */
+  /** The connection has closed. `failure` is set if the peer closed it, and absent if this client did. */
   end(failure?: CodedError): void;
 }
 
@@ -37,8 +36,8 @@ type Expected =
 const HEADER: Expected = { type: 'header' };
 
 /**
- * The client's end of one connection. It numbers requests, and delivers answers and records by that number. Values that
- * nobody waits for any more are recognised and skipped, so a late answer never shifts the stream.
+ * The client's end of a connection. It assigns sequence numbers and routes replies and records by them. Values for
+ * abandoned requests are recognised and skipped, so a late reply never desynchronizes the stream.
  */
 export class Connection {
   readonly #socket: Socket;
@@ -49,7 +48,7 @@ export class Connection {
   #lastSeq = 0n;
   #over: CodedError | undefined;
 
-  /** @param socket connected and owned from now on */
+  /** @param socket a connected socket; this object takes ownership */
   constructor(socket: Socket) {
     this.#socket = socket;
     socket.on('data', (chunk) => this.#read(chunk));
@@ -108,7 +107,7 @@ export class Connection {
     this.#sinks.delete(seq);
   }
 
-  /** Hangs up; whoever still waits for an answer learns `client closed`, streams just end. */
+  /** Closes the connection. Pending requests reject with `client closed`; streams end without an error. */
   close(): Promise<void> {
     if (this.#over === undefined) {
       this.#endSinks();
@@ -157,7 +156,7 @@ export class Connection {
     const sink = this.#sinks.get(seq);
     if (waiting !== undefined) {
       this.#waiting.delete(seq);
-      // An agent that does not know a command cannot know that a body belongs to its answer.
+      // An agent that does not support a command sends no body with its reply.
       if (waiting.hasBody && error !== RPC_ERRORS.authRequired && error !== RPC_ERRORS.unsupportedCommand)
         this.#expected = { type: 'answer', waiting, error };
       else waiting.answered({ error, body: NO_FIELDS });
@@ -168,7 +167,7 @@ export class Connection {
     }
   }
 
-  /** The connection is over. Everybody who waits learns why, once. */
+  /** Notifies every pending request and stream, once, that the connection has closed. */
   #finish(why: CodedError): void {
     if (this.#over !== undefined) return;
     this.#over = why;

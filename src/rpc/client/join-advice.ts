@@ -1,8 +1,8 @@
-/** Texts of a failed join, in lower case because versions differ in that, each with what to do about it. */
+/** Join error messages with advice for each. They are in lower case because capitalization differs between versions. */
 const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   [
     'connection refused',
-    'Nothing listens on that port: start the agent there, or name its gossip port (host:port).',
+    'Nothing listens on that port: start the agent there, or specify its gossip port (host:port).',
   ],
   [
     'i/o timeout',
@@ -10,7 +10,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   ['no route to host', 'That host cannot be reached: check its address, the routes, and whether it is up.'],
   ['network is unreachable', 'This host has no route to that network: check the address and the routes.'],
-  ['no such host', 'That name has no address: check how it is spelt, and the name servers of this host.'],
+  ['no such host', 'That name has no address: check its spelling and the name servers of this host.'],
   [
     'have different encrypt keys',
     'Give this agent a key of that cluster, with encrypt_key or its keyring file; reeve keys -list shows them there.',
@@ -21,11 +21,11 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   [
     'this node has an encrypt key and the peer has none',
-    'Start that agent with the same key, or this one without; docs/encryption.md has the way for a whole cluster.',
+    'Start that agent with the same key, or this one without; docs/encryption.md explains how to migrate a whole cluster.',
   ],
   [
     'cluster label may differ',
-    'Give both agents the same -label, and check that the port is the gossip port (7946 unless told otherwise).',
+    'Give both agents the same -label, and check that the port is the gossip port (7946 by default).',
   ],
   [
     'is incompatible: [',

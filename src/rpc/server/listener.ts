@@ -11,12 +11,12 @@ import { addressText, type RpcAddress } from '../protocol.ts';
 /** Only the owner may talk to the agent through its unix socket. */
 const SOCKET_MODE = 0o600;
 
-/** What `sun_path` holds on Linux and the BSDs' 103 below it; the system cuts longer paths silently. */
+/** The capacity of `sun_path` on Linux and on the BSDs. The system silently truncates longer paths. */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103;
 
 const EVERY_V4 = '0.0.0.0';
 
-/** Errors that say: this host has no IPv6. */
+/** Errors meaning that this host has no IPv6. */
 const NO_V6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL'];
 
 /** A running agent accepts a connection at once; only a full backlog is slower. */
@@ -58,7 +58,7 @@ async function listenOnHost(
 }
 
 async function listenPrivately(server: Server, path: string): Promise<void> {
-  // The file is made inside listen(): with the right mode from its first moment, where a process may set its umask.
+  // listen() creates the file. Setting the umask, where permitted, gives it the correct mode from the start.
   const bind = (): void => {
     const umask = setUmask(0o777 & ~SOCKET_MODE);
     try {
@@ -76,7 +76,7 @@ async function listenPrivately(server: Server, path: string): Promise<void> {
   }
 }
 
-/** The umask until now; undefined in a worker thread, which may not set it. */
+/** Returns the previous umask; undefined in a worker thread, which cannot set it. */
 function setUmask(mask: number): number | undefined {
   try {
     return process.umask(mask);
@@ -108,7 +108,7 @@ function listenError(address: RpcAddress, error: NodeJS.ErrnoException): CodedEr
   return new CodedError(code, text, { cause: error });
 }
 
-/** Throws ERR_RPC_LISTEN for a path where no socket can be: the system would say so misleadingly, or not at all. */
+/** Throws ERR_RPC_LISTEN for an unusable socket path. The system would report a misleading error, or none. */
 export function checkSocketPath(path: string): void {
   let problem: string | undefined;
   if (Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
@@ -130,7 +130,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   if (!found.isSocket()) {
     throw new CodedError(
       'ERR_RPC_LISTEN',
-      `listen unix ${path}: a file that is no socket is there; move it away`,
+      `listen unix ${path}: the path exists and is not a socket; move it away`,
     );
   }
   if (!(await isAbandoned(path))) {
@@ -148,7 +148,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   }
 }
 
-/** True only when the system says that nobody listens. */
+/** True only if the system confirms that no process is listening. */
 function isAbandoned(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection({ path });

@@ -7,7 +7,7 @@ export const SLOW_CLIENT_BYTES = 1024 * 1024;
 /** Above this much unread output a client is disconnected. Only records that cannot be dropped lead to this. */
 export const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
-/** So many bytes of a burst are written together. */
+/** Bursts are batched into writes of this size. */
 const GATHERED_BYTES = 64 * 1024;
 
 /** The bounded output to one client. Every frame is written whole, so frames never mix. */
@@ -19,7 +19,7 @@ export class ClientOutput {
   #gathered: Uint8Array[] = [];
   #gatheredBytes = 0;
 
-  /** @param onStuck called when the client is beyond the hard limit; it must be disconnected */
+  /** @param onStuck called when the client exceeds the hard limit and must be disconnected */
   constructor(socket: Socket, onStuck: () => void) {
     this.#socket = socket;
     this.#onStuck = onStuck;
@@ -30,7 +30,7 @@ export class ClientOutput {
     socket.on('close', wake);
   }
 
-  /** Sends a frame of a stream, in pieces, together with those that follow at once: a burst of events is one write, not many. */
+  /** Queues a stream frame, so that a burst of events is sent in one write. */
   sendSoon(...pieces: readonly Uint8Array[]): void {
     if (this.#gathered.length === 0) process.nextTick(() => this.release());
     for (const piece of pieces) {

@@ -1,17 +1,17 @@
 import { COMMANDS, type CommandName, OTHERS_MAY, type OthersMay } from '../protocol.ts';
 
 /**
- * Who may run which command. The agent's own user, root and whoever shows the RPC key may run all of them. The rest,
- * who can only come over a TCP port without a key, may do what `rpc_others` says.
+ * Command permissions. Root, the agent's user and clients with the RPC key may run every command. Other clients can
+ * connect only over a TCP port without a key, and are limited by `rpc_others`.
  */
 
-/** True when `others` lets everybody run `command`. */
+/** True if `others` allows any client to run `command`. */
 export function isOpenToAll(command: CommandName, others: OthersMay): boolean {
   const min = COMMANDS[command].others;
   return min !== 'never' && OTHERS_MAY.indexOf(others) >= OTHERS_MAY.indexOf(min);
 }
 
-/** The refusal of a command; `socket` is the path of the unix socket, if there is one. */
+/** The error message for a denied command. `socket` is the path of the unix socket, if there is one. */
 export function notAllowed(command: CommandName, socket: string | undefined): string {
   const where = socket === undefined ? '' : ` (-rpc-addr=unix:${socket})`;
   const { others } = COMMANDS[command];

@@ -18,8 +18,8 @@ import { Session } from './session.ts';
 import { UnprivilegedThrottle } from './throttle.ts';
 
 /**
- * Connections at a time, over TCP and through unix sockets each: far more than tools need, far fewer than the descriptors
- * gossip needs.
+ * Maximum concurrent connections, counted separately for TCP and unix sockets. It is far more than tools need, and
+ * leaves enough descriptors for gossip.
  */
 export const MAX_CLIENTS = 512;
 
@@ -30,9 +30,9 @@ export interface RpcServerOptions {
   readonly backend: RpcBackend;
   /** Where to listen; port 0 lets the system choose. */
   readonly listeners: readonly RpcAddress[];
-  /** What clients must show over TCP; absent or empty for nothing. A unix socket is guarded by its file. */
+  /** The key that TCP clients must present; absent or empty for none. Unix sockets rely on file permissions. */
   readonly authKey?: string;
-  /** What users of this host and others may do over TCP without a key; `use` when absent. */
+  /** What other local users and remote hosts may do over TCP without a key. Defaults to `use`. */
   readonly others?: OthersMay;
   /** The user at the other end of a connection, where that can be known. */
   readonly userOf?: (socket: Socket) => Promise<number | undefined>;
@@ -47,22 +47,21 @@ export interface RpcServerOptions {
   readonly now?: () => Millis;
 }
 
-/** One connection. */
 interface Client extends LimitedClient {
   readonly session: Session;
-  /** How logs name it. */
+  /** The client's name in log lines. */
   readonly name: string;
   readonly served: Promise<void>;
 }
 
-/** The agent's local protocol on any number of TCP and unix sockets. */
+/** Serves the RPC protocol on any number of TCP and unix sockets. */
 export class RpcServer {
   readonly #options: RpcServerOptions;
   readonly #servers: Server[] = [];
-  /** Addresses that are about to be listened at. */
+  /** Listeners that are still being opened. */
   readonly #opening = new Set<Promise<void>>();
   readonly #addresses: RpcAddress[] = [];
-  /** TCP and unix sockets have limits of their own, so that nobody can keep the agent's user out. */
+  /** TCP and unix sockets have separate limits, so that TCP clients cannot lock out the agent's user. */
   readonly #remote: ConnectionLimiter<Client>;
   readonly #local: ConnectionLimiter<Client>;
   readonly #now: () => Millis;
@@ -95,12 +94,12 @@ export class RpcServer {
     this.#local = limiter();
   }
 
-  /** Where it listens, in the order asked for, with the ports the system chose. */
+  /** The bound addresses in the requested order, with the ports that the system chose. */
   get addresses(): readonly RpcAddress[] {
     return this.#addresses;
   }
 
-  /** As a client in another working directory has to say it. */
+  /** The absolute socket path, for clients in another working directory. */
   get #socketPath(): string | undefined {
     const socket = this.#addresses.find((address) => 'path' in address);
     return socket === undefined ? undefined : resolve(socket.path);
@@ -180,7 +179,7 @@ export class RpcServer {
       backend: this.#options.backend,
       authKey: local ? undefined : (this.#options.authKey ?? ''),
       others: this.#options.others ?? 'use',
-      // Whoever has shown the key is trusted, and so is everybody who may open the unix socket.
+      // A client is trusted if it has presented the key or could open the unix socket.
       isTrusted: async () => local || Boolean(this.#options.authKey) || isOurs(await user()),
       turns: this.#throttle,
       socketPath: this.#socketPath,
@@ -220,7 +219,7 @@ export class RpcServer {
     if (reason === 'newest') this.#refused(client.name);
     else if (reason === 'unread') {
       this.#counters.add('drop:rpc-unread');
-      const text = `agent.ipc: Closing client ${client.name}: clients read too little of what they ask for`;
+      const text = `agent.ipc: Closing client ${client.name}: clients have left too much output unread`;
       this.#options.log('WARN', text);
     } else {
       const why = `${this.#limit} are connected`;

@@ -24,13 +24,16 @@ import type { StreamHost } from './streams/event.ts';
 import { StreamTable } from './streams/table.ts';
 import type { UnprivilegedThrottle } from './throttle.ts';
 
-/** How long a client may take to read what is left when the server hangs up. */
+/** How long a client may take to read the remaining output when the server closes the connection. */
 const LINGER_MS = 2000;
 
-/** Requests served after their client has gone: a script may send an event and not wait, but nobody may leave us thousands. */
+/**
+ * Maximum requests served after the client has disconnected. A script may send an event without waiting for the reply,
+ * but must not leave thousands queued.
+ */
 const MAX_LAST_REQUESTS = 16;
 
-/** Requests that came together and are served in one turn of the event loop: others want to be heard in between. */
+/** Maximum pipelined requests served per turn of the event loop, so that other clients are not starved. */
 const REQUESTS_PER_TICK = 4;
 
 /** How long `leave` waits for its answer to reach the system. */
@@ -42,11 +45,11 @@ export interface SessionOptions {
   /** How logs name the client. */
   readonly name: string;
   readonly backend: RpcBackend;
-  /** The key a client must show; empty for none. Undefined for a unix socket, which only its owner can open. */
+  /** The key that a client must present; empty for none. Undefined for a unix socket, which only its owner can open. */
   readonly authKey: string | undefined;
   /** What a client may do if it is not trusted. */
   readonly others: OthersMay;
-  /** True for a client that needs no key to do everything; asked when it matters. */
+  /** True for a client that has full access without a key. Evaluated only when needed. */
   readonly isTrusted: () => Promise<boolean>;
   /** Shared by all clients of a server. */
   readonly turns: UnprivilegedThrottle;
@@ -56,7 +59,7 @@ export interface SessionOptions {
   readonly now: () => Millis;
   /** How long a connection may stay without completing handshake and authentication. */
   readonly handshakeTimeoutMs: number;
-  /** Something was lost or refused; `reason` ends the counter's name. */
+  /** Called when something is dropped or refused. `reason` is the suffix of the counter's name. */
   readonly onDropped: (reason: string) => void;
   /** A command has come in. */
   readonly onCommand: () => void;
@@ -68,9 +71,8 @@ interface Request {
 }
 
 /**
- * One client's connection: handshake, authentication, then requests strictly one after another, while streams write
- * their records in between (agent.md 2, 5). What it reads is bounded by framing.ts, what it holds for the client by
- * output.ts.
+ * One client's connection: handshake, authentication, then requests strictly in sequence, interleaved with stream
+ * records (agent.md 2, 5). framing.ts limits the input, and output.ts limits the buffered output.
  */
 export class Session {
   readonly #options: SessionOptions;
@@ -80,7 +82,7 @@ export class Session {
   readonly #output: ClientOutput;
   readonly #streams: StreamTable;
   readonly #handshakeTimer: Timer;
-  /** Served since the client has gone. */
+  /** Requests served since the client disconnected. */
   #lastRequests = 0;
   #handshaken = false;
   #authenticated: boolean;
@@ -106,7 +108,7 @@ export class Session {
     });
   }
 
-  /** Since when it is the client's turn; undefined while it is served or has streams. */
+  /** When the client became idle; undefined while it is being served or has streams. */
   get idleSince(): Millis | undefined {
     return this.#streams.isEmpty ? this.#idleSince : undefined;
   }
@@ -129,12 +131,12 @@ export class Session {
     this.close();
   }
 
-  /** Hangs up at once. */
+  /** Closes the connection immediately. */
   drop(): void {
     this.#socket.destroy();
   }
 
-  /** Hangs up: streams end at once, answers already given still leave if the client reads them soon. */
+  /** Closes the connection. Streams end immediately; queued replies are still sent if the client reads them soon. */
   close(): void {
     this.#streams.close();
     this.#output.release();
@@ -146,7 +148,7 @@ export class Session {
 
   /** The next header; undefined when the client has ended the connection. */
   async #request(): Promise<Request | undefined> {
-    // A client that asks without reading the answers waits here, not in our memory.
+    // Backpressure: a client that does not read its replies is not served, so they cannot pile up in memory.
     if (this.#output.slow) await this.#output.ready();
     if (this.#socket.destroyed) {
       this.#lastRequests += 1;
@@ -168,7 +170,7 @@ export class Session {
       return false;
     }
     if (!this.#authenticated && command !== 'handshake' && command !== 'auth') {
-      // Serf leaves the body unread and takes it for a second request. We know which commands have one.
+      // Serf leaves the body unread and misreads it as a second request. reeve skips it.
       if (isCommand(command) && COMMANDS[command].request) await this.#body();
       this.#answer(seq, RPC_ERRORS.authRequired);
       return true;
@@ -249,7 +251,7 @@ export class Session {
     return true;
   }
 
-  /** Where no key is needed every key is accepted: a client may have one for another agent. */
+  /** If no key is required, any key is accepted: a client may have one configured for another agent. */
   #authenticate(key: string): boolean {
     const wanted = this.#options.authKey;
     const isGood = wanted === undefined || constantTimeEqual(key, wanted);
@@ -258,7 +260,7 @@ export class Session {
     return isGood;
   }
 
-  /** A client that is known may take its time and send larger requests. */
+  /** Lifts the handshake timeout and raises the request size limit for an admitted client. */
   #admit(): void {
     if (!this.#handshaken || !this.#authenticated) return;
     clearTimeout(this.#handshakeTimer);
@@ -281,7 +283,9 @@ export class Session {
     this.#hasReportedLogDrops = false;
   }
 
-  /** All records of a stream begin alike, and most follow one of the same stream. */
+  /**
+   * The header is cached: it is the same for all records of a stream, and consecutive records usually share a stream.
+   */
   #recordHeader(seq: bigint): Uint8Array {
     if (this.#header?.seq !== seq) {
       this.#header = { seq, bytes: encodeFrame({ Error: '', Seq: wireInteger(seq) }) };
@@ -295,7 +299,7 @@ export class Session {
       this.#options.log('WARN', `agent.ipc: Dropping event to ipc.client: ${this.#options.name}`);
       return;
     }
-    // The line itself is a log record: once per stall, and outside the log path.
+    // This warning is itself a log record, so it is written once per stall and outside the logging call.
     if (this.#hasReportedLogDrops) return;
     this.#hasReportedLogDrops = true;
     setImmediate(() => {

@@ -1,32 +1,32 @@
 import { sleep } from '../../system/timers.ts';
 
-/** What strangers may take before the agent turns to everything else. */
+/** How long unprivileged clients are served before the agent yields to other work. */
 const TIME_SLICE_MS = 5;
 
-/** Stands for reading a request, and for what an answer costs later. */
+/** The estimated cost of reading a request and later sending its reply. */
 const REQUEST_MS = 0.05;
 
 /**
- * Lets strangers take at most half of the agent's time, however many ask, and however much each asks at once. Root, the agent's
- * user and who has shown the key need not wait.
+ * Limits unprivileged clients to half of the agent's time, regardless of their number and request rate. Root, the
+ * agent's user and clients with the key are not throttled.
  */
 export class UnprivilegedThrottle {
   #spentMs = 0;
-  /** Ends when everything else has had as much time as requests had before. */
+  /** Resolves when other work has had as much time as the preceding requests. */
   #cooldown: Promise<void> | undefined;
 
-  /** Resolves when the next request of a client may be looked at. */
+  /** Resolves when a client's next request may be read. */
   async wait(isTrusted: () => Promise<boolean>): Promise<void> {
     await this.serve(isTrusted, () => this.#charge(REQUEST_MS));
   }
 
-  /** Does what a client asks for when it may be served. Nothing comes between, or all who wait would be served at once. */
+  /** Runs `work` once the client may be served. Any await in between would let all waiting clients through at once. */
   async serve<T>(isTrusted: () => Promise<boolean>, work: () => T): Promise<Awaited<T>> {
     while (this.#cooldown !== undefined && !(await isTrusted())) await this.#cooldown;
     return await this.spend(work);
   }
 
-  /** Does a part of a request, and counts how long it takes. */
+  /** Runs part of a request and charges its duration to the budget. */
   spend<T>(work: () => T): T {
     const began = performance.now();
     try {

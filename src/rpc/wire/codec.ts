@@ -40,15 +40,15 @@ const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffers: true });
 
 /**
- * A header and its body, if any, as one frame. The packer reuses one buffer, and the frame is copied out of it. Without that
- * the buffers it leaves behind would take many times the memory of a large cluster's list.
+ * Encodes a header and its optional body as one frame. The packer reuses one buffer, and the frame is copied out of it.
+ * Otherwise its abandoned buffers would use many times the memory of a large cluster's member list.
  */
 export function encodeFrame(header: WireStruct, body?: WireValue): Uint8Array {
   const pieces = encodeFramePieces(header, body);
   return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
 }
 
-/** The same in the pieces that there are: a long list is not copied once more. */
+/** Like `encodeFrame`, but returns the pieces, which avoids another copy of a long list. */
 export function encodeFramePieces(header: WireStruct, body?: WireValue): readonly Uint8Array[] {
   const head = Buffer.from(packr.pack(header, RESET_BUFFER_MODE));
   if (body === undefined) return [head];
@@ -56,10 +56,13 @@ export function encodeFramePieces(header: WireStruct, body?: WireValue): readonl
   return [Buffer.concat([head, packr.pack(body, RESET_BUFFER_MODE)])];
 }
 
-/** Of one byte for each character, and one for its length. */
+/** A name that encodes as one byte per character plus one length byte. */
 const SHORT_NAME = /^[ -~]{0,31}$/;
 
-/** The record of a user event. In a stream that is a tenth of an agent's work, so the usual one is written without msgpackr. */
+/**
+ * Encodes a user event record. With an open stream this is a tenth of the agent's work, so the common case bypasses
+ * msgpackr.
+ */
 export function encodeUserRecord(event: UserEvent): Uint8Array {
   const { coalesce, ltime, name, payload } = event;
   const size = payload?.length ?? 0;
@@ -77,7 +80,7 @@ export function encodeUserRecord(event: UserEvent): Uint8Array {
   return record;
 }
 
-/** The shortest msgpack of a number, a character for each byte. */
+/** The shortest msgpack encoding of a number, with one character per byte. */
 function uint32Bytes(value: number): string {
   if (value <= 0x7f) return String.fromCharCode(value);
   if (value <= 0xff) return String.fromCharCode(0xcc, value);
@@ -87,16 +90,16 @@ function uint32Bytes(value: number): string {
     : String.fromCharCode(0xce, value >>> 24, (value >>> 16) & 0xff) + low;
 }
 
-/** Where lists are written first, piece by piece. */
+/** A scratch buffer in which lists are encoded piece by piece. */
 const page = Buffer.allocUnsafeSlow(32_768);
-/** What has been written of a list tells how much the whole takes. */
+/** The size of a list is extrapolated from the part already written, with this margin. */
 const MARGIN = 1.1;
-/** One long entry at the beginning says little of the rest. */
+/** Caps the extrapolation, because one long entry at the start does not predict the rest. */
 const MAX_GROWTH = 16;
 
 /**
- * A struct with a list that may be long. Each entry is written before the next one is made: thousands of them at once would
- * outlive the next garbage collection, and the process would stay as large as they made it.
+ * Encodes a struct with a potentially long list. Each entry is written before the next is created: thousands of live
+ * entries would survive the next garbage collection and permanently grow the process.
  */
 export function wireListStruct<T>(
   field: string,
@@ -160,7 +163,10 @@ function listHeader(length: number): Uint8Array {
 
 const MAX_UINT32 = 0xffff_ffff;
 
-/** An integer in the shortest form, as Go writes it: msgpackr takes numbers above 32 bits for floats, bigints for signed. */
+/**
+ * Encodes an integer in its shortest form, as Go does. msgpackr writes numbers above 32 bits as floats, and bigints as
+ * signed.
+ */
 export function wireInteger(value: number | bigint): WireValue {
   if (value >= -0x8000_0000 && value <= MAX_UINT32) return Number(value);
   const big = BigInt(value);
@@ -171,7 +177,7 @@ export function wireInteger(value: number | bigint): WireValue {
   return new Encoded(bytes);
 }
 
-/** A float64 that stays one, also when it has no fraction. */
+/** Encodes a float64, even if the value has no fraction. */
 export function wireFloat(value: number): WireValue {
   const bytes = Buffer.allocUnsafe(9);
   bytes[0] = 0xcb;
@@ -189,17 +195,17 @@ export function wireText(text: string): WireValue {
   return new Encoded(Buffer.concat([lengthHeader(0xd9, content.length), content]));
 }
 
-/** A list of texts; an empty one is nil, as Go's clients send it. */
+/** A list of strings. An empty list is nil, as Go clients send it. */
 export function wireTexts(items: readonly string[]): WireValue {
   return items.length === 0 ? null : items.map(wireText);
 }
 
-/** A payload in a record: empty is nil, as agents that cannot tell them apart send it. */
+/** A record's payload. Empty is encoded as nil, as by agents that do not distinguish the two. */
 export function wirePayload(payload: Uint8Array | null): WireValue {
   return payload === null || payload.length === 0 ? null : payload;
 }
 
-/** A Go map of texts. */
+/** A Go map of strings. */
 export function wireTextMap(map: ReadonlyMap<string, string>): WireValue {
   return new Map([...map].map(([key, value]) => [wireText(key), wireText(value)]));
 }
@@ -215,8 +221,8 @@ function lengthHeader(token: number, length: number): Uint8Array {
 }
 
 /**
- * Decodes one scanned value: maps become `Map`, 64-bit integers bigint. A text that is not UTF-8 becomes bytes, because
- * msgpackr would guess; `fields.ts` reads both as text.
+ * Decodes one scanned value: maps become `Map`, and 64-bit integers become bigint. A string that is not UTF-8 becomes
+ * bytes, because msgpackr would guess; `fields.ts` reads both as text.
  */
 export function decodeValue(bytes: Uint8Array, texts: readonly TextSpan[]): unknown {
   const raw = texts.filter((span) => !isUtf8(bytes.subarray(span.content, span.content + span.length)));

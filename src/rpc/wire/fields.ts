@@ -17,14 +17,14 @@ export function fieldsOf(value: unknown, what: string): Fields {
   throw mistyped(what, 'a map', value);
 }
 
-/** Text; msgpack's bytes are taken too, and bytes that are not UTF-8 survive (base/bytes.ts). */
+/** Reads a string. Also accepts msgpack binary, and preserves bytes that are not UTF-8 (base/bytes.ts). */
 export function textField(fields: Fields, name: string): string {
   return textOf(fields.get(name) ?? '', name);
 }
 
 /**
- * Bytes; msgpack's text and arrays of integers 0..255 are taken too. Empty, also of another family, is null: older
- * agents do not tell them apart (agent.md 3.4).
+ * Reads bytes. Also accepts a msgpack string or an array of integers 0..255. An empty value of any of these types is
+ * null, because older agents do not distinguish the two (agent.md 3.4).
  */
 export function bytesField(fields: Fields, name: string): Uint8Array | null {
   const value = fields.get(name) ?? null;
@@ -36,7 +36,7 @@ export function bytesField(fields: Fields, name: string): Uint8Array | null {
   throw mistyped(name, 'bytes', value);
 }
 
-/** A boolean, or the integers 0 and 1, which agents of every version take for one. */
+/** Reads a boolean. Also accepts the integers 0 and 1, as agents of every version do. */
 export function boolField(fields: Fields, name: string): boolean {
   const value = fields.get(name) ?? false;
   if (typeof value === 'boolean') return value;
@@ -44,7 +44,7 @@ export function boolField(fields: Fields, name: string): boolean {
   throw mistyped(name, 'a boolean', value);
 }
 
-/** A float64; integers are taken too. */
+/** Reads a float64. Also accepts integers. */
 export function floatField(fields: Fields, name: string): number {
   const value = fields.get(name) ?? 0;
   if (typeof value === 'number') return value;
@@ -53,8 +53,8 @@ export function floatField(fields: Fields, name: string): number {
 }
 
 /**
- * An integer of any width within `min` and `max`, both safe integers. A float without fraction is taken too: clients in
- * JavaScript send large integers so.
+ * Reads an integer of any width between `min` and `max`, which must be safe integers. Also accepts a float without a
+ * fraction, because JavaScript clients send large integers that way.
  */
 export function integerField(fields: Fields, name: string, min: number, max: number): number {
   return Number(bigField(fields, name, BigInt(min), BigInt(max)));
@@ -89,14 +89,14 @@ export function structField(fields: Fields, name: string): Fields {
   return fieldsOf(fields.get(name), name);
 }
 
-/** A Go map of texts. */
+/** A Go map of strings. */
 export function textMapField(fields: Fields, name: string): ReadonlyMap<string, string> {
   return new Map(
     [...structField(fields, name)].map(([key, item]) => [textOf(key, name), textOf(item ?? '', name)]),
   );
 }
 
-/** A text anywhere in a body. */
+/** Reads a string at any position in a body. */
 export function textOf(value: unknown, what: string): string {
   if (typeof value === 'string') return value;
   if (value instanceof Uint8Array) return textOfBytes(value);

@@ -3,26 +3,26 @@ import { messageOf, WireError } from '../../base/errors.ts';
 import { ValueScan } from '../../wire/scan.ts';
 import { decodeValue } from './codec.ts';
 
-/** How much one value may cost before anything is built from it. */
+/** Limits on one value, enforced before it is decoded. */
 export interface FrameLimits {
-  /** Arrays and maps inside each other. */
+  /** Nesting depth of arrays and maps. */
   readonly depth: number;
   /** Size of the whole value. */
   readonly bytes: number;
-  /** Values of any kind in it. */
+  /** Total number of values that it contains. */
   readonly items: number;
 }
 
-/** Nothing here nests deeper than members → member → tags; the rest is room for fields of later versions. */
+/** The deepest nesting in use is members → member → tags. The rest allows for fields of later versions. */
 const MAX_DEPTH = 32;
 
-/** Before a client has shown the key it needs a handshake and a key, no more. */
+/** An unauthenticated client only needs to send a handshake and a key. */
 export const UNAUTHENTICATED_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 64 * 1024, items: 1024 };
 
 /** Room for a query naming every node of a very large cluster. */
 export const CLIENT_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 8 * 1024 * 1024, items: 128 * 1024 };
 
-/** What a client takes from its agent: the member list of 100,000 nodes. */
+/** Limits on replies from an agent, sized for a member list of 100,000 nodes. */
 export const AGENT_LIMITS: FrameLimits = {
   depth: MAX_DEPTH,
   bytes: 128 * 1024 * 1024,
@@ -31,13 +31,13 @@ export const AGENT_LIMITS: FrameLimits = {
 
 const NOTHING = new Uint8Array(0);
 
-/** Cuts a byte stream into decoded msgpack values. Costs O(bytes) however the stream is cut. */
+/** Splits a byte stream into decoded msgpack values. Costs O(bytes) regardless of the chunk boundaries. */
 export class FrameReader {
   #limits: FrameLimits;
   #scan: ValueScan;
   /** What has not been read of the last chunk. */
   #rest: Uint8Array = NOTHING;
-  /** The beginning of a value that arrives in pieces: `#used` bytes of this. */
+  /** The first `#used` bytes hold the start of a value that spans several chunks. */
   #partial = NOTHING;
   #used = 0;
 
@@ -46,7 +46,7 @@ export class FrameReader {
     this.#scan = new ValueScan(0, 1, limits);
   }
 
-  /** Other limits from the next value on. */
+  /** Sets the limits for subsequent values. */
   limit(limits: FrameLimits): void {
     this.#limits = limits;
     if (this.#used === 0) this.#scan = new ValueScan(0, 1, limits);
@@ -59,8 +59,8 @@ export class FrameReader {
   }
 
   /**
-   * The next whole value, or undefined when more bytes are needed (nil is null). Throws a WireError
-   * (`ERR_RPC_FRAME`); the stream is then beyond repair.
+   * The next complete value, or undefined if more bytes are needed (nil is null). Throws a WireError (`ERR_RPC_FRAME`),
+   * after which the stream is unusable.
    */
   next(): unknown {
     const rest = this.#rest;
@@ -97,7 +97,7 @@ export class FrameReader {
     );
   }
 
-  /** The value so far with more behind it; room for it doubles. */
+  /** Appends to the partial value, doubling the buffer as needed. */
   #kept(more: Uint8Array): Uint8Array {
     const needed = this.#used + more.length;
     if (needed > this.#partial.length) {

@@ -29,7 +29,7 @@ import {
   uint64Field,
 } from './fields.ts';
 
-/** What an agent sends a client, read into values. Each throws a WireError that names the field. */
+/** Decodes an agent's replies and records. Each function throws a WireError that names the invalid field. */
 
 /** A record of an event stream. */
 export function streamedEvent(fields: Fields): StreamedEvent {
@@ -43,14 +43,15 @@ export function streamedEvent(fields: Fields): StreamedEvent {
   if (type === GAP_EVENT) return { type, dropped: counterField(fields, 'Dropped') };
   if (type === 'query') return { type, id: counterField(fields, 'ID'), ...common() };
   const memberType = MEMBER_EVENT_TYPES.find((known) => known === type);
-  if (memberType === undefined) throw new WireError('ERR_RPC_FIELD', `Event '${type}' is of no known type`);
+  if (memberType === undefined)
+    throw new WireError('ERR_RPC_FIELD', `Event '${type}' is not a known event type`);
   return { type: memberType, members: membersField(fields) };
 }
 
-/** What a client reads of a query: its replies, and at the end the nodes that stayed silent, if the agent tells. */
+/** A query reply, or the final list of nodes that did not respond, if the agent reports them. */
 export type ClientQueryRecord = QueryReply | { readonly type: 'silent'; readonly names: readonly string[] };
 
-/** The end of a query. `silent` names the nodes that stayed silent, if the agent tells. */
+/** The end of a query. `silent` lists the nodes that did not respond, if the agent reports them. */
 export interface QueryOver {
   readonly type: 'over';
   readonly silent: readonly string[] | undefined;
@@ -64,11 +65,11 @@ export function queryRecord(fields: Fields): QueryReply | QueryOver | undefined 
     const silent = fields.has('Silent') ? textsField(fields, 'Silent') : undefined;
     return { type: 'over', silent };
   }
-  // Around the deadline real agents may send records from nobody.
+  // Near the deadline, Serf agents may send records without a sender.
   if (from === '') return undefined;
   if (type === 'ack') return { type, from };
   if (type === 'response') return { type, from, payload: bytesField(fields, 'Payload') ?? NO_BYTES };
-  throw new WireError('ERR_RPC_FIELD', `Type '${type}' is of no known query record`);
+  throw new WireError('ERR_RPC_FIELD', `Type '${type}' is not a known query record type`);
 }
 
 /** The answer to a key command. */
@@ -98,7 +99,7 @@ export function coordinateOf(fields: Fields): Coordinate | undefined {
   };
 }
 
-/** The answer to `join`: how many agents were reached, and what may still separate us from them. */
+/** The reply to `join`: the number of agents reached, and any warnings about remaining problems. */
 export function joinReport(fields: Fields): { readonly count: number; readonly warnings: readonly string[] } {
   return {
     count: integerField(fields, 'Num', 0, 0x7fff_ffff),
@@ -150,7 +151,7 @@ function memberOf(fields: Fields): MemberInfo {
   const text = textField(fields, 'Status');
   const status = MEMBER_STATUSES.find((known) => known === text);
   if (status === undefined)
-    throw new WireError('ERR_RPC_FIELD', `Status '${text}' is none a member can have`);
+    throw new WireError('ERR_RPC_FIELD', `Status '${text}' is not a valid member status`);
   return {
     name: textField(fields, 'Name'),
     addr: bytesField(fields, 'Addr') ?? NO_BYTES,
@@ -179,6 +180,6 @@ export function jsonField<T>(fields: Fields): T {
   try {
     return JSON.parse(text) as T;
   } catch (error) {
-    throw new WireError('ERR_RPC_FIELD', `Json holds no JSON: ${String(error)}`);
+    throw new WireError('ERR_RPC_FIELD', `Json is not valid JSON: ${String(error)}`);
   }
 }

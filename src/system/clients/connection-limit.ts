@@ -1,30 +1,30 @@
 import type { Socket } from 'node:net';
 import type { Millis } from '../../base/machine.ts';
 
-/** Keeps the clients of a server within their limit, so that nobody can lock the others out. */
+/** Enforces a server's connection limit so that no client can lock the others out. */
 
-/** Up to this many times the limit are accepted, for the moment it takes to find out who must go. */
+/** Connections up to this multiple of the limit are accepted while the limiter decides which to evict. */
 const ADMITTED_TIMES = 2;
 
 /**
- * What all clients together may leave unread. Each can be sent the list of a large cluster, and hundreds can ask for it at
- * once.
+ * The limit on unread output across all clients. Each can request the member list of a large cluster, and hundreds can
+ * do so at once.
  */
 const MAX_UNREAD_BYTES = 128 * 1024 * 1024;
 
-/** Why a client has no room: it came last, made room for another, or left most unread. */
+/** Why a client was dropped: it connected last, was evicted while idle, or had the most unread output. */
 export type DropReason = 'newest' | 'idle' | 'unread';
 
 /** One connection to a server. */
 export interface LimitedClient {
   readonly socket: Socket;
-  /** The user at the other end, where that can be known; asked only when it matters, because that takes a while. */
+  /** The peer's user id, if it can be determined. The lookup is slow, so it is done only when needed. */
   readonly user: () => Promise<number | undefined>;
-  /** Since when it is the client's turn; undefined while it is served or has streams. */
+  /** When the client became idle; undefined while it is being served or has streams. */
   readonly idleSince: Millis | undefined;
 }
 
-/** The clients that are connected. */
+/** Tracks the connected clients and evicts those over the limit. */
 export class ConnectionLimiter<C extends LimitedClient> {
   readonly #clients = new Set<C>();
   readonly #limit: number;
@@ -32,7 +32,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
   readonly #drop: (client: C, why: DropReason) => void;
   #isEvicting = false;
 
-  /** @param drop disconnects a client that has no room any more */
+  /** @param drop disconnects an evicted client */
   constructor(
     limit: number,
     drop: (client: C, why: DropReason) => void,
@@ -47,7 +47,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
     return this.#clients.size;
   }
 
-  /** True when so many come at once that they are to be refused unseen. */
+  /** True if so many clients connect at once that new ones must be refused without a lookup. */
   get isOverloaded(): boolean {
     return this.#clients.size >= ADMITTED_TIMES * this.#limit;
   }
@@ -65,7 +65,9 @@ export class ConnectionLimiter<C extends LimitedClient> {
     this.#clients.delete(client);
   }
 
-  /** To be called before a client is sent more. Disconnects those that leave most unread, while it is too much. */
+  /**
+   * Call before sending more output. While the total is over the limit, drops the clients with the most unread output.
+   */
   dropSlowClients(): void {
     let unread = 0;
     for (const { socket } of this.#clients) unread += socket.writableLength;
@@ -78,7 +80,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
     }
   }
 
-  /** Disconnects the clients above the limit. Who they are is looked up only now, because that takes a while. */
+  /** Disconnects the clients over the limit. Their users are looked up only now, because the lookup is slow. */
   async #evict(): Promise<void> {
     if (this.#isEvicting) return;
     this.#isEvicting = true;
@@ -107,7 +109,7 @@ export function isOurs(user: number | undefined): boolean {
 }
 
 export interface CountedClient {
-  /** Who it belongs to: a user of this host, or another host. */
+  /** The client's owner: a local user or a remote host. */
   readonly owner: string;
   /** Root, or the user of the agent. */
   readonly isTrusted: boolean;
@@ -116,9 +118,9 @@ export interface CountedClient {
 }
 
 /**
- * Chooses the clients above `limit`; `clients` are in the order they connected. Strangers go before root and the agent's
- * user, so that strangers cannot lock those out. The owner with the most clients loses one first: the one that has been
- * idle for longest, or the newest if all are busy.
+ * Chooses the clients to evict above `limit`; `clients` are in connection order. Untrusted users are evicted first, so
+ * that they cannot lock out root or the agent's user. The owner with the most clients loses one first: its longest-idle
+ * client, or its newest if all are busy.
  */
 export function surplus<C extends CountedClient>(clients: readonly C[], limit: number): readonly C[] {
   const left = new Set(clients);

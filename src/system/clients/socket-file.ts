@@ -3,8 +3,8 @@ import { CodedError } from '../../base/errors.ts';
 import { HAS_DESCRIPTOR_NAMES, O_PATH } from '../safe-path.ts';
 
 /**
- * Gives a unix socket another mode, and another group. By its name alone that could befall a file that a link leads to, which
- * somebody has just put in its place.
+ * Changes the mode and group of a unix socket. Uses a descriptor, because an attacker could replace the socket with a
+ * symlink to another file.
  */
 export function changeSocket(
   path: string,
@@ -13,7 +13,7 @@ export function changeSocket(
   const held = openSync(path, O_PATH | constants.O_NOFOLLOW);
   try {
     const stats = fstatSync(held);
-    if (!stats.isSocket()) throw new CodedError('ERR_FILE_KIND', `${path} is no socket any more`);
+    if (!stats.isSocket()) throw new CodedError('ERR_FILE_KIND', `${path} is no longer a socket`);
     const name = HAS_DESCRIPTOR_NAMES ? `/proc/self/fd/${held}` : path;
     if (gid !== undefined) chownSync(name, stats.uid, gid);
     chmodSync(name, mode);

@@ -4,33 +4,33 @@ import { endianness } from 'node:os';
 import { ipBytes, isMappedV4 } from '../../base/address.ts';
 
 /**
- * Which user is at the other end of a TCP connection within this host. The kernel lists the owner of every socket of
- * this network namespace in `/proc/net/tcp` and `/proc/net/tcp6`.
+ * Finds the user at the other end of a local TCP connection. The kernel lists the owner of every socket in this network
+ * namespace in `/proc/net/tcp` and `/proc/net/tcp6`.
  */
 
-/** Places of the fields behind the two addresses of a row. */
+/** Field indexes, counted from after the two addresses of a row. */
 const STATE = 0;
 const USER = 4;
 const INODE = 6;
 
-/** A socket that only tries to connect (SYN_SENT) may have taken the port of one that is gone. */
+/** A connecting socket (SYN_SENT) may have reused the port of a closed one. */
 const CONNECTING = '02';
 
-/** Stands for every user that a user namespace does not know. */
+/** The id shown for every user that is not mapped in a user namespace. */
 const NOBODY = 65_534;
 
-/** Readings until two agree; a busy table may lose a row while it is read. */
+/** The table is read until two reads agree, because a busy table may lose a row during a read. */
 const MAX_READINGS = 5;
 
 /**
- * The numeric user that owns the other end of a connection. Undefined where nobody can tell: the peer is another host, it
- * has closed its socket, or this system has no such list.
+ * The uid that owns the other end of a connection. Undefined if the peer is on another host, has closed its socket, or
+ * this system has no socket table.
  */
 export async function peerUser(socket: Socket): Promise<number | undefined> {
   const { remoteAddress, remotePort, localAddress, localPort } = socket;
   if (remoteAddress === undefined || localAddress === undefined) return undefined;
   const ends = [endText(remoteAddress, remotePort), endText(localAddress, localPort)] as const;
-  // A socket that is being closed shows root for a moment. It never comes back, so two equal readings are true.
+  // A closing socket briefly appears to belong to root. It then disappears, so two equal reads are reliable.
   let before = await readOwner(ends);
   for (let reading = 1; reading < MAX_READINGS; reading += 1) {
     const now = await readOwner(ends);
@@ -56,7 +56,10 @@ async function readOwner([peer, own]: Ends): Promise<number | undefined> {
   return v4 ?? ownerIn(await readTcp6(), `${peer.v6} ${own.v6}`);
 }
 
-/** Reads a file for all who ask before the reading begins, one reading at a time: many strangers cost no more than one. */
+/**
+ * Runs one read at a time and shares it among all callers that asked before it started, so that many untrusted clients
+ * cost no more than one.
+ */
 function sharedReader(path: string): () => Promise<string> {
   let next: Promise<string> | undefined;
   let last: Promise<void> = Promise.resolve();
@@ -80,7 +83,7 @@ function ownerIn(rows: string, ends: string): number | undefined {
     .slice(at + ends.length + 2, end)
     .trim()
     .split(/\s+/);
-  // Without an inode no process holds the socket any more, and the user shown is not its own.
+  // A socket without an inode is no longer held by any process, and the user shown is not its owner.
   if (fields[STATE] === CONNECTING || fields[INODE] === '0') return undefined;
   return Number(fields[USER]);
 }

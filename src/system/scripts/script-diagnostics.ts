@@ -2,23 +2,23 @@ import { closeSync, constants, openSync, readSync, type Stats, statSync } from '
 import { isAbsolute, join } from 'node:path';
 
 /**
- * Why a script that is there does not run. The system says "not found" of one whose interpreter is missing, and a line that
- * ends in CR LF names an interpreter that nobody has.
+ * Explains why an existing script does not run. The system reports "not found" if the interpreter is missing, and a
+ * shebang line that ends in CRLF names an interpreter that does not exist.
  */
 
-/** Where a program is looked for: what it is started with. */
+/** The working directory and PATH that are used to find a program. */
 export interface ProgramSearch {
   readonly directory?: string | undefined;
   readonly path?: string | undefined;
 }
 
-/** Enough for the first line, and to see how lines end. */
+/** Enough to read the first line and detect the line endings. */
 const HEAD_BYTES = 4096;
 const RUN_BITS = 0o111;
 /** Exit codes of a shell that found a program and could not run it, or found none. */
 const NOT_RUN = [126, 127];
 
-/** What is wrong with a file that should be run, in a sentence that ends with what to do; undefined where nothing is seen. */
+/** Describes why a file cannot be run, and the fix. Undefined if no problem is found. */
 export function diagnoseScript(file: string, search: ProgramSearch = {}): string | undefined {
   const found = find(file, search);
   if (found === undefined) return undefined;
@@ -29,8 +29,8 @@ export function diagnoseScript(file: string, search: ProgramSearch = {}): string
 }
 
 /**
- * The same for a shell's command line that failed: the mistake is in one of the files it names. Without the right to run
- * a file is only to blame where the shell says that it could not run one.
+ * Like `diagnoseScript`, for the files named in a failed shell command. A missing execute permission is reported only
+ * if the exit code shows that the shell could not run a program.
  */
 export function diagnoseCommand(line: string, code: number, search: ProgramSearch = {}): string | undefined {
   if (code === 0) return undefined;
@@ -43,7 +43,7 @@ export function diagnoseCommand(line: string, code: number, search: ProgramSearc
   return undefined;
 }
 
-/** The words of a shell's line, without what stands between them. */
+/** Splits a shell command into words, dropping the separators. */
 function wordsOf(line: string): string[] {
   return line.split(/[\s;&|<>()'"`=]+/).filter((word) => word !== '');
 }
@@ -53,7 +53,7 @@ interface Found {
   readonly stats: Stats;
 }
 
-/** The file that a word of a command means; undefined when there is none. */
+/** Resolves a word of a command to a file; undefined if there is none. */
 function find(file: string, { directory = '.', path = '' }: ProgramSearch): Found | undefined {
   const folders = file.includes('/') ? [isAbsolute(file) ? '' : directory] : path.split(':');
   for (const folder of folders) {
@@ -65,8 +65,8 @@ function find(file: string, { directory = '.', path = '' }: ProgramSearch): Foun
 }
 
 /**
- * What a path leads to; undefined where that cannot be seen. A word of a command may only look like a path, and a `PATH` may
- * name directories of others: what is wrong with them is for the shell to say.
+ * Like `stat`, but returns undefined on any error. A word may only look like a path, and `PATH` may contain
+ * inaccessible directories; reporting those errors is left to the shell.
  */
 export function statsOf(path: string): Stats | undefined {
   try {
@@ -93,8 +93,8 @@ function missingInterpreter(path: string): string | undefined {
 }
 
 /**
- * The beginning of a file; empty for one that cannot be read. Pipes and devices are never opened: what is read from them is
- * missing for others, and some begin to act.
+ * The start of a file; empty if it cannot be read. Pipes and devices are never opened: reading would consume another
+ * reader's data, and opening some devices has side effects.
  */
 function headOf(path: string): string {
   if (statsOf(path)?.isFile() !== true) return '';

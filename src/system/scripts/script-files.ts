@@ -11,27 +11,27 @@ import { statsOf } from './script-diagnostics.ts';
 
 /** Programs whose first argument is a script. */
 const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;
-/** Where the first command of a shell's line ends. */
+/** Characters that end the first command of a shell line. */
 const COMMAND_END = /[;&|<>()\n]/;
-/** What may stand in front of a program: `A=1`, `exec`. */
+/** Words that may precede the program: `A=1`, `exec`. */
 const BEFORE_PROGRAM = /^(?:[A-Za-z_]\w*=.*|exec)$/;
-/** What a command calls so is its own, and not the agent's. */
+/** These paths refer to the command's own descriptors, not the agent's. */
 const OWN_DESCRIPTOR = /^\/(?:dev\/(?:stdin|fd\/\d+)|proc\/self\/fd\/\d+)$/;
 
-/** Whoever could change what root is about to run. */
+/** The users who could modify a file that root is about to run. */
 interface Writers {
   readonly text: string;
   readonly isOwner: boolean;
 }
 
 /**
- * Refuses a command of root's agent whose program, or script, whoever comes by can change. What a shell finds on its `PATH`,
- * or starts later in its line, is not looked at. A file that belongs to another user runs: containers and checkouts often have
- * such files, and who named it could see whose it is.
+ * When running as root, rejects a command whose program or script arbitrary users can modify. Programs found through
+ * `PATH` or started later in a shell line are not checked. A file owned by another user is allowed: that is common in
+ * containers and checkouts, and the operator who configured it could see the owner.
  *
- * @param argv the program and its arguments; of `sh -c` the line itself is read
- * @param user who is to run it, when that is not the agent's user: his own files are his
- * @throws CodedError `ERR_SCRIPT_WRITERS` naming the file, who can change it, and what closes it
+ * @param argv the program and its arguments; for `sh -c`, the command string is inspected
+ * @param user the user who will run it, if not the agent's user; that user's own files are trusted
+ * @throws CodedError `ERR_SCRIPT_WRITERS` naming the file, the users who can modify it, and the fix
  */
 export function refuseForeignProgram(argv: readonly string[], directory = '.', user?: number): void {
   const writers = writersOf(argv, directory, user).find(({ isOwner }) => !isOwner);
@@ -39,7 +39,7 @@ export function refuseForeignProgram(argv: readonly string[], directory = '.', u
   throw new CodedError('ERR_SCRIPT_WRITERS', writers.text);
 }
 
-/** Says of each program and script of a command of root's agent who could change it, those that are refused as well. */
+/** When running as root, describes who else could modify each program and script of a command, even a rejected one. */
 export function foreignWriters(argv: readonly string[], directory = '.', user?: number): readonly string[] {
   return writersOf(argv, directory, user).map(({ text }) => text);
 }
@@ -49,7 +49,7 @@ function writersOf(argv: readonly string[], directory: string, user?: number): r
   return filesRun(argv).flatMap((file) => writersOfFile(absolutePath(directory, file), user) ?? []);
 }
 
-/** The program, and the script that it reads, as far as a path names them. */
+/** The program and the script that it runs, if they are given as paths. */
 function filesRun(argv: readonly string[]): readonly string[] {
   const [shell = '', option, line = ''] = argv;
   return basename(shell) === 'sh' && option === '-c' ? filesOfLine(line) : filesOfWords(argv);
@@ -66,7 +66,7 @@ function filesOfWords(words: readonly string[]): readonly string[] {
   return [program, script ?? ''].filter((path) => path.includes('/') && !OWN_DESCRIPTOR.test(path));
 }
 
-/** The whole path of a file; as it is where the working directory has been removed. */
+/** The absolute path of a file. Returns it unchanged if the working directory has been removed. */
 function absolutePath(directory: string, file: string): string {
   try {
     return resolve(directory, file);
@@ -81,15 +81,15 @@ const writersOfFile = remembered((path: string, user: number | undefined): Write
   const { who, remedy, isOwner } = found;
   const through = found.path === path ? '' : ` through '${found.path}'`;
   const text = isOwner
-    ? `'${path}' runs as root, and ${who} can change it${through}; if he should not, ${remedy}`
+    ? `'${path}' runs as root, and ${who} can change it${through}; if that is not intended, ${remedy}`
     : `'${path}' is not run as root, because ${who} can change it${through}; ${remedy}`;
   return { text, isOwner };
 });
 
-/** More files than handlers name; with more of them all are looked at anew. */
+/** More than handlers normally use. Beyond this, the cache is cleared. */
 const MAX_CACHED_FILES = 256;
 
-/** Works out what follows from a text alone, once for each. */
+/** Memoizes a pure function of a string. */
 function known<T>(read: (text: string) => T): (text: string) => T {
   const answers = new Map<string, T>();
   return (text) => {
@@ -102,7 +102,7 @@ function known<T>(read: (text: string) => T): (text: string) => T {
   };
 }
 
-/** Answers as before while neither the file nor what its directory holds has changed; undefined for no file. */
+/** Caches a result until the file or the entries of its directory change. Undefined if the file does not exist. */
 function remembered<T>(
   inspect: (path: string, user?: number) => T,
 ): (path: string, user?: number) => T | undefined {

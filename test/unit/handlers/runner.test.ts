@@ -333,7 +333,7 @@ describe('an abort', () => {
     await runner.abort();
     await stopped;
     expect(alive(Number(file('pid')))).toBe(false);
-    expect(context.lines.at(-1)).toContain('ended because the agent stops');
+    expect(context.lines.at(-1)).toContain('terminated because the agent is stopping');
   });
 
   test('leaves a daemon alone that a finished script started', async () => {

@@ -34,6 +34,6 @@ it('stands below what the script printed, in the record of its run', () => {
     { ok: false, exit: 'exit status 2', output: NO_BYTES, errors },
   );
   expect(history.last('a')?.stderr).toMatch(
-    /^\/var\/log\/x: Read-only file system\nreeve: the sandbox .*\n$/,
+    /^\/var\/log\/x: Read-only file system\nreeve: the systemd sandbox .*\n$/,
   );
 });

@@ -185,6 +185,6 @@ describe('cleaning a block out of a file', () => {
     expect(targetState(dirname(file), block())).toBe('damaged');
     files.put('file', '# BEGIN reeve mine\n');
     expect(targetState(file, block())).toBe('damaged');
-    await expect(cleanBlock(file, block(), undefined)).rejects.toThrow('mend the file by hand');
+    await expect(cleanBlock(file, block(), undefined)).rejects.toThrow('fix the file by hand');
   });
 });

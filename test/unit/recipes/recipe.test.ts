@@ -21,20 +21,20 @@ const fragment = (one: Recipe, choice = set({})) =>
 describe('recipe.json', () => {
   test.each([
     [{ sumary: 'x' }, "unknown key 'sumary', did you mean 'summary'?"],
-    [{ summary: '' }, "'summary' must be a text"],
+    [{ summary: '' }, "'summary' must be a string"],
     [{ renderer: undefined }, "it has no 'renderer', 'handler' or 'duty'"],
-    [{ lists: { statuses: ['dead'], why: 'x' } }, "'dead', which is no status"],
-    [{ lists: { statuses: ['alive'] } }, "'lists.why' must be a text"],
-    [{ unchecked: undefined }, "'unchecked' must be a text"],
+    [{ lists: { statuses: ['dead'], why: 'x' } }, "'dead', which is not a member status"],
+    [{ lists: { statuses: ['alive'] } }, "'lists.why' must be a string"],
+    [{ unchecked: undefined }, "'unchecked' must be a string"],
     [{ writable: 'all' }, "'writable' must be one of file, directory, nothing"],
-    [{ options: { Target: TINY.options.target } }, "'options.Target': write it in small letters"],
-    [{ options: { t: { what: 'x' } } }, "'options.t.grammar' must be a text"],
+    [{ options: { Target: TINY.options.target } }, "'options.Target': use only lowercase letters"],
+    [{ options: { t: { what: 'x' } } }, "'options.t.grammar' must be a string"],
     [{ files: { template: '../../etc/passwd' } }, "must be the path of a file in the recipe's folder"],
     [{ files: { template: '/etc/passwd' } }, "must be the path of a file in the recipe's folder"],
-    [{ files: { template: 'a.liquid', other: 'b.liquid' } }, "no second file may end in '.liquid'"],
-    [{ files: { template: 'a.json' } }, "no second file may end in '.json'"],
+    [{ files: { template: 'a.liquid', other: 'b.liquid' } }, "only one file may end in '.liquid'"],
+    [{ files: { template: 'a.json' } }, "only one file may end in '.json'"],
     [{ checker: { argv: [], package: 'x' } }, "'checker.argv' is empty"],
-    [{ notes: [{ unless: 'x' }] }, "'notes.text' must be a text"],
+    [{ notes: [{ unless: 'x' }] }, "'notes.text' must be a string"],
   ])('with %j is refused, and the fault named with file and field', (more, why) => {
     expect(() => recipe(more)).toThrow(why);
     expect(() => recipe(more)).toThrow(files.path('tiny/recipe.json'));
@@ -62,7 +62,7 @@ describe('finding a recipe', () => {
     recipe();
     expect(findRecipe('/nowhere', files.path('tiny')).name).toBe('tiny');
     expect(() => findRecipe('/nowhere', 'tiny')).toThrow('install the whole package');
-    expect(() => findRecipe('/nowhere', './nothing-here')).toThrow('is no recipe: it has no recipe.json');
+    expect(() => findRecipe('/nowhere', './nothing-here')).toThrow('is not a recipe: it has no recipe.json');
   });
 });
 
@@ -155,6 +155,6 @@ describe('the configuration of a recipe', () => {
 
   test('with a placeholder for nothing is a fault of the recipe', () => {
     const bad = recipe({ renderer: { ...TINY.renderer, mode: '$mode' } });
-    expect(() => fragment(bad)).toThrow("'$mode' is none of its options or files");
+    expect(() => fragment(bad)).toThrow("'$mode' is not one of its options or files");
   });
 });

@@ -88,10 +88,10 @@ describe('testing a recipe', () => {
   });
 
   test.each([
-    [{ what: '' }, "'what' must say what it shows"],
+    [{ what: '' }, "'what' must describe the fixture"],
     [{ what: 'x', member: [] }, "unknown key 'member'"],
-    [{ what: 'x', members: [{ name: 'a', addr: 'web' }] }, 'which is no address'],
-    [{ what: 'x', events: [{}] }, "events[0]: 'event' must be a text"],
+    [{ what: 'x', members: [{ name: 'a', addr: 'web' }] }, 'which is not an IP address'],
+    [{ what: 'x', events: [{}] }, "events[0]: 'event' must be a string"],
   ])('names the fixture that is wrong: %j', async (fixture, why) => {
     await expect(tested({}, fixture)).rejects.toThrow(why);
   });
@@ -225,7 +225,7 @@ describe('testing a recipe with a duty', () => {
     const duties = { mine: { command: ['/c/mine.sh'], weight: 3 } };
     expect(fragmentOf({ ...request, choice: NO_CHOICE })).toEqual({ duties });
     const choice = { ...NO_CHOICE, tags: new Map([['role', 'web']]) };
-    expect(() => fragmentOf({ ...request, choice })).toThrow('leave -tag out');
+    expect(() => fragmentOf({ ...request, choice })).toThrow('omit -tag');
   });
 });
 

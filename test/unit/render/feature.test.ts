@@ -91,7 +91,7 @@ describe('an attempt of a renderer', () => {
     expect(attempts(history).at(-1)).toMatchObject({
       state: 'failed',
       step: 'verify',
-      exit: expect.stringContaining('verify failed, the file is as it was before'),
+      exit: expect.stringContaining('verify failed, the change was rolled back'),
       stdout: '',
       stderr: '502\n',
     });
@@ -111,7 +111,7 @@ describe('an attempt of a renderer', () => {
     expect(attempts(history)[0]).toMatchObject({
       state: 'interrupted',
       step: 'reload',
-      exit: 'reload was ended with the agent; the next start does it again',
+      exit: 'reload was interrupted because the agent is stopping; it runs again at the next start',
     });
   });
 

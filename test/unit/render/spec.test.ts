@@ -14,9 +14,9 @@ describe('a command', () => {
   it.each([
     [[], 'is empty'],
     [[''], 'is empty'],
-    [['sh', '-c', 'nginx -t -c {staged}'], 'in a shell line write "$REEVE_STAGED"'],
+    [['sh', '-c', 'nginx -t -c {staged}'], 'in a shell command write "$REEVE_STAGED"'],
     [['sh', '-c', '$(cat {target})'], '$REEVE_TARGET'],
-    [['cat', '{staged}.old'], 'stands alone'],
+    [['cat', '{staged}.old'], 'must be a whole argument'],
     [['cat', '{stagd}'], 'did you mean {staged}'],
     [['cat', 'a\0b'], 'NUL'],
   ])('is refused: %j', (argv, expected) => {
@@ -24,7 +24,7 @@ describe('a command', () => {
   });
 
   it('finds the staged file only while there is one', () => {
-    expect(commandError('reload', ['cat', '{staged}'])).toContain('during the check only');
+    expect(commandError('reload', ['cat', '{staged}'])).toContain('only during the check');
   });
 
   it('gets values as arguments of their own, whatever they hold', () => {

@@ -115,7 +115,7 @@ describe('the directory of a socket', () => {
     lchownSync(join(directory, 'link'), 4711, 4711);
     expect(() =>
       prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
-    ).toThrow('another user could have made');
+    ).toThrow('another user could have created');
   });
 
   it('of another user is refused', () => {

@@ -67,7 +67,7 @@ describe('replacing a file', () => {
     expect(() => replaceFile(path('d'), '')).toThrow('not a regular file');
     expect(() => replaceFile(path('no/f'), '')).toThrow(`${path('no')} does not exist`);
     symlinkSync('loop', path('loop'));
-    expect(() => replaceFile(path('loop'), '')).toThrow('more than 40 links in a row');
+    expect(() => replaceFile(path('loop'), '')).toThrow('more than 40 levels of symlinks');
   });
 
   it('reads none that is too large to be one of ours', () => {
@@ -152,7 +152,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
   it('changes no file that has taken the place of a socket', () => {
     symlinkSync(path('secret'), path('theirs/s'));
     const { mode, gid } = statSync(path('secret'));
-    expect(() => changeSocket(path('theirs/s'), { mode: 0o666, gid: NOBODY })).toThrow('no socket any more');
+    expect(() => changeSocket(path('theirs/s'), { mode: 0o666, gid: NOBODY })).toThrow('no longer a socket');
     expect(statSync(path('secret'))).toMatchObject({ mode, gid });
   });
 
@@ -161,13 +161,15 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     ['to a directory', () => symlinkSync(directory, path('theirs/d')), 'theirs/d/secret'],
   ])('follows no link %s', (_title, plant, name) => {
     plant();
-    expect(() => replaceFile(path(name), 'new')).toThrow('another user could have made');
+    expect(() => replaceFile(path(name), 'new')).toThrow('another user could have created');
   });
 
   it('does not write to what may be a second name of its own file', () => {
     linkSync(path('secret'), path('theirs/f'));
     const place = locate(path('theirs/f'));
-    expect(() => overwriteFile(place, Buffer.from('new'), statSync(place.at()))).toThrow('has a second name');
+    expect(() => overwriteFile(place, Buffer.from('new'), statSync(place.at()))).toThrow(
+      'has another hard link',
+    );
     place.close();
     replaceFile(path('theirs/f'), 'new');
   });
@@ -180,7 +182,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     replaceFile(path('tmp/own'), 'new');
     expect(textOf('real')).toBe('new');
     chmodSync(path('tmp'), 0o777);
-    expect(() => replaceFile(path('tmp/own'), 'newer')).toThrow('another user could have made');
+    expect(() => replaceFile(path('tmp/own'), 'newer')).toThrow('another user could have created');
   });
 });
 
@@ -202,7 +204,7 @@ describe('a directory of the agent', () => {
     mkdirSync(path('of-root'));
     symlinkSync(path('of-root'), path('theirs/render'));
     chownSync(path('theirs'), NOBODY, NOBODY);
-    expect(() => makePrivateDirectory(path('theirs/render/hosts'))).toThrow('is a link');
+    expect(() => makePrivateDirectory(path('theirs/render/hosts'))).toThrow('is a symlink');
     expect(readdirSync(path('of-root'))).toEqual([]);
   });
 });

@@ -4,24 +4,24 @@ import type { WireStruct, WireValue } from '../../protocol.ts';
 import type { Fields } from '../../wire/fields.ts';
 import type { StreamTable } from '../streams/table.ts';
 
-/** What a command may touch. */
+/** The server facilities available to a command. */
 export interface CommandContext {
   readonly backend: RpcBackend;
   /** The request's number, under which streams send their records. */
   readonly seq: bigint;
   readonly streams: StreamTable;
-  /** The client agrees on the version; false when it did before. */
+  /** Completes the handshake. Returns false if it was already completed. */
   handshake(): boolean;
-  /** True, and from then on remembered, when `key` is the agent's. */
+  /** If `key` matches the agent's key, marks the connection as authenticated and returns true. */
   authenticate(key: string): boolean;
   /** False for a client that may not see what handlers and renderers run and print. */
   maySeeAll(): Promise<boolean>;
   log(level: 'INFO' | 'ERR', text: string): void;
-  /** Resolves when the answers so far have left, the client is gone, or a short wait is over. */
+  /** Resolves when the replies so far are flushed, the client has disconnected, or a short timeout expires. */
   flushed(): Promise<void>;
 }
 
-/** An answer. An empty `error` is success. `body` is there exactly for commands whose answer has one. */
+/** A reply. An empty `error` means success. `body` is present only for commands whose reply has one. */
 export interface Reply {
   readonly error?: string;
   readonly body?: WireValue;
@@ -36,7 +36,7 @@ export interface Command {
   readonly emptyBody?: WireStruct;
 }
 
-/** A command whose answer only says whether it worked. */
+/** A command whose reply has no body. */
 export function plain(work: (context: CommandContext, body: Fields) => unknown): Command {
   return {
     run: async (context, body) => {
@@ -46,7 +46,7 @@ export function plain(work: (context: CommandContext, body: Fields) => unknown):
   };
 }
 
-/** A refusal with one of the texts clients know. */
+/** An error with one of the messages that clients recognise. */
 export function refusal(text: string): CodedError {
   return new CodedError('ERR_RPC_REFUSED', text);
 }

@@ -43,8 +43,8 @@ const leave: Command = {
 };
 
 /**
- * Contacts other agents. Clients read `Num` after an error too. `Warn` is our own field, which real agents ignore: with it
- * the answer lists, as `Warnings`, what may still separate the agent from those that answered.
+ * Contacts other agents. Clients read `Num` even after an error. `Warn` is a reeve extension that Serf ignores: if set,
+ * the reply's `Warnings` lists problems that may still separate the agent from those that answered.
  */
 const join: Command = {
   emptyBody: { Num: 0 },
@@ -60,15 +60,15 @@ const join: Command = {
 };
 
 /**
- * What not everybody sees: commands of handlers may contain passwords, and the failure of a renderer ends with what its command
- * printed.
+ * Redacts stats for unprivileged clients: handler commands may contain passwords, and a renderer's error ends with the
+ * output of its command.
  */
 const HIDDEN: Readonly<Record<string, (text: string) => string>> = {
   event_handlers: () => '',
   renderers: (text) => text.replace(/(failed): .*/s, '$1'),
 };
 
-/** Groups of named texts about the agent (agent.md 3.5). */
+/** Returns groups of named strings about the agent (agent.md 3.5). */
 const stats: Command = {
   emptyBody: {},
   async run({ backend, maySeeAll }) {
@@ -82,7 +82,7 @@ const stats: Command = {
   },
 };
 
-/** Where a node is in round-trip space; an unknown one is `Ok` false with zeros. */
+/** A node's network coordinate. For an unknown node, `Ok` is false and the values are zero. */
 function coordinateBody(coordinate: Coordinate | undefined): WireStruct {
   return {
     Coord: {
@@ -95,15 +95,15 @@ function coordinateBody(coordinate: Coordinate | undefined): WireStruct {
   };
 }
 
-/** The code of each command. A new one of reeve's own belongs in api/operations.ts. */
+/** The implementation of each command. New reeve-specific commands belong in api/operations.ts. */
 export const COMMAND_TABLE = {
-  /** Agrees on the version. A bad one leaves the connection open, and is checked before a repetition (agent.md 2). */
+  /** An unsupported version leaves the connection open, and is reported before a repeated handshake (agent.md 2). */
   handshake: plain(({ handshake }, body) => {
     const version = integerField(body, 'Version', -0x8000_0000, 0x7fff_ffff);
     if (version !== RPC_VERSION) throw refusal(RPC_ERRORS.unsupportedVersion);
     if (!handshake()) throw refusal(RPC_ERRORS.handshakeRepeated);
   }),
-  /** Checks the client's key. A wrong one after a good one changes nothing (agent.md 2). */
+  /** Checks the client's key. A wrong key does not undo an earlier authentication (agent.md 2). */
   auth: plain(({ authenticate }, body) => {
     if (!authenticate(textField(body, 'AuthKey'))) throw refusal(RPC_ERRORS.invalidToken);
   }),
@@ -126,8 +126,8 @@ export const COMMAND_TABLE = {
   stop: plain(({ streams }, body) => streams.stop(uint64Field(body, 'Stop'))),
   query,
   /**
-   * Answers a query of this connection's event stream. Its id stays valid until the deadline, so the backend says "already
-   * sent".
+   * Responds to a query from this connection's event stream. The id stays valid until the deadline, so a second
+   * response gets the backend's "already sent" error.
    */
   respond: plain(({ backend, streams }, body) => {
     const queryId = streams.pendingQuery(uint64Field(body, 'ID'));
@@ -144,7 +144,7 @@ export const COMMAND_TABLE = {
     emptyBody: coordinateBody(undefined),
     run: ({ backend }, body) => ({ body: coordinateBody(backend.coordinate(textField(body, 'Node'))) }),
   },
-  // No client of Serf reads the replies of reeve's own operations, so each is one JSON string.
+  // Serf clients never read the replies of reeve's own operations, so each is one JSON string.
   ...mapRpcOperations<Command>(({ request }, name) => ({
     emptyBody: { Json: '' },
     async run({ backend }, body) {

@@ -15,9 +15,10 @@ export const members: Command = {
 };
 
 /**
- * Members whose tags, status and name match. A bad expression is answered with an error and an empty list, where Serf hangs
- * up. `Warn`, `Agents` and `Since` are our own: with them the answer says, as `Warnings`, why the list may be wrong, and of each
- * member its agent, and since when it has its status. Others get exactly Serf's fields.
+ * Members whose tags, status and name match. An invalid expression gets an error and an empty list, whereas Serf closes
+ * the connection. `Warn`, `Agents` and `Since` are reeve extensions. They add `Warnings` (why the list may be
+ * inaccurate), each member's agent, and the time of its last status change. Without them the reply has exactly Serf's
+ * fields.
  */
 export const membersFiltered: Command = {
   emptyBody: { Members: [] },
@@ -40,7 +41,7 @@ export const membersFiltered: Command = {
   },
 };
 
-/** One member in the answer, with what was asked for beyond Serf's fields. */
+/** One member of the reply, with any requested extension fields. */
 function entryFor(
   { history }: Pick<RpcBackend, 'history'>,
   asked: { readonly agent: boolean; readonly since: boolean },

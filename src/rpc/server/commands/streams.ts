@@ -41,8 +41,8 @@ export const monitor: Command = {
 };
 
 /**
- * Asks the cluster. Acks and answers follow until `done`, which comes at the deadline. `Until` is our own field, which real
- * agents ignore: it ends the query earlier.
+ * Sends a query. Acks and responses follow until `done` at the deadline. `Until` is a reeve extension that ends the
+ * query earlier; Serf ignores it.
  */
 export const query: Command = {
   run({ backend, seq, streams }, body) {

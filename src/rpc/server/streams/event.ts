@@ -8,8 +8,8 @@ import { memberBody } from '../../wire/records.ts';
 import type { PendingQueries } from './pending.ts';
 
 /**
- * Pushes events that match `filters` as records of `seq` until `signal` aborts (agent.md 4.1). Where the client was too
- * slow, a record of our own says how many events it has missed. Other clients see an event of an unknown name.
+ * Sends events that match `filters` as records of `seq` until `signal` aborts (agent.md 4.1). If the client was too
+ * slow, a reeve-specific record reports how many events it missed. Serf clients see it as an unknown event.
  */
 export async function pumpEvents(
   host: StreamHost,
@@ -62,17 +62,20 @@ export interface StreamHost {
   readonly backend: RpcBackend;
   /** Sends one record of the stream `seq`; it may be encoded already. */
   record(seq: bigint, body: WireStruct | Uint8Array): void;
-  /** To be awaited before a record: a promise only while the client does not read. It resolves when it does, or is gone. */
+  /**
+   * Await this before each record. It returns a promise only while the client is not reading, which resolves when the
+   * client reads or disconnects.
+   */
   ready(): Promise<void> | void;
   /** One record was lost because the client is slow. This is counted and logged, but not in a way that makes more log records. */
   dropped(what: 'event' | 'logs'): void;
-  /** A stream broke on our side. */
+  /** A stream failed on the server's side. */
   failed(error: unknown): void;
 }
 
 /**
- * Remembers where a bounded buffer lost items, so that the reader can be told at the right place. A full buffer refuses new
- * items, so a loss comes after everything it holds at that moment.
+ * Tracks where a bounded buffer dropped items, so that the gap is reported at the correct position. A full buffer
+ * rejects new items, so a gap follows everything that the buffer holds at that moment.
  */
 export class Gaps {
   readonly #capacity: number;
@@ -97,7 +100,7 @@ export class Gaps {
     this.#taken += 1;
   }
 
-  /** How many items were lost right behind those taken so far; told once. */
+  /** The number of items dropped directly after those taken so far. Each gap is returned once. */
   takeGap(): number {
     const [next] = this.#gaps;
     if (next === undefined || next.behind > this.#taken) return 0;

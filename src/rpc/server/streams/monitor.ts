@@ -3,7 +3,7 @@ import type { WireStruct } from '../../protocol.ts';
 import { wireText } from '../../wire/codec.ts';
 import { STREAM_CAPACITY, type StreamHost } from './event.ts';
 
-/** The level a client names, in any case; undefined when there is none of that name. */
+/** Parses a log level case-insensitively; undefined if it is unknown. */
 export function parseLogLevel(text: string): TraceLevel | undefined {
   const upper = text.toUpperCase();
   return TRACE_LEVELS.find((level) => level === upper);
@@ -44,7 +44,7 @@ export async function pumpLogs(
   }
 }
 
-/** Other clients see this as a line of the log. */
+/** Serf clients display this record as a log line. */
 function gapBody(dropped: number): WireStruct {
   const text = `[WARN] agent.ipc: ${dropped} log lines are missing here: this client reads too slowly`;
   return { Dropped: dropped, Log: text };

@@ -5,8 +5,8 @@ import type { Millis } from '../../../base/machine.ts';
 const MAX_PENDING_QUERIES = 4096;
 
 /**
- * The ids under which one connection knows queries: counting from 1, one per delivered copy, gone at the query's
- * deadline (agent.md 4.1, 4.4). Expired ones are removed whenever a new one comes, so no timer is needed.
+ * Maps one connection's query ids to the backend's. Ids count from 1, one per delivered copy, and expire at the query's
+ * deadline (agent.md 4.1, 4.4). Expired ids are removed when a new query arrives, so no timer is needed.
  */
 export class PendingQueries {
   readonly #now: () => Millis;
@@ -34,7 +34,7 @@ export class PendingQueries {
     return id;
   }
 
-  /** The backend's id, or undefined when there is none of that id any more. */
+  /** The backend's id, or undefined if this id is unknown or has expired. */
   find(id: bigint): number | undefined {
     this.#expire();
     return this.#queries.get(Number(id));

@@ -8,8 +8,8 @@ import { pumpLogs } from './monitor.ts';
 import { PendingQueries } from './pending.ts';
 
 /**
- * The most event streams and running queries of one connection. A query runs until its deadline, so a client that asks a
- * hundred times a second needs a few hundred.
+ * Maximum event streams and running queries per connection. A query runs until its deadline, so a client that sends a
+ * hundred per second needs a few hundred.
  */
 export const MAX_STREAMS = 512;
 
@@ -24,7 +24,7 @@ export class StreamTable {
   readonly #host: StreamHost;
   readonly #pending: PendingQueries;
   readonly #streams = new Set<Stream>();
-  /** The last one that was started, running or not. */
+  /** The most recently started monitor, which may have stopped. */
   #monitor: Stream | undefined;
   #isClosed = false;
 
@@ -57,7 +57,7 @@ export class StreamTable {
   }
 
   startEvents(seq: bigint, filters: readonly EventFilter[]): void {
-    // An event comes after the line of the log about it, as from Serf: programs that read `serf monitor` wait for that.
+    // As in Serf, an event is sent after its log line. Programs that read `serf monitor` rely on that order.
     const ready = (): Promise<void> | void => {
       if (!this.hasMonitor) return this.#host.ready();
       return new Promise<void>((resolve) => setImmediate(resolve)).then(() => this.#host.ready());
@@ -70,7 +70,7 @@ export class StreamTable {
     this.#monitor = this.#start('monitor', seq, (signal) => pumpLogs(this.#host, seq, level, signal));
   }
 
-  /** @param counted whether the end of the query tells who stayed silent */
+  /** @param counted whether the final record lists the nodes that did not respond */
   startQuery(seq: bigint, records: QueryRun, counted: boolean): void {
     this.#start('query', seq, (signal) => pumpQuery({ host: this.#host, seq, records, counted, signal }));
   }
@@ -84,7 +84,7 @@ export class StreamTable {
     }
   }
 
-  /** The client is gone: nothing is sent any more. */
+  /** Stops all streams after the client has disconnected. */
   close(): void {
     this.#isClosed = true;
     for (const { over } of this.#streams) over.abort();
@@ -106,20 +106,20 @@ interface PumpedQuery {
   readonly host: StreamHost;
   readonly seq: bigint;
   readonly records: QueryRun;
-  /** The `done` record names those that stayed silent; for clients that asked for more than Serf offers. */
+  /** The `done` record lists the nodes that did not respond. Set for clients that use reeve's extensions. */
   readonly counted: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * Pushes what comes back for a query as records of `seq`, then `done` when the query is over (agent.md 4.3). The query
- * itself goes on when the client leaves.
+ * Sends a query's replies as records of `seq`, then `done` when the query ends (agent.md 4.3). The query continues if
+ * the client disconnects.
  */
 async function pumpQuery({ host, seq, records, counted, signal }: PumpedQuery): Promise<void> {
   try {
     for await (const record of records) {
       if (signal.aborted) return;
-      // A record without a sender reads as the end of the query to old clients.
+      // Old clients interpret a record without a sender as the end of the query.
       if (record.from === '') continue;
       const payload = record.type === 'response' ? wirePayload(record.payload) : null;
       host.record(seq, { From: wireText(record.from), Payload: payload, Type: record.type });

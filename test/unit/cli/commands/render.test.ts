@@ -106,11 +106,11 @@ describe('render -dry-run -members', () => {
 
   it.each([
     ['no JSON', '{', 'members'],
-    ['no list', '{"members":1}', "no list 'members'"],
-    ['an entry without a name', '[{}]', "members[0]: 'name' must be a text"],
-    ['a bad address', '[{"name":"a","addr":"x:1"}]', 'which is no address'],
+    ['no list', '{"members":1}', "no 'members' list"],
+    ['an entry without a name', '[{}]', "members[0]: 'name' must be a string"],
+    ['a bad address', '[{"name":"a","addr":"x:1"}]', 'which is not an IP address'],
     ['a bad status', '[{"name":"a","addr":"","status":"up"}]', "'status' must be one of"],
-    ['bad tags', '[{"name":"a","addr":"","tags":{"x":1}}]', 'object of texts'],
+    ['bad tags', '[{"name":"a","addr":"","tags":{"x":1}}]', 'object of strings'],
   ])('refuses %s', async (_what, content, expected) => {
     const words = [
       'render',

@@ -45,7 +45,7 @@ describe('a persistent handler', () => {
       stderr: 'broken\n',
     });
     expect(context.lines).toContain(
-      "[WARN] Handler 'h' has ended (exit status 4: broken), started again in 0.0s",
+      "[WARN] Handler 'h' has exited (exit status 4: broken); restarting in 0.0s",
     );
   });
 
@@ -110,7 +110,7 @@ describe('a persistent handler', () => {
     await timeout.expire();
     await until(() => file('lives') === 'x\nx\n', 'the second life');
     expect(context.lines).toContain(
-      "[ERR] Handler 'h' has taken and acknowledged nothing for 0.2s, it is ended",
+      "[ERR] Handler 'h' has not read or acknowledged any event for 0.2s; terminating it",
     );
   });
 

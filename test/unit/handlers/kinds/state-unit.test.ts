@@ -45,7 +45,7 @@ describe('a state handler', () => {
     expect(names(second?.changed ?? [])).toEqual(['a']);
   });
 
-  test('is skipped when the view is the one of the last run, and runs again when the file of its settings changed', async () => {
+  test('is skipped when the view has not changed since the last run, and runs again when the file of its settings changed', async () => {
     const spec = supervised('h', { kind, run: 'cat >> DIR/out' });
     const { runner, context, expand, file } = supervisedRunner([spec]);
     context.table = [member('a')];

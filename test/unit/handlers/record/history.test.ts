@@ -46,7 +46,7 @@ describe('the record of runs', () => {
     lchownSync(path(), 65_534, 65_534);
     await run(open(), 1);
     expect(readFileSync(join(folder, 'secret'), 'utf8')).toBe('of root');
-    expect(warnings[0]).toContain('another user could have made');
+    expect(warnings[0]).toContain('another user could have created');
   });
 
   test('survives the agent, with the events', async () => {
@@ -125,7 +125,7 @@ describe('the record of runs', () => {
     writeFileSync(path(), `${good}not json\n{"id":"x"}\n\0\0\0\n{"id":7,"handler":"h","cau`);
     const second = open();
     expect(second.of('h')).toHaveLength(1);
-    expect(warnings).toEqual([expect.stringContaining('has 4 lines that make no sense')]);
+    expect(warnings).toEqual([expect.stringContaining('has 4 invalid lines')]);
     await run(second, 2);
     await second.close();
     warnings = [];
@@ -176,7 +176,7 @@ describe('the record of runs', () => {
     await broken.close();
     const later = new RunHistory({ store: runFile(join(folder, 'sub', 'runs.jsonl'), () => {}) });
     expect(later.of('h').map(({ id }) => id)).toEqual([3, 2, 1]);
-    expect(warnings.at(-1)).toBe('The record of handler runs is written again');
+    expect(warnings.at(-1)).toBe('The record of handler runs can be written again');
   });
 
   test('holds no content of an event that is too large, which then cannot be repeated', () => {

@@ -64,7 +64,9 @@ describe('the swap of a file', () => {
 describe('a file that a sandbox has closed again', () => {
   it('is told with the one step that opens it', () => {
     const system = (code: string) => Object.assign(new Error(`${code}: no`), { code });
-    expect(whyNotWritten(system('EROFS'))).toMatch(/^EROFS: no; a sandbox .* systemctl restart reeve$/);
+    expect(whyNotWritten(system('EROFS'))).toMatch(
+      /^EROFS: no; the systemd sandbox .* systemctl restart reeve$/,
+    );
     expect(whyNotWritten(system('EPERM'))).toBe('EPERM: no');
   });
 });
@@ -100,7 +102,7 @@ describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-on
     });
     expect(outcomeOf(result)).toBe('ERR_RENDER_TARGET');
     expect('error' in result && result.error.message).toMatch(
-      /etc\/hosts: nothing can be written in .*etc, .*let the agent's user write there, or give the agent a 'state_dir'/,
+      /etc\/hosts: .*etc is not writable, .*let the agent's user write there, or give the agent a 'state_dir'/,
     );
     expect([text(target()), readdirSync(etc()), result.commands]).toEqual(['theirs\n', ['hosts'], []]);
   });
@@ -109,7 +111,7 @@ describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-on
     readOnly(undefined);
     const result = await rendered(files.path('spare'));
     expect('error' in result && result.error.message).toMatch(
-      /etc\/hosts: it is not there, and nothing can be made in .*etc; make it empty and let/,
+      /etc\/hosts: it does not exist and cannot be created in .*etc; create an empty file/,
     );
     expect(readdirSync(files.path('spare'))).toEqual([]);
   });

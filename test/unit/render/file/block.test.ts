@@ -46,12 +46,12 @@ describe('a managed block', () => {
   it.each([
     ['twice', '# BEGIN x\n# END x\n# BEGIN x\n# END x\n', 'more than once (line 1, 2, 3, 4)'],
     ['one in another', '# BEGIN x\n# BEGIN x\n# END x\n', 'more than once'],
-    ['without an end', 'a\n# BEGIN x\n', 'not ended (line 2)'],
-    ['without a beginning', '# END x\n', 'without its beginning'],
+    ['without an end', 'a\n# BEGIN x\n', 'no end marker (line 2)'],
+    ['without a beginning', '# END x\n', 'no begin marker'],
     ['in the wrong order', '# END x\n# BEGIN x\n', 'ends before it begins'],
   ])('is refused when it is there %s', (_title, text, expected) => {
     expect(() => splitAtBlock('/etc/f', text, SPEC)).toThrow(expected);
-    expect(() => splitAtBlock('/etc/f', text, SPEC)).toThrow(/^\/etc\/f: .* mend the file by hand$/);
+    expect(() => splitAtBlock('/etc/f', text, SPEC)).toThrow(/^\/etc\/f: .* fix the file by hand$/);
   });
 
   it('writes markers that are not ASCII as UTF-8 and finds them again', () => {

@@ -97,6 +97,6 @@ describe('a watched file', () => {
     const asking = watch.quiet();
     await vi.advanceTimersByTimeAsync(1_000);
     watch.stop();
-    expect(await asking).toBe('the agent ends, or has another file to write');
+    expect(await asking).toBe('the agent is stopping, or the target has changed');
   });
 });

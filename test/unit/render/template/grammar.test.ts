@@ -90,10 +90,10 @@ describe('the rules of fields', () => {
   });
 
   it.each([
-    [{ adress: 'ip' }, "'adress' is no field"],
-    [{ 'tags.': 'port' }, 'is no field'],
-    [{ addr: 'ipx' }, "'ipx' of 'addr' is no grammar"],
-    [{ name: '/(/' }, 'no regular expression'],
+    [{ adress: 'ip' }, "'adress' is not a member field"],
+    [{ 'tags.': 'port' }, 'is not a member field'],
+    [{ addr: 'ipx' }, "'ipx' of 'addr' is not a known grammar"],
+    [{ name: '/(/' }, 'not a valid regular expression'],
   ])('are refused when they make no sense: %j', (fields, expected) => {
     expect(() => rules(fields as unknown as Record<string, string>)).toThrow(expected);
   });

@@ -241,7 +241,7 @@ describe('requests', () => {
     expect(rigged.backend.calls).toEqual([['userEvent', ...call]]);
   });
 
-  it('nil in a list of texts is an empty one', async () => {
+  it('nil in a list of strings is an empty one', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     client.send('join', 1, { Existing: [null] });

@@ -143,7 +143,7 @@ describe.runIf(isRoot)('a program of an agent that runs as root (skipped for oth
     chmodSync(script, 0o775);
     expect(refusal([script])).toBe('');
     expect(foreignWriters([script])).toEqual([
-      expect.stringContaining(`user ${STRANGER} can change it; if he`),
+      expect.stringContaining(`user ${STRANGER} can change it; if that is not intended`),
     ]);
     expect(foreignWriters([script], undefined, STRANGER)).toEqual([]);
     chmodSync(script, 0o777);

@@ -28,7 +28,7 @@ describe('recipe', () => {
     [['add', 'hosts', '-set', 'port'], '-set port: write it as option=value, such as -set port=8080.'],
     [['add', 'hots'], "no recipe is called 'hots'; did you mean 'hosts'?"],
     [['add', 'hosts', '-set', 'tld=x'], "recipe hosts has no option 'tld'"],
-    [['add', 'hosts', '-name', 'a/b'], "'a/b' is no name"],
+    [['add', 'hosts', '-name', 'a/b'], "'a/b' is not a valid name"],
     [['show'], 'Give the name of a recipe'],
     [['test', '-update'], '-update goes with the folder of a recipe'],
     [['remove', 'hosts'], "has no recipe 'hosts': no recipe is installed there"],
