@@ -1,4 +1,4 @@
-# An agent in a container. `npm run package` makes release/reeve first; then, in the folder of the project:
+# The reeve container image. Run `npm run package` to build release/reeve, then run this in the repository root:
 #   docker build -f packaging/Dockerfile -t reeve .
 #   docker run --network=host -v /etc/reeve:/etc/reeve:ro reeve
 FROM debian:bookworm-slim
@@ -10,13 +10,13 @@ RUN ln -s reeve /usr/local/bin/agent \
  && useradd --system --uid 747 --gid reeve --home-dir /var/lib/reeve --no-create-home reeve \
  && install -d -o reeve -g reeve /etc/reeve /var/lib/reeve /run/reeve
 
-# What a busy time took is given back to the system after it.
+# Make the C library return freed memory to the system.
 ENV MALLOC_TRIM_THRESHOLD_=131072
-# Handlers that change files of root need another user.
+# Override the user if handlers must change root-owned files.
 USER reeve
 EXPOSE 7946/tcp 7946/udp
 HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["reeve", "health"]
-# Leaves the cluster; TERM, which is usual, would look like a failure to the others.
+# INT makes the agent leave gracefully. With the default, TERM, peers would report it failed.
 STOPSIGNAL SIGINT
 ENTRYPOINT ["container-entry"]
 CMD ["run", "-config-dir=/etc/reeve", "-state-dir=/var/lib/reeve"]

@@ -1,17 +1,17 @@
-# An agent on every host, and the same again for a new release:
+# Installs or upgrades reeve on every host:
 #   ansible-playbook -i hosts.ini reeve.yml
-# Beside this file: the package as reeve.deb, and the key of the cluster as reeve.key.
+# Put the package (reeve.deb) and the gossip encryption key (reeve.key) in the same directory as this playbook.
 # For Debian and Ubuntu hosts, with Ansible 2.9 or newer.
 - name: One cluster of all hosts
   hosts: all
   become: true
-  # A few at a time. The first ones show whether all is well.
+  # Start with one canary host, then continue in batches.
   serial: [1, 25%]
   max_fail_percentage: 0
   vars:
     reeve_package: "{{ playbook_dir }}/reeve.deb"
     reeve_key: "{{ playbook_dir }}/reeve.key"
-    # Any three hosts are enough for the others to find the cluster.
+    # Any three hosts are enough as seeds for joining the cluster.
     # A host without ansible_host is reached by its inventory name.
     reeve_seeds: >-
       {{ groups['all'][:3] | map('extract', hostvars) | selectattr('ansible_host', 'defined') | map(attribute='ansible_host') | list
@@ -32,7 +32,7 @@
       ansible.builtin.apt:
         deb: /var/cache/reeve.deb
 
-    # A cluster that runs changes its key by `reeve keys`, so one that is there stays.
+    # Never overwrite an existing key. Use `reeve keys` to rotate the key of a running cluster.
     - name: Give every host the same key
       ansible.builtin.copy:
         src: "{{ reeve_key }}"

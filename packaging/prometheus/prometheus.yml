@@ -1,5 +1,5 @@
-# Part of a prometheus.yml that watches a cluster: any one agent names all the others.
-# Agents have to listen where Prometheus reaches them, with http_addr and http_token_file; see docs/http.md.
+# A prometheus.yml fragment that scrapes a cluster. Any one agent provides service discovery for all agents.
+# Set http_addr and http_token_file on each agent so that Prometheus can reach it; see docs/http.md.
 # Requires Prometheus 2.28 or later. With a token, uncomment both `authorization` lines. Keep `type: Bearer`: some
 # versions, such as 2.42, do not apply that default to service discovery, and the agent then returns 401.
 
@@ -16,7 +16,7 @@ scrape_configs:
       - source_labels: [__meta_reeve_node]
         target_label: node
 
-  # The same list finds what else runs on these hosts.
+  # The same endpoint can discover other exporters on these hosts.
   # - job_name: node
   #   http_sd_configs:
   #     - url: http://127.0.0.1:7470/v1/sd?port=9100

@@ -1,10 +1,10 @@
-# Alerts about a cluster. Each names the next step.
+# Alert rules for a reeve cluster. Each alert includes the next step to take.
 
 groups:
   - name: reeve
     rules:
       - alert: ReeveMemberFailed
-        # By the word of most agents: one that is cut off calls all others failed.
+        # Require a majority of agents, because an isolated agent reports all other members as failed.
         expr: count by (member) (reeve_failed_member) > scalar(count(reeve_build_info)) / 2
         for: 30s
         labels: { severity: critical }
