@@ -9,58 +9,61 @@ import type {
 import { formatDuration } from '../../src/base/duration.ts';
 import { CONFIG_KEYS, type ConfigKey, specOf } from '../../src/config/table/table.ts';
 
-/** The configuration reference page, made from the table so that it cannot be wrong. */
+/** The configuration reference page, generated from the configuration table. */
 
 const MERGE_LABELS: Readonly<Record<MergeRule, string>> = {
   'non-empty': 'a later value wins unless it is empty',
   'non-zero': 'a later value wins unless it is 0',
   positive: 'a later value above 0 wins',
-  true: 'once true, always true',
-  append: 'lists are joined',
-  merge: 'joined, a later value of the same name wins',
+  true: 'true if any source sets it to true',
+  append: 'lists are concatenated',
+  merge: 'entries are merged by name, and a later value wins',
   last: 'the last value given wins',
 };
 
 const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
-  string: 'text',
+  string: 'string',
   bool: 'boolean',
   int: 'integer',
   number: 'number',
   duration: 'duration',
   amount: 'count or percentage',
-  strings: 'list of texts',
-  map: 'object of texts',
+  strings: 'list of strings',
+  map: 'object of strings',
   block: 'object',
   blocks: 'object of named objects',
 };
 
 const INTRODUCTION = `# Configuration
 
-<!-- Made from the configuration table by npm run docs; edit the table, not this page. -->
+<!-- Generated from the configuration table by npm run docs; edit the table, not this page. -->
 
-An agent reads its configuration from four sources, each over the one before it:
+An agent reads its configuration from four sources. Later sources take precedence:
 
 1. built-in defaults;
-2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. A directory stands
-   for its files \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, in order of their names. The extension may be in any
-   case, and names that start with \`._\` or \`.#\` are ignored. Give a keyring, tags file or schema another extension;
-3. the environment, for the keys that name a variable;
+2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. In a directory, the
+   agent reads \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, sorted by name. The extension may be in any
+   case, and names that start with \`._\` or \`.#\` are ignored. A keyring, tags file or schema in that
+   directory needs a different extension;
+3. environment variables, for the keys that have one;
 4. command-line flags.
 
-\`reeve config check FILE\` finds every mistake before an agent meets it; \`reeve config show -origin FILE\` prints the
+\`reeve config check FILE\` validates a configuration without starting an agent. \`reeve config show -origin FILE\` prints the
 effective values and where each came from. \`config check\` also warns when one file overrides a value from another.
-Both take every flag of \`reeve run\`. Editors complete and check files with
-[configuration.schema.json](configuration.schema.json) (\`reeve config schema\` prints it): name it in the file with the
+Both commands accept every flag of \`reeve run\`. For completion and validation in an editor, use
+[configuration.schema.json](configuration.schema.json) (\`reeve config schema\` prints it). Refer to it with the
 key \`$schema\`, which the agent ignores.
 
-A file holds one object, in JSON or, where its name ends in \`.yaml\` or \`.yml\`, in YAML. Both may have comments. Keys match
-in any case, an unknown key is an error, and types are strict. Durations are texts such as \`300ms\`, \`1m30s\` or \`1.5h\`. A
-configuration of Serf works as it is. A file that is empty or has only comments sets nothing.
+## File format
+
+A file contains one object. It is YAML if its name ends in \`.yaml\` or \`.yml\`, and JSON otherwise. Both formats allow comments.
+Keys are case-insensitive, an unknown key is an error, and types are strict. Durations are strings such as \`300ms\`, \`1m30s\` or \`1.5h\`. An
+existing Serf configuration works unchanged. A file that is empty or has only comments sets nothing.
 
 \`\`\`jsonc
 {
   "node_name": "web-1",
-  "bind": "10.0.0.5", // the address that others reach
+  "bind": "10.0.0.5", // the address that other members connect to
   "tags": { "role": "web" },
   "start_join": ["10.0.0.1"],
   "event_handlers": ["member-join,member-leave,member-failed=/etc/reeve/update-hosts"],
@@ -72,7 +75,7 @@ The same in YAML:
 
 \`\`\`yaml
 node_name: web-1
-bind: 10.0.0.5 # the address that others reach
+bind: 10.0.0.5 # the address that other members connect to
 tags: { role: web }
 start_join: [10.0.0.1]
 event_handlers:
@@ -80,12 +83,14 @@ event_handlers:
 encrypt_key_file: /etc/reeve/key
 \`\`\`
 
-YAML turns \`80\` into a number and \`true\` into a truth, so a tag needs quotes there: \`port: "80"\`. An editor finds the schema by a
-line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge keys (\`<<: *base\`) work within one file.
+YAML reads \`80\` as a number and \`true\` as a boolean, so quote such tag values: \`port: "80"\`. To use the schema in an editor, add
+the line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge keys (\`<<: *base\`) work within one file.
 
-SIGHUP reads all sources again. If anything is wrong nothing changes; otherwise keys marked *reload* are applied at
-once, and the log names changed keys that need a restart. Tags set at run time stay as they are unless the
-configuration changed them.
+## Reloading the configuration
+
+On SIGHUP, the agent reads all sources again. If it finds an error, nothing changes. Otherwise it applies the keys marked *Reload*
+immediately and logs the changed keys that require a restart. Tags set at run time are kept unless the new configuration changes
+them.
 
 ## File encodings and limits
 
@@ -119,21 +124,21 @@ function section(key: ConfigKey): readonly string[] {
       : [`- One of ${spec.choices.map((word) => `\`${word}\``).join(', ')}.`]),
     ...(spec.flag === undefined
       ? []
-      : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (the opposite)' : ''}.`]),
+      : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (inverts the value)' : ''}.`]),
     ...(spec.env === undefined ? [] : [`- Environment: \`${spec.env}\`.`]),
-    `- Several sources: ${MERGE_LABELS[spec.merge]}.`,
+    `- With multiple sources: ${MERGE_LABELS[spec.merge]}.`,
     ...(spec.reloadable ? ['- *Reload*: applied by SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
-    ...(spec.own ? ['- Serf has no such key.'] : []),
+    ...(spec.own ? ['- Specific to reeve; not available in Serf.'] : []),
   ];
   const fields = spec.blocks === undefined ? [] : fieldTable(spec.blocks);
   return [`### \`${key}\``, '', spec.doc, '', ...facts, '', ...fields];
 }
 
-/** What each named object may state; fields of an object inside it follow with a dot. */
+/** The table of a named object's fields. Nested fields have dotted names. */
 function fieldTable({ noun, fields }: BlocksFacts): readonly string[] {
   const head = [
-    `Each ${noun} states:`,
+    `Each ${noun} has these fields:`,
     '',
     '| field | type | default | meaning |',
     '| --- | --- | --- | --- |',

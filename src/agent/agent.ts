@@ -13,22 +13,22 @@ import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
 import { type SignalSource, supervise } from './signals.ts';
 
-/** What one run of the agent shares between its steps. */
+/** State shared between the steps of one agent run. */
 interface Run {
-  /** As typed, so that a reload can read them again. */
+  /** The original flags, kept so that a reload can read them again. */
   readonly flags: readonly GivenFlag[];
   readonly processHost: ProcessHost;
   readonly ui: Announcer;
   readonly log: AgentLog;
   readonly metrics: MetricsHub | undefined;
-  /** Ends background work with the run. */
+  /** Aborts background work when the run ends. */
   readonly until: AbortSignal;
 }
 
 /**
- * Runs an agent until it leaves, is signalled or fails, and resolves to the exit code of the process. Everything it
- * prints is Serf's (agent.md 10): announcements and the log on standard output, errors on standard error. When it
- * resolves all output has been written and nothing runs any more.
+ * Runs an agent until it leaves, receives a signal or fails, and resolves to the exit code. The output matches Serf's
+ * (agent.md 10): announcements and the log go to standard output, errors to standard error. When it resolves, all
+ * output has been written and nothing is still running.
  */
 export async function runAgent(
   flags: readonly GivenFlag[],
@@ -36,7 +36,7 @@ export async function runAgent(
 ): Promise<number> {
   let ui = announcer(processHost.out, processHost.err);
   const controller = new AbortController();
-  /** What sends its last lines at the end. */
+  /** Callbacks that flush the remaining output at exit. */
   const closing: (() => Promise<void> | undefined)[] = [];
   try {
     const checked = await loadConfig(flags, processHost.env, processHost.host);
@@ -74,7 +74,7 @@ export async function runAgent(
   }
 }
 
-/** The log goes to syslog too, from its first line on, where that is asked for. */
+/** Copies the log to syslog, from the first line on, if syslog is enabled. */
 function startSyslog({ syslogFacility: facility }: AgentSettings, log: AgentLog): Syslog | undefined {
   if (facility === undefined) return undefined;
   const syslog = new Syslog({ facility, onError: (text) => log.write('WARN', 'agent', text) });
@@ -93,7 +93,7 @@ async function runWith(settings: AgentSettings, run: Run): Promise<number> {
   } finally {
     background.abort();
     const stopped = agent.stop(code === 0).then(() => code);
-    // Handlers may take long to finish. A further signal means that they shall not be waited for.
+    // Handlers may take a long time to finish. A second signal stops the wait for them.
     const secondSignal = signals.arrived().then(async () => {
       await agent.stopHandlers();
       return 1;
@@ -103,7 +103,7 @@ async function runWith(settings: AgentSettings, run: Run): Promise<number> {
   return code;
 }
 
-/** From the banner to the exit code. */
+/** Prints the banner, runs the agent and returns the exit code. */
 async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promise<number> {
   const { ui, log } = run;
   ui.heading('Serf agent running!');
@@ -121,7 +121,7 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
   return await superviseAgent(agent, signals, run);
 }
 
-/** Nobody to be reached here is fatal: `start_join` says that without a cluster there is no point. */
+/** A failed join is fatal here, because `start_join` means that the agent must not run without its cluster. */
 async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   const { ui } = run;
   const { start_join: addresses, replay_on_join: replay } = agent.settings.config.values;
@@ -131,7 +131,10 @@ async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   ui.detail(`Join completed. Synced with ${count} initial agents`);
 }
 
-/** The exit code of a start that any signal cut short. Taken only then: a later one belongs to the running agent. */
+/**
+ * The exit code if a signal interrupts startup. The signal is consumed only in that case; later signals go to the
+ * running agent.
+ */
 async function interrupted(signals: SignalSource): Promise<number> {
   await signals.arrived();
   return 1;
@@ -157,7 +160,7 @@ function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): P
   });
 }
 
-/** A bad flag is reported in Go's words, everything else as an announcement. */
+/** Reports an invalid flag with Go's message, and any other error as an announcement. */
 function reportError(error: unknown, processHost: ProcessHost, ui: Announcer): void {
   if (error instanceof CodedError && error.code === 'ERR_FLAG') processHost.err.line(error.message);
   else if (error instanceof CodedError) ui.error(error.message.replace(/\n+$/, '\n'));

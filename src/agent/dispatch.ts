@@ -7,7 +7,7 @@ import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 
-/** Events between the node and the handlers' own queues; handing over never waits, so few are ever held. */
+/** Capacity of the buffer between the node and the handler queues. Dispatch never blocks, so it stays nearly empty. */
 const EVENT_CAPACITY = 4_096;
 
 /** Passes every event of the cluster to the features, until the cluster shuts down. */
@@ -37,6 +37,6 @@ async function respond({ cluster, log }: FeatureHost, query: QueryEvent, answer:
     cluster.respond(query.id, bytesOfText(JSON.stringify(await answer)));
   } catch (error) {
     const reason = messageOf(withoutRefusalPrefix(error));
-    log.write('WARN', 'agent', oneLine(`No answer to ${query.sourceNode}: ${reason}`));
+    log.write('WARN', 'agent', oneLine(`Cannot respond to the query from ${query.sourceNode}: ${reason}`));
   }
 }

@@ -8,37 +8,36 @@ import { ServiceManager } from '../system/service-manager.ts';
 import { sleep } from '../system/timers.ts';
 import { processSignals, type SignalSource } from './signals.ts';
 
-/** What the agent takes from its process; tests bring their own. */
+/** The agent's interface to its process. Tests supply their own implementation. */
 export interface ProcessHost {
   readonly env: Environment;
-  /** Numeric user id; -1 where there is none. */
+  /** The numeric user ID; -1 if the platform has none. */
   readonly uid: number;
   readonly out: LineWriter;
   readonly err: LineWriter;
-  /** `out` is systemd's journal. */
+  /** True if `out` is the systemd journal. */
   readonly journal?: boolean | undefined;
   readonly host: ConfigHost;
   readonly now: () => Date;
-  /** Catches signals until the abort. */
+  /** Catches signals until `until` aborts. */
   readonly signals: (until: AbortSignal) => SignalSource;
-  /** Resolves after the time, or at once on the abort; never keeps the process alive. */
+  /** Resolves after `ms`, or immediately on abort. Never keeps the process alive. */
   readonly sleep: (ms: number, until?: AbortSignal) => Promise<void>;
-  /** Gives memory back after busy times, until the abort; absent where others live in the process. */
+  /** Releases memory after busy periods, until `until` aborts. Absent if the agent shares its process. */
   readonly startIdleGc?: ((members: () => number, until: AbortSignal) => void) | undefined;
-  /** Reads the files of the page that the HTTP server shows, by their paths; absent for none. */
+  /** Reads the web UI's files, keyed by path. Absent if there is no web UI. */
   readonly page?: (() => ReadonlyMap<string, Uint8Array>) | undefined;
-  /** systemd, where it waits to hear that the agent is up; absent outside of a service. */
+  /** The service manager (systemd) that waits for the readiness notification. Absent outside a service. */
   readonly manager?: ServiceManager | undefined;
 }
 
-/** What the agent's servers work with. */
+/** The dependencies of the agent's servers. */
 export type AgentContext = FeatureHost & { readonly processHost: ProcessHost };
 
-/** The process itself. */
 export function currentProcess(page?: ProcessHost['page']): ProcessHost {
   const out = processWriter(process.stdout);
   const err = writerAfter(out, processWriter(process.stderr));
-  // Also the last words of an agent that breaks.
+  // Also flushes the final output of an agent that crashes.
   process.once('exit', () => void Promise.all([out.flush(), err.flush()]));
   return {
     page,

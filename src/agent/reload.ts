@@ -16,8 +16,8 @@ export interface ReloadPlan {
 }
 
 /**
- * Compares a new configuration with what is in force: of the keys a reload applies that is the last one applied
- * (`before`), of all others what the agent was started with, however often it was reloaded since.
+ * Compares a new configuration with the one in effect. Reloadable keys are compared with the last applied configuration
+ * (`before`). All other keys are compared with the startup configuration, regardless of reloads since then.
  */
 export async function planReload(
   started: ConfigValues,
@@ -48,7 +48,7 @@ function* isSameValue(a: unknown, b: unknown): Steps<boolean> {
   return true;
 }
 
-/** Files with a secret whose content changed while their names did not. */
+/** Keys of secret files whose content changed while their path did not. */
 function changedSecrets(started: AgentSettings, after: AgentSettings): readonly ConfigKey[] {
   const { values } = after.config;
   const keys: ConfigKey[] = [];
@@ -63,7 +63,7 @@ function changedSecrets(started: AgentSettings, after: AgentSettings): readonly 
 
 export interface ReloadOptions {
   readonly agent: Pick<RunningAgent, 'settings' | 'check' | 'apply'>;
-  /** What the agent was started with. */
+  /** The settings at startup. */
   readonly started: AgentSettings;
   readonly log: Pick<AgentLog, 'write'>;
   readonly ui: Announcer;
@@ -71,7 +71,7 @@ export interface ReloadOptions {
   readonly load: () => Promise<CheckedConfig>;
 }
 
-/** Applies a changed configuration, all of it or nothing (agent.md 10.3). Never rejects: what went wrong is logged. */
+/** Applies a changed configuration completely or not at all (agent.md 10.3). Never rejects; errors are logged. */
 export async function reload({ agent, started, log, ui, load }: ReloadOptions): Promise<void> {
   ui.heading('Reloading configuration...');
   let checked: CheckedConfig;
@@ -102,6 +102,6 @@ function logReload(plan: ReloadPlan, needsRestart: readonly ConfigKey[], log: Pi
   log.write('INFO', 'agent', `reloaded: ${applied} (${plan.unchanged.length} keys unchanged)`);
   log.write('DEBUG', 'agent', `unchanged by the reload: ${plan.unchanged.join(', ')}`);
   if (needsRestart.length > 0) {
-    log.write('WARN', 'agent', `changed but applied only by a restart: ${needsRestart.join(', ')}`);
+    log.write('WARN', 'agent', `these changed keys require a restart: ${needsRestart.join(', ')}`);
   }
 }

@@ -11,16 +11,16 @@ import type { RpcBackend } from '../rpc/backend.ts';
 import { joinAdvice } from '../rpc/client/join-advice.ts';
 import type { Features } from './features.ts';
 
-/** What the commands of the RPC port act on. */
+/** The components that RPC commands operate on. */
 interface Parts extends FeatureHost {
   readonly features: Features;
-  /** Counters of the node, and of the servers that run. */
+  /** Counters of the node and the running servers. */
   readonly counters: () => ReadonlyMap<string, number>;
-  /** A leave by RPC is over and answered: the agent ends. */
+  /** Called after an RPC leave has completed and been answered, so that the agent exits. */
   readonly onLeft: () => void;
 }
 
-/** Serf's words in the log for key operations. */
+/** Serf's log wording for key operations. */
 const KEY_LOG_MESSAGES = {
   install: 'key installation',
   use: 'primary key change',
@@ -28,10 +28,10 @@ const KEY_LOG_MESSAGES = {
   list: 'key listing',
 } as const satisfies Record<KeyRequest['action'], string>;
 
-/** Serf's operating system and processor names are Go's. */
+/** Serf reports Go's names for operating systems and architectures. */
 const GO_NAMES: Readonly<Record<string, string>> = { win32: 'windows', x64: 'amd64', ia32: '386' };
 
-/** The agent as the RPC server and the start sequence see it. */
+/** The agent's interface for the RPC server and the startup sequence. */
 export function agentBackend(parts: Parts): RpcBackend {
   const { cluster, log, tags, features, history } = parts;
   return {
@@ -52,7 +52,7 @@ export function agentBackend(parts: Parts): RpcBackend {
 
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;
 
-/** What is asked of the cluster, with Serf's log lines (agent.md 11). */
+/** Cluster operations, with Serf's log lines (agent.md 11). */
 function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
   const writeLog = (level: TraceLevel, text: string): void => log.write(level, 'agent', text);
   const failed = (what: string, error: unknown): never => {
@@ -115,7 +115,10 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
   };
 }
 
-/** Serf's groups of statistics (agent.md 3.5), and ours where they have something to say: a healthy node's are Serf's. */
+/**
+ * Serf's statistics groups (agent.md 3.5), plus reeve's groups if they are not empty. A healthy node reports the same
+ * groups as Serf.
+ */
 function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, string>> {
   const { cluster, settings, tags, features } = parts;
   const counters = parts.counters();
@@ -137,7 +140,7 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
   ]);
 }
 
-/** How many live members run which agent, to follow an upgrade by; `other` are Serf's, and our first release. */
+/** Counts live members by agent version, to track an upgrade. `other` covers Serf and reeve's first release. */
 function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string> {
   const counts = new Map<string, number>();
   for (const { agent = 'other', status } of members) {
@@ -158,7 +161,7 @@ function runtimeStats(): ReadonlyMap<string, string> {
   ]);
 }
 
-/** One `EVENT:NAME` entry for each filter of a handler; the name is empty where there is none. */
+/** One `EVENT:NAME` entry for each filter of a handler. NAME is empty if the filter has none. */
 function handlerStats(handler: HandlerSpec): readonly (readonly [string, string])[] {
   return handler.filters.map((filter) => {
     const name = 'name' in filter ? filter.name : '';
@@ -166,22 +169,22 @@ function handlerStats(handler: HandlerSpec): readonly (readonly [string, string]
   });
 }
 
-/** Counters of these kinds name a reason for which input was dropped, and what the snapshot file went through. */
+/** Prefixes of the counters for dropped input (by reason) and for snapshot file errors. */
 const DROP_PREFIX = 'drop:';
 const SNAPSHOT_PREFIX = 'snapshot-';
 
-/** What was dropped, by reason. */
+/** Dropped input, by reason. */
 function dropStats(counters: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   return new Map(countersOf(DROP_PREFIX, counters).filter(([, count]) => count !== '0'));
 }
 
-/** What went wrong with the snapshot, and whether the file lacks something now; nothing while nothing ever did. */
+/** Snapshot errors, and whether the file is currently incomplete. Empty if there has never been an error. */
 function snapshotStats(counters: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   const errors = (counters.get('snapshot-errors') ?? 0) + (counters.get('snapshot-overflows') ?? 0);
   return new Map(errors === 0 ? [] : countersOf(SNAPSHOT_PREFIX, counters));
 }
 
-/** Counters of one kind as texts, by name. */
+/** The counters with this prefix, as name and string value. */
 function countersOf(prefix: string, counters: ReadonlyMap<string, number>): [string, string][] {
   return [...counters]
     .filter(([name]) => name.startsWith(prefix))

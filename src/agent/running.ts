@@ -16,19 +16,19 @@ import { readStartState, refuseConflicts, startCluster } from './start-node.ts';
 import { startRpc } from './start-rpc.ts';
 import { lockStateDirectory } from './state-dir.ts';
 
-/** What there is before the node starts. */
+/** The dependencies that exist before the node starts. */
 type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & { readonly ui: Announcer };
 
-/** What an agent has from the beginning of its start to its end. */
+/** State that lasts from the beginning of startup until the agent exits. */
 interface Lifecycle {
-  /** As they are in force. */
+  /** The settings currently in effect. */
   settings: AgentSettings;
-  /** Keys that were changed since the start and have no effect before the next one. */
+  /** Keys that changed since startup and take effect only after a restart. */
   needsRestart: readonly string[];
   readonly ended: Promise<number>;
-  /** Ends the agent with this exit code. */
+  /** Stops the agent with this exit code. */
   readonly end: (code: number) => void;
-  /** In the order of their start; ended in reverse. */
+  /** Registered in startup order and run in reverse. */
   readonly cleanups: (() => Promise<void> | void)[];
 }
 
@@ -37,13 +37,13 @@ interface Parts extends Features {
   readonly mdns: Mdns | undefined;
 }
 
-/** A node with everything around it: handlers, RPC, files. Made by `start`, ended by `stop`. */
+/** A node together with its handlers, RPC server and files. */
 export class RunningAgent {
   readonly #lifecycle: Lifecycle;
   readonly #parts: Parts;
 
   /**
-   * Starts node, handlers and RPC, in Serf's order and with its announcements (agent.md 10.1).
+   * Starts the node, handlers and RPC server, in Serf's order and with Serf's announcements (agent.md 10.1).
    *
    * @throws CodedError with the line to print; nothing is left running then
    */
@@ -66,7 +66,7 @@ export class RunningAgent {
     this.#parts = parts;
   }
 
-  /** Settles with the exit code when the agent ends without a signal. */
+  /** Resolves with the exit code when the agent stops for a reason other than a signal. */
   get ended(): Promise<number> {
     return this.#lifecycle.ended;
   }
@@ -84,7 +84,7 @@ export class RunningAgent {
     return this.#parts.backend.join(addresses, replay, false);
   }
 
-  /** Addresses of this cluster's agents that multicast DNS has found. */
+  /** Addresses of this cluster's agents found by multicast DNS. */
   mdnsPeers(): readonly string[] {
     return this.#parts.mdns?.discovered ?? [];
   }
@@ -94,12 +94,12 @@ export class RunningAgent {
     await this.#parts.backend.leave();
   }
 
-  /** Ends the agent from outside a signal. */
+  /** Stops the agent without a signal. */
   finish(code: number): void {
     this.#lifecycle.end(code);
   }
 
-  /** Counters and statistics, for people. */
+  /** Counters and statistics, for display. */
   metrics(): ReadonlyMap<string, string | number> {
     return new Map<string, string | number>([
       ...this.cluster.stats(),
@@ -108,7 +108,7 @@ export class RunningAgent {
     ]);
   }
 
-  /** Rejects with a CodedError when `apply` would be refused, before anything has been changed. */
+  /** Rejects with a CodedError if `apply` would fail. Changes nothing. */
   async check(settings: AgentSettings): Promise<void> {
     refuseConflicts(settings);
     this.#parts.host.tags.reconfigured(this.settings.tags, settings.tags);
@@ -116,8 +116,8 @@ export class RunningAgent {
   }
 
   /**
-   * Puts the reloadable part of checked settings in force; `needsRestart` are the changed keys that wait. Rejects when the new
-   * tags could not be gossiped; everything else has been applied then.
+   * Applies the reloadable part of validated settings. `needsRestart` lists the changed keys that are not applied.
+   * Rejects if the new tags could not be gossiped; everything else has been applied by then.
    */
   async apply(settings: AgentSettings, needsRestart: readonly string[]): Promise<void> {
     const { log, tags } = this.#parts.host;
@@ -130,16 +130,16 @@ export class RunningAgent {
     if (changed !== undefined) await tags.replace(changed);
   }
 
-  /** Stops everything. Gracefully, handlers may finish first; otherwise they are ended at once. */
+  /** Stops everything. A graceful stop lets handlers finish; otherwise they are terminated immediately. */
   async stop(graceful: boolean): Promise<void> {
     const { host, all, checks, runner, renderers, mdns } = this.#parts;
-    // While the others can still hear who owns what.
+    // Hand over duties while other members can still receive the change of ownership.
     for (const feature of all) await feature.release?.();
     const ended = graceful ? undefined : this.stopHandlers();
     host.log.write('INFO', 'agent', 'requesting serf shutdown');
     await mdns?.close();
     await checks.stop();
-    // First, so that a cluster that goes away is not mistaken for one that shrinks.
+    // Stop renderers first, so that they do not mistake the shutdown for a shrinking cluster.
     await renderers.stop(graceful);
     await host.cluster.shutdown();
     host.log.write('INFO', 'agent', 'shutdown complete');
@@ -147,7 +147,7 @@ export class RunningAgent {
     await cleanUp(this.#lifecycle);
   }
 
-  /** Ends the handlers that run, also while a graceful stop waits for them. */
+  /** Terminates running handlers, even while a graceful stop is waiting for them. */
   async stopHandlers(): Promise<void> {
     this.#parts.duties.stop();
     await this.#parts.runner.abort();
@@ -188,7 +188,7 @@ async function startNode(
       trace: log,
       metrics,
       onFinding: history.finding,
-      // A failure, so that a service manager starts it again: the name may be free by then.
+      // Exit with an error so that a service manager restarts the agent. The name may be free by then.
       onEvict: () => end(1),
       onFatal: (error, input) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : messageOf(error);
@@ -218,7 +218,7 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   const { host, operations } = features;
   const { cluster } = host;
   const context: AgentContext = { ...host, processHost: start.processHost };
-  /** Servers that count what they drop, once they run. */
+  /** Running servers that count dropped input. */
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
   const counters = () => new Map([...cluster.counters(), ...servers.flatMap((one) => [...one.counters])]);
   const backend = agentBackend({ ...host, features, counters, onLeft: () => end(0) });

@@ -2,42 +2,44 @@ import { messageOf } from '../base/errors.ts';
 import type { Announcer } from '../log/output.ts';
 import { GO_SIGNAL_NAMES } from '../system/programs.ts';
 
-/** What the agent does about signals, and when it is over (agent.md 10.2). */
+/** Signal handling and agent shutdown (agent.md 10.2). */
 
-/** Longest graceful leave after a signal. */
+/** Maximum duration of a graceful leave after a signal. */
 const GRACEFUL_TIMEOUT_MS = 3_000;
 
-/** Signals kept while the agent is busy with an earlier one; further ones say nothing new. */
+/** Maximum number of signals queued while an earlier one is handled. More would have no further effect. */
 const PENDING_SIGNALS = 4;
 
-/** QUIT kills Serf as it stands; here it stops the agent at once, so that no handler is left behind. */
+/** SIGQUIT kills Serf without cleanup. reeve stops immediately but terminates its handlers first. */
 export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGQUIT';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const satisfies readonly AgentSignal[];
 
-/** Asks for the figures. It decides nothing, so it never counts as the further signal that ends a leave. */
+/** Prints the metrics. It never counts as the second signal that aborts a leave. */
 const METRICS_SIGNAL = 'SIGUSR1';
 
-/** These say nothing to Serf, and would end Node.js. */
+/** Serf ignores these signals, but by default they would terminate Node.js. */
 const IGNORED = ['SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU', 'SIGIO', 'SIGPWR'] as const;
 
-/** Where signals come from: the process, or a test. */
+/** The source of signals: the process, or a test. */
 export interface SignalSource {
-  /** Resolves when a signal waits to be taken; at once when one does. */
+  /** Resolves as soon as a signal is pending. */
   arrived(): Promise<void>;
-  /** The oldest signal that waits. */
+  /** Removes and returns the oldest pending signal. */
   take(): AgentSignal | undefined;
-  /** Sets what shows the figures when they are asked for; until then nothing does. */
+  /** Sets the callback that prints the metrics. Requests are ignored until it is set. */
   onDumpMetrics(show: () => void): void;
 }
 
-/** A first-in-first-out of signals. */
 export class SignalQueue implements SignalSource {
   readonly #pending: AgentSignal[] = [];
   #waiting: (() => void)[] = [];
   #dumpMetrics: () => void = () => undefined;
 
-  /** One reload that waits reads what the next one would, and must not take the place of an INT or TERM. */
+  /**
+   * Keeps at most one SIGHUP pending: a second reload would read the same files, and must not displace a SIGINT or
+   * SIGTERM.
+   */
   push(signal: AgentSignal): void {
     const repeated = signal === 'SIGHUP' && this.#pending.includes(signal);
     if (!repeated && this.#pending.length < PENDING_SIGNALS) this.#pending.push(signal);
@@ -59,13 +61,14 @@ export class SignalQueue implements SignalSource {
     this.#dumpMetrics = show;
   }
 
-  /** Somebody asks for the figures. */
   requestMetrics(): void {
     this.#dumpMetrics();
   }
 }
 
-/** The process's own signals, caught until `signal` aborts; a listener also keeps Node from dying of them. */
+/**
+ * Catches the process's signals until `signal` aborts. The listeners also keep the signals from terminating Node.js.
+ */
 export function processSignals(signal: AbortSignal): SignalSource {
   const queue = new SignalQueue();
   const listeners = new Map<NodeJS.Signals, () => void>([
@@ -87,20 +90,22 @@ export function processSignals(signal: AbortSignal): SignalSource {
 export interface SupervisorOptions {
   readonly signals: SignalSource;
   readonly ui: Announcer;
-  /** Settles when the agent ends of itself: an RPC leave, a lost name conflict, retry join that gave up. */
+  /**
+   * Resolves when the agent stops without a signal: after an RPC leave, a lost name conflict or exhausted join retries.
+   */
   readonly ended: Promise<number>;
-  /** As configured now; a reload may change them. */
+  /** Returns the current setting, which a reload may change. */
   readonly leaveOnTerminate: () => boolean;
   readonly skipLeaveOnInterrupt: () => boolean;
   readonly leave: () => Promise<void>;
-  /** Applies a changed configuration; tells by itself what went wrong. */
+  /** Applies a changed configuration and reports its own errors. */
   readonly reload: () => Promise<void>;
   readonly dumpMetrics: () => void;
-  /** Resolves after the time; must not keep the process alive. */
+  /** Resolves after `ms`. Must not keep the process alive. */
   readonly sleep: (ms: number) => Promise<void>;
 }
 
-/** Waits for the end of the agent and returns its exit code. The caller shuts everything down. */
+/** Waits until the agent should exit and returns the exit code. The caller shuts everything down. */
 export async function supervise(options: SupervisorOptions): Promise<number> {
   const { ui, signals } = options;
   signals.onDumpMetrics(options.dumpMetrics);
@@ -123,14 +128,17 @@ function isGraceful(signal: AgentSignal, options: SupervisorOptions): boolean {
   return signal === 'SIGTERM' && options.leaveOnTerminate();
 }
 
-/** The first of: leave finished or the agent ended otherwise, any further signal, three seconds. */
+/**
+ * Leaves the cluster. Returns when the leave completes, the agent stops, another signal arrives, or three seconds have
+ * passed.
+ */
 async function leaveGracefully(options: SupervisorOptions): Promise<number> {
   options.ui.heading('Gracefully shutting down agent...');
   let over = false;
   const left = options.leave().then(
     () => 0,
     (error: unknown) => {
-      // The wait goes on: a leave by RPC may be the one that is in progress, and ends the agent.
+      // Keep waiting, because an RPC leave may already be in progress and will stop the agent.
       if (!over) options.ui.error(`Error: ${messageOf(error)}`);
       return new Promise<number>(() => undefined);
     },

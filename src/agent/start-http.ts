@@ -10,18 +10,18 @@ import { ownerOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentContext } from './process-host.ts';
 
-/** Between tries to have the port. */
+/** Interval between attempts to bind the port. */
 const RETRY_MS = 10_000;
 
 interface RunningHttp {
-  /** What was refused, by reason; nothing while the port cannot be had. */
+  /** Rejected requests, by reason. Empty while the port is not bound. */
   readonly counters: ReadonlyMap<string, number>;
   readonly close: () => Promise<void>;
 }
 
 /**
- * Answers by HTTP until the end, where that is asked for. Nothing waits for it, and a port that cannot be had is tried again:
- * a node without its page is still a member.
+ * Runs the HTTP server, if configured, until the agent stops. Startup does not wait for it, and a failed bind is
+ * retried, because a node works as a member without HTTP.
  */
 export function startHttp(context: AgentContext, backend: HttpBackend): RunningHttp {
   const { http } = context.settings();
@@ -55,7 +55,7 @@ async function run(
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port, hosts, token } = http;
   const { rpcOthers, rpcAuth } = settings();
-  // Without a token it tells nobody what the RPC port would not.
+  // Without a token, HTTP exposes nothing that the RPC port would not.
   const isOpen = rpcOthers !== 'none' && rpcAuth === '';
   const options = {
     backend,
@@ -72,7 +72,7 @@ async function run(
       await using server = await Server.listen(options);
       onListening(server);
       const address = hostPort({ ip: host, port: server.port });
-      log.write('INFO', 'agent', `HTTP answers at http://${address}/`);
+      log.write('INFO', 'agent', `HTTP server listening on http://${address}/`);
       await sleep(Number.POSITIVE_INFINITY, { signal: until, ref: false });
     } catch (error) {
       const why = systemText(error);
@@ -86,5 +86,5 @@ async function run(
 function listenError({ host, port }: HttpSettings, why: string, code: string): string {
   const owner = code === 'EADDRINUSE' ? ownerOfPort({ ip: host, port }, ['tcp']) : undefined;
   const by = owner === undefined ? '' : ` (by ${owner})`;
-  return `HTTP cannot listen at ${hostPort({ ip: host, port })}: ${why}${by}; it is tried again, and all else works`;
+  return `HTTP cannot listen at ${hostPort({ ip: host, port })}: ${why}${by}; the agent keeps running and will retry`;
 }

@@ -10,9 +10,9 @@ import { encodeTags } from '../serf/members/tags.ts';
 import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
 
-/** From checked settings to a running node, with Serf's words for whatever fails (agent.md 9.3). */
+/** Starts a node from validated settings, reporting failures with Serf's messages (agent.md 9.3). */
 
-/** How long events are merged, as every Serf agent does (serf.md 15.3). */
+/** Event coalescing periods, the same as in every Serf agent (serf.md 15.3). */
 const COALESCE = {
   memberPeriodMs: 3_000,
   memberQuiescentMs: 1_000,
@@ -20,10 +20,10 @@ const COALESCE = {
   userQuiescentMs: 1_000,
 } as const;
 
-/** What the files beside the configuration add to it. */
+/** The state loaded from the tags and keyring files. */
 export interface StartState {
   readonly tags: ReadonlyMap<string, string>;
-  /** The first encrypts; none turns encryption off. */
+  /** The first key is the primary key. An empty list disables encryption. */
   readonly keys: readonly Uint8Array[];
 }
 
@@ -52,7 +52,7 @@ export function readStartState(settings: AgentSettings, report: (text: string) =
 }
 
 /**
- * Settings that exclude each other.
+ * Rejects mutually exclusive settings.
  *
  * @throws CodedError `ERR_CONFIG_EXCLUSIVE` with Serf's text
  */
@@ -65,14 +65,14 @@ export function refuseConflicts({ config, tags, encryptKey }: AgentSettings): vo
   }
 }
 
-/** What the node tells the agent. */
+/** Callbacks from the node to the agent. */
 export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
   Pick<ClusterOptions, 'metrics'>;
 
 /**
  * Starts the node.
  *
- * @throws CodedError with Serf's text, naming the process that has the port where that can be seen
+ * @throws CodedError with Serf's message, naming the process that uses the port if it can be identified
  */
 export async function startCluster(
   settings: AgentSettings,
@@ -113,11 +113,11 @@ function clusterOptions(settings: AgentSettings, state: StartState): ClusterOpti
   };
 }
 
-/** What a start would refuse of the node's own settings. Opens nothing. */
+/** The errors that startup would report for the node's settings. Opens nothing. */
 export function nodeConfigErrors(settings: AgentSettings, state: StartState): readonly CodedError[] {
   const { bind, advertise } = settings;
   const options = clusterOptions(settings, state);
-  // Which address this host would choose is no matter of the configuration.
+  // The address that this host would choose automatically is not part of the configuration.
   const isChosen = advertise === undefined && /^(?:0\.0\.0\.0|::)$/.test(bind.ip);
   const known = isChosen
     ? { ...options, advertise: { ip: '127.0.0.1' }, swim: { ...options.swim, cidrsAllowed: [] } }
@@ -132,7 +132,7 @@ export function nodeConfigErrors(settings: AgentSettings, state: StartState): re
   }
 }
 
-/** What a configuration says about the protocol itself, whatever hosts the node. */
+/** The protocol options of a configuration, independent of the runtime that hosts the node. */
 export function protocolOptions({ config: { values } }: AgentSettings) {
   return {
     swim: {
@@ -161,7 +161,7 @@ function snapshotOf({ config, snapshotPath: path }: AgentSettings): SnapshotOpti
   return { path, rejoinAfterLeave: config.values.rejoin_after_leave };
 }
 
-/** Keeps the keyring file up to date; a text says why it could not. */
+/** Returns a function that saves the keyring file, and returns an error message on failure. */
 function keyringWriter(path: string): (keys: readonly Uint8Array[]) => string | undefined {
   return (keys) => {
     try {
@@ -173,7 +173,7 @@ function keyringWriter(path: string): (keys: readonly Uint8Array[]) => string | 
   };
 }
 
-/** Serf names the layer that failed. */
+/** Prefixes the message with the layer that failed, as Serf does. */
 function why(settings: AgentSettings, error: unknown): string {
   const text = messageOf(error);
   if (!(error instanceof CodedError)) return text;
@@ -183,7 +183,7 @@ function why(settings: AgentSettings, error: unknown): string {
   return `Failed to create memberlist: Could not set up network transport: failed to obtain an address: ${text}${hint}`;
 }
 
-/** Who is in the way, or what else can be done about an address that cannot be bound. */
+/** Names the process that uses the address, or suggests another fix for a failed bind. */
 function bindHint({ bind }: AgentSettings, code: string): string {
   if (code === 'EADDRNOTAVAIL') {
     return `; no network interface of this host has ${bind.ip}: give one of its addresses to -bind`;

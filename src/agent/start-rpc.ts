@@ -17,7 +17,7 @@ import { ownerOfPort, userOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentContext } from './process-host.ts';
 
-/** Between tries to open the unix socket. */
+/** Interval between attempts to open the unix socket. */
 const RETRY_MS = 60_000;
 
 interface TcpAddress {
@@ -26,10 +26,10 @@ interface TcpAddress {
 }
 
 /**
- * Listens for RPC on TCP and on the unix socket. A socket that was asked for must work; the default one is a
- * convenience, and without it the agent says so and goes on.
+ * Listens for RPC on TCP and on the unix socket. Failure to open an explicitly configured socket is fatal. If the
+ * default socket fails, the agent logs a warning and continues.
  *
- * @throws CodedError with Serf's text, naming the process that has the port where that can be seen
+ * @throws CodedError with Serf's message, naming the process that uses the port if it can be identified
  */
 export async function startRpc(context: AgentContext, backend: RpcBackend): Promise<RpcServer> {
   const { rpc_addr: address } = context.settings().config.values;
@@ -37,7 +37,8 @@ export async function startRpc(context: AgentContext, backend: RpcBackend): Prom
   try {
     tcp = rpcPort(address);
     return await listenAt(context, backend, tcp).catch((error: unknown) => {
-      // Only now: the system's table of connections takes longer to read than all else here.
+      // Checked only after a failure, because reading the system's connection table is slower than everything else
+      // here.
       if (!isInUse(error) || tcp === undefined || !isTakenByUntrustedUser(context, tcp)) throw error;
       tcp = undefined;
       return listenAt(context, backend, undefined);
@@ -55,7 +56,7 @@ function isInUse(error: unknown): boolean {
   return error instanceof CodedError && error.code === 'ERR_RPC_IN_USE';
 }
 
-/** Listens at the port, if there is one, and on the unix socket. */
+/** Listens on the TCP port, if configured, and on the unix socket. */
 async function listenAt(
   context: AgentContext,
   backend: RpcBackend,
@@ -95,7 +96,7 @@ async function listenAt(
   return server;
 }
 
-/** Tries again until the socket is there: its directory may have been read-only, or its disk full. */
+/** Retries until the socket opens. Its directory may have been read-only, or its disk full. */
 async function openLater(context: AgentContext, openSocket: () => Promise<void>): Promise<void> {
   const { signal } = context.cluster;
   for (;;) {
@@ -103,26 +104,29 @@ async function openLater(context: AgentContext, openSocket: () => Promise<void>)
     if (signal.aborted) return;
     try {
       await openSocket();
-      writeLog(context, 'INFO', 'The unix socket is there now');
+      writeLog(context, 'INFO', 'The unix socket is now available');
       return;
     } catch {
-      // Told of at the start.
+      // Already logged at startup.
     }
   }
 }
 
-/** Any user can take a free port. That must not keep an agent of root from starting, which has its socket. */
+/**
+ * Any user can bind a free port. That must not block the startup of an agent running as root, which can use its unix
+ * socket.
+ */
 function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean {
   const { uid } = context.processHost;
   const user = uid === 0 ? userOfPort({ ip: tcp.host, port: tcp.port }) : 0;
   if (user === undefined || user === 0) return false;
   const where = hostPort({ ip: tcp.host, port: tcp.port });
-  const text = `User ${user} listens on the RPC port ${where}: this agent answers through its unix socket alone`;
-  writeLog(context, 'ERR', `${text}; end that process and restart the agent`);
+  const text = `User ${user} listens on the RPC port ${where}: this agent is reachable only through its unix socket`;
+  writeLog(context, 'ERR', `${text}; stop that process and restart the agent`);
   return true;
 }
 
-/** Lets the appointed group use the socket; without that the agent goes on, for its own user. */
+/** Grants `rpc_socket_group` access to the socket. If that fails, the socket still works for the agent's user. */
 function share(context: AgentContext, path: string): void {
   const { rpcSocketGroup: gid, config } = context.settings();
   if (gid === undefined) return;
@@ -148,7 +152,7 @@ function listen(
     others,
     onMeasured,
     log: (level, text) => {
-      // The server's lines begin with the component they are about.
+      // The server's log lines start with a component name.
       const colon = text.indexOf(': ');
       log.note({ level, source: text.slice(0, colon), message: text.slice(colon + 2) });
     },
@@ -160,7 +164,7 @@ function writeLog({ log }: AgentContext, level: TraceLevel, message: string): vo
 }
 
 /**
- * Where `rpc_addr` says to listen; undefined for nowhere.
+ * The address from `rpc_addr`; undefined if the port is disabled.
  *
  * @throws CodedError `ERR_RPC_LISTEN`
  */

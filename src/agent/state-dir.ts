@@ -10,20 +10,20 @@ import { repeat } from '../system/timers.ts';
 
 const LOCK_NAME = 'agent.lock';
 
-/** How often a directory that cannot be used is tried again. */
+/** Interval between attempts to use an unavailable directory. */
 const RETRY_MS = 30_000;
 
-/** A path that can never be a directory: a mistake in the configuration. */
+/** Error codes for a path that can never be a directory, which is a configuration error. */
 const NO_DIRECTORY: ReadonlySet<string> = new Set(['ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
 
 /**
- * Makes the directory if it is missing and locks it for this process. Where that cannot be now, as on a disk that is read-only,
- * the agent goes on without it, and it is tried again.
+ * Creates the directory if necessary and locks it for this process. If that is not currently possible, for example on a
+ * read-only disk, the agent continues without the directory and retries.
  *
- * @param warn told what is missing and when it is there, and where there is no flock, so that a second agent would not be
- * noticed
- * @throws CodedError `ERR_STATE_DIR_IN_USE` naming the process that has it where that can be known, `ERR_STATE_DIR` for a path
- * that is no directory
+ * @param warn called when the directory is unavailable, when it recovers, and if flock is missing, in which case a
+ * second agent would not be detected
+ * @throws CodedError `ERR_STATE_DIR_IN_USE`, naming the lock holder if known, or `ERR_STATE_DIR` if the path is not a
+ * directory
  */
 export async function lockStateDirectory(path: string, warn: (text: string) => void): Promise<Lock> {
   const file = join(path, LOCK_NAME);
@@ -34,12 +34,12 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
     if (code === 'ERR_STATE_DIR_IN_USE') throw error;
     if (code === 'ERR_LOCK_PROGRAM') {
       const why = fileErrorText(file, error, 'lock');
-      warn(`State directory '${path}' is not locked, so that no second agent may use it: ${why}`);
+      warn(`Cannot lock state directory '${path}': ${why}. Nothing prevents a second agent from using it.`);
       return { release: () => {} };
     }
     const why = `State directory '${path}': ${fileErrorText(file, error)}`;
     if (NO_DIRECTORY.has(code)) throw new CodedError('ERR_STATE_DIR', why, { cause: error });
-    warn(`${why}; nothing is kept there until it can be, which is tried every ${RETRY_MS / 1_000}s`);
+    warn(`${why}; no state is saved until the directory is usable, retrying every ${RETRY_MS / 1_000}s`);
     return lockLater(path, file, warn);
   }
 }
@@ -80,6 +80,6 @@ function lockLater(path: string, file: string, warn: (text: string) => void): Lo
 function holderText(file: string): string {
   const pid = holderOf(file);
   const command = pid === undefined ? undefined : commandOf(pid);
-  // Of a process in another container only the number is known, and it means nothing here.
+  // For a process in another container only the PID is known, and it is meaningless in this namespace.
   return command === undefined ? 'another agent' : `process ${pid} (${command})`;
 }

@@ -1,6 +1,6 @@
 import type { Address } from './machine.ts';
 
-/** IP addresses between raw bytes (as peers gossip them), canonical text (as hosts dial them) and back. */
+/** Converts IP addresses between raw bytes, as peers gossip them, and canonical text. */
 
 const MAPPED_PREFIX = 12;
 const MAX_PORT = 65_535;
@@ -39,7 +39,7 @@ export function ipText(bytes: Uint8Array): string | undefined {
   return `${hex.slice(0, start).join(':')}::${hex.slice(start + length).join(':')}`;
 }
 
-/** False for text that is no IP address at first sight: it begins with no digit and has no colon. */
+/** A quick check that returns false if the text neither starts with a digit nor contains a colon. */
 export function mayBeIpText(text: string): boolean {
   const first = text.charCodeAt(0);
   return (first >= ZERO && first <= NINE) || text.includes(':');
@@ -113,7 +113,7 @@ export function hostPort(address: Address): string {
   return address.ip.includes(':') ? `[${address.ip}]:${address.port}` : `${address.ip}:${address.port}`;
 }
 
-/** The address in text of the form `hostPort` writes; host names, zones and anything else give undefined. */
+/** Parses the format that `hostPort` writes. Returns undefined for host names, zones and anything else. */
 export function parseHostPort(text: string): Address | undefined {
   const [, v6, v4, port] = /^(?:\[([^\]%]+)\]|([^:]+)):(\d{1,5})$/.exec(text) ?? [];
   const bytes = ipBytes(v6 ?? v4 ?? '');

@@ -1,4 +1,4 @@
-/** Throws when the program itself is wrong. Never used on what a peer or an operator sends. */
+/** Throws on an internal bug. Never use it to validate input from a peer or an operator. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Error(`broken invariant: ${message}`);
 }

@@ -31,7 +31,7 @@ export function encodeBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
-/** The first pad at `at` must stand where padding may, be complete, and be the end of the text. */
+/** The padding that starts at `at` must be in a valid position, be complete, and end the text. */
 function checkPadding(text: string, at: number, inQuantum: number): void {
   if (inQuantum < 2) throw illegal(at);
   let next = skipLineEnds(text, at + 1);

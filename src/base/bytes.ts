@@ -3,10 +3,10 @@
 /** A shared empty array; never written to. */
 export const NO_BYTES = new Uint8Array(0);
 
-/** Up to here a loop beats making a view. */
+/** Up to this length, a loop is faster than creating a view. */
 const SHORT_COPY = 160;
 
-/** Up to here a loop beats a call of the system's own comparison. */
+/** Up to this length, a loop is faster than a native comparison. */
 const SHORT_COMPARISON = 32;
 
 const INVALID_LOW = 0xdc80;
@@ -18,16 +18,16 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 }
 
 /**
- * A large buffer that has pages of its own, for V8 maps by itself what could grow. The C library takes the largest piece of memory
- * that it was ever given back for what this process usually needs, and then keeps that much of everything, in each thread.
+ * Allocates a large buffer outside malloc: V8 maps resizable buffers directly. The C library adapts its thresholds to
+ * the largest block ever freed, and would then retain that much memory in every thread.
  */
 export function ownPages(length: number): Buffer<ArrayBuffer> {
-  // The types of the language do not know the second argument yet.
+  // TypeScript's library types do not declare the second argument yet.
   const Growing = ArrayBuffer as new (length: number, max: { maxByteLength: number }) => ArrayBuffer;
   return Buffer.from(new Growing(length, { maxByteLength: length }));
 }
 
-/** A copy of `bytes[from, to)` in memory of its own; unlike `slice`, also for a Buffer. */
+/** Copies `bytes[from, to)`. Unlike `slice`, this also copies if `bytes` is a Buffer. */
 export function copyBytes(bytes: Uint8Array, from = 0, to = bytes.length): Uint8Array {
   const length = to - from;
   const out = new Uint8Array(length);

@@ -1,8 +1,8 @@
 import { parseDuration } from './duration.ts';
 
-/** How configuration keys are described, and the fields of the named things that some of them hold. */
+/** Types that describe configuration keys and the fields of named blocks, such as handlers. */
 
-/** What a value may be. Numbers outside `min` and `max`, and texts not among `choices`, are refused. */
+/** The type of a value. Numbers outside `min` and `max`, and strings not in `choices`, are rejected. */
 export type ValueType =
   | { readonly type: 'string'; readonly choices?: readonly string[] }
   | { readonly type: 'bool' }
@@ -20,27 +20,27 @@ export type ValueType =
 export type BlockField = Exclude<ValueType, { readonly type: 'blocks' }> & {
   /** One line for the reference page. */
   readonly doc: string;
-  /** As a file would state it. */
+  /** Written as it would be in a configuration file. */
   readonly default?: string | number | boolean | readonly string[];
-  /** Shown where a default is worked out, or none is. */
+  /** Shown in the reference if the default is computed or absent. */
   readonly defaultText?: string;
-  /** A block inside the block that is undefined unless it is stated. */
+  /** Marks a nested block that is undefined unless configured. */
   readonly optional?: true;
 };
 
 export type BlockFields = Readonly<Record<string, BlockField>>;
 
-/** One named thing as configured: the fields it states, by name, in their order. */
+/** One named block, such as a handler: its configured fields by name, in source order. */
 export type Block = ReadonlyMap<string, BlockValue>;
 
 export type BlockValue = string | number | boolean | readonly string[] | ReadonlyMap<string, string> | Block;
 
-/** What the rows of such a key add to the configuration table. */
+/** Describes the blocks of a key whose type is `blocks`. */
 export interface BlocksFacts {
-  /** What one of them is called in messages: `handler`. */
+  /** The name for one block in messages, such as `handler`. */
   readonly noun: string;
   readonly fields: BlockFields;
-  /** What is wrong with a whole block of known fields, or undefined. */
+  /** Validates a whole block whose fields are individually valid. Returns an error message or undefined. */
   readonly check?: (block: Block) => string | undefined;
 }
 
@@ -63,7 +63,7 @@ export type Stated<F extends BlockFields> = {
     : ValueOf<F[K]> | (F[K] extends { readonly default: unknown } ? never : undefined);
 };
 
-/** What a block states, and the defaults of its other fields. */
+/** The values of a block, with defaults for the fields that it does not set. */
 export function stated<F extends BlockFields>(fields: F, block: Block): Stated<F> {
   const entries = Object.entries(fields).map(([name, field]) => {
     const value = block.get(name);
@@ -78,7 +78,7 @@ function presetOf({ type, default: preset }: BlockField): BlockValue | undefined
   return type === 'duration' && typeof preset === 'string' ? parseDuration(preset) : preset;
 }
 
-/** Names whose values nobody should see: in an object of texts anything may be told to a program. */
+/** Matches names whose values must be masked, because a string map may pass secrets to a program. */
 export const NAMES_A_SECRET = /encrypt|key|auth|secret|token|passw|credential|\bheaders\b/i;
 
 /** The value each type of key holds once decoded. Durations are milliseconds. */
@@ -89,32 +89,32 @@ export interface ConfigTypes {
   duration: number;
   strings: readonly string[];
   map: ReadonlyMap<string, string>;
-  /** Named things with fields of their own; only files can state them. */
+  /** Named blocks with their own fields. They can be set only in files. */
   blocks: ReadonlyMap<string, Block>;
 }
 
 export type ConfigType = keyof ConfigTypes;
 
 /**
- * How a later source meets an earlier one (agent.md 9.2):
- * `non-empty` and `non-zero` later values win, `positive` later values win, `true` can never be taken back,
- * `append` and `merge` collect, `last` lets any value that was given win.
+ * How a later source combines with an earlier one (agent.md 9.2). With `non-empty`, `non-zero` and `positive`, a later
+ * value wins if it meets that condition. `true` cannot be reset to false. `append` and `merge` accumulate. With `last`,
+ * any later value wins.
  */
 export type MergeRule = 'non-empty' | 'non-zero' | 'positive' | 'true' | 'append' | 'merge' | 'last';
 
 interface KeyFacts<T extends ConfigType> {
   readonly type: T;
   readonly default: ConfigTypes[T];
-  /** Shown instead of `default` where that is worked out at start. */
+  /** Shown instead of `default` if the default is computed at startup. */
   readonly defaultText?: string;
   readonly merge: MergeRule;
-  /** The only texts a value may have, besides the empty one that means the default. */
+  /** The allowed values, in addition to the empty string, which selects the default. */
   readonly choices?: readonly string[];
-  /** `choices` match in any case. */
+  /** `choices` are case-insensitive. */
   readonly anyCase?: true;
   /** Command-line flag, without its dash. */
   readonly flag?: string;
-  /** The flag states the opposite of the key. */
+  /** The flag sets the opposite value of the key. */
   readonly inverted?: true;
   /** Environment variable that is read. */
   readonly env?: string;
@@ -124,17 +124,17 @@ interface KeyFacts<T extends ConfigType> {
   readonly masked?: true;
   /** Serf has no such key. */
   readonly own?: true;
-  /** What the value is, for help: `addr`, `path`, `key`. */
+  /** The placeholder for the value in help: `addr`, `path`, `key`. */
   readonly hint?: string;
   /** One line for help and the reference page. */
   readonly doc: string;
-  /** For `blocks`: what each of them may state. */
+  /** For `blocks`: the fields of each block. */
   readonly blocks?: BlocksFacts;
 }
 
 /**
- * What most keys are: a text or number that an empty one does not replace, a switch that is only ever turned on, a list that
- * grows.
+ * Presets for common keys: strings and numbers that an empty value does not override, switches that can only be turned
+ * on, and lists that accumulate.
  */
 export const TEXT = { type: 'string', default: '', merge: 'non-empty' } as const;
 export const NUMBER = { type: 'int', merge: 'non-zero' } as const;
@@ -142,7 +142,7 @@ export const PERIOD = { type: 'duration', merge: 'non-zero' } as const;
 export const SWITCH = { type: 'bool', default: false, merge: 'true' } as const;
 export const SWITCHED_ON = { type: 'bool', default: true, merge: 'last' } as const;
 export const LIST = { type: 'strings', default: [] as readonly string[], merge: 'append' } as const;
-/** Named things, each by its own name. */
+/** The preset for a key that contains named blocks. */
 export const BLOCKS = {
   type: 'blocks',
   default: new Map() as ReadonlyMap<string, Block>,

@@ -1,8 +1,8 @@
 import type { Metrics } from './metrics.ts';
 
-/** One counter for whoever adds to it all the time: no name to look up. */
+/** A counter for hot paths, which avoids a lookup by name. */
 export class Tally {
-  /** What was added since it was last counted in. */
+  /** The amount not yet added to the named counter. */
   pending = 0;
 
   add(amount = 1): void {
@@ -14,7 +14,7 @@ export class Tally {
 export class Counters {
   readonly #values = new Map<string, number>();
   readonly #tallies: (readonly [name: string, tally: Tally])[] = [];
-  /** Who wants to be told of measurements as they happen; parts write `counters.metrics?.count(…)`. */
+  /** Receives measurements as they happen. Callers write `counters.metrics?.count(…)`. */
   readonly metrics: Metrics | undefined;
 
   constructor(metrics?: Metrics) {
@@ -26,14 +26,14 @@ export class Counters {
     this.#values.set(name, (this.#values.get(name) ?? 0) + amount);
   }
 
-  /** A counter of this name to be kept by its one user. */
+  /** Creates a `Tally` for this name, to be held by a single caller. */
   tally(name: string): Tally {
     const tally = new Tally();
     this.#tallies.push([name, tally]);
     return tally;
   }
 
-  /** Adds one, and tells it as it happens: for counters that Serf's metrics have under the same name. */
+  /** Increments a counter and also emits it as a metric. For counters that Serf reports under the same name. */
   addAndEmit(name: string): void {
     this.add(name);
     this.metrics?.count(name, 1);
@@ -43,7 +43,7 @@ export class Counters {
     return this.values.get(name) ?? 0;
   }
 
-  /** A live view, but for tallies, which are counted in with each call. */
+  /** A live view, except that tallies are added only when this getter is called. */
   get values(): ReadonlyMap<string, number> {
     for (const [name, tally] of this.#tallies) {
       if (tally.pending > 0) this.add(name, tally.pending);

@@ -1,10 +1,10 @@
 import type { Millis } from './machine.ts';
 
-/** What to do when its time has come; whoever sets a deadline says so. */
+/** The callback that runs when a deadline is due. */
 export type Deadline = (now: Millis) => void;
 
 interface Entry {
-  /** Undefined for one without a name. */
+  /** Undefined for an unnamed deadline. */
   readonly key: string | undefined;
   at: Millis;
   order: number;
@@ -12,7 +12,7 @@ interface Entry {
   index: number;
 }
 
-/** A deadline that its owner keeps, to be set again and again without a name to look up. */
+/** A handle to a deadline that can be set repeatedly without a lookup by name. */
 export interface DeadlineSlot {
   /** Sets or moves it. */
   set(at: Millis): void;
@@ -30,7 +30,7 @@ export class Deadlines {
   readonly #heap: Entry[] = [];
   readonly #byKey = new Map<string, Entry>();
   #order = 0;
-  /** The earliest instant, as it is asked for with every input. */
+  /** The earliest deadline, cached because it is read for every input. */
   #next: Millis = Number.POSITIVE_INFINITY;
 
   get size(): number {
@@ -53,7 +53,7 @@ export class Deadlines {
     this.#add(entry);
   }
 
-  /** Sets a deadline that nobody will move or cancel. */
+  /** Sets a deadline that cannot be moved or cancelled. */
   once(at: Millis, due: Deadline): void {
     this.#order += 1;
     this.#add({ key: undefined, at, order: this.#order, due, index: NOT_IN_HEAP });
@@ -96,7 +96,7 @@ export class Deadlines {
     return this.#next;
   }
 
-  /** Removes the earliest deadline due at or before `now` and returns what is to be done. */
+  /** Removes the earliest deadline due at or before `now` and returns its callback. */
   take(now: Millis): Deadline | undefined {
     if (this.#next > now) return undefined;
     const first = this.#heap[0];

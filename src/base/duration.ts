@@ -1,6 +1,9 @@
 import { CodedError } from './errors.ts';
 
-/** Durations in Go's spelling (`300ms`, `1m30s`, `1.5h`), the one Serf's flags and files use; our unit is milliseconds. */
+/**
+ * Durations in Go's format (`300ms`, `1m30s`, `1.5h`), which Serf's flags and files use. The internal unit is
+ * milliseconds.
+ */
 
 const UNIT_MS = {
   ns: 1e-6,

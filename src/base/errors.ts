@@ -1,6 +1,6 @@
 /**
- * An error an operator or a program can act on. `code` is stable (`ERR_…`) and documented in docs/errors.md;
- * `message` says what was wrong, where, and what to do, in Serf's words where old clients compare them.
+ * An error that an operator or a program can act on. `code` is stable (`ERR_…`) and documented in docs/errors.md.
+ * `message` gives the problem, its location and the fix, in Serf's wording if existing clients match on it.
  */
 export class CodedError extends Error {
   readonly code: string;
@@ -13,8 +13,8 @@ export class CodedError extends Error {
 }
 
 /**
- * A peer sent bytes that mean nothing. Thrown by codecs, caught once per input and counted by `code`; it carries no
- * stack because hostile input must stay cheap.
+ * Malformed input from a peer. Thrown by codecs, caught once per input and counted by `code`. It has no stack trace,
+ * because hostile input must stay cheap to reject.
  */
 export class WireError extends Error {
   readonly code: string;
@@ -29,10 +29,10 @@ export class WireError extends Error {
   }
 }
 
-/** How this process reaches a file in a directory that it holds open: a number that means nothing to people. */
+/** The path prefix through which this process accesses an open directory. It is meaningless to users. */
 const HELD_DIRECTORY = /\/proc\/self\/fd\/\d+\//g;
 
-/** The text of anything thrown, for people. */
+/** A human-readable message for any thrown value. */
 export function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).replace(HELD_DIRECTORY, '');
 }

@@ -1,12 +1,10 @@
-/**
- * Costly classes that expressions from outside may hold. Each takes up to eight milliseconds, in which the agent does nothing
- * else.
- */
+/** Maximum number of costly classes in an untrusted regular expression. Each blocks the agent for up to 8 ms. */
 export const MAX_COSTLY_CLASSES = 8;
 
 /**
- * How many parts of a regular expression take long to compile, whatever their length: Unicode classes (`\pL`), and ranges such as
- * `[b-\x{1e921}]` where case does not matter, whose characters are looked up one by one. Without them time follows the length.
+ * Counts the parts of a regular expression that are slow to compile regardless of their length: Unicode classes
+ * (`\pL`), and case-insensitive ranges such as `[b-\x{1e921}]`, whose characters are looked up one by one. Otherwise,
+ * compile time is proportional to length.
  */
 export function costlyClasses(expression: string): number {
   const count = (part: RegExp): number => expression.match(part)?.length ?? 0;

@@ -8,7 +8,10 @@ export function parseBool(text: string): boolean | undefined {
 
 const INTEGER = /^[+-]?(0[xX](_?[0-9a-fA-F])+|0[bB](_?[01])+|0[oO]?(_?[0-7])+|0|[1-9](_?[0-9])*)$/;
 
-/** An integer with any of Go's prefixes: undefined for bad syntax, NaN where it is too large to be exact. */
+/**
+ * Parses an integer with any of Go's base prefixes. Returns undefined for bad syntax, and NaN if it is too large to be
+ * exact.
+ */
 export function parseInteger(text: string): number | undefined {
   if (!INTEGER.test(text)) return undefined;
   const digits = text.replace(/^[+-]/, '').replaceAll('_', '');

@@ -1,11 +1,11 @@
 import { CodedError } from './errors.ts';
 
-/** `host:port` as people write it, read with the rules and the words of Go's `net` package. */
+/** Parses `host:port` with the rules and error messages of Go's `net` package. */
 
 export const MAX_PORT = 65_535;
 
 /**
- * Splits `host:port`. Both parts may be empty; an IPv6 address stands in brackets, as in `[::1]:7946`.
+ * Splits `host:port`. Both parts may be empty. An IPv6 address needs brackets, as in `[::1]:7946`.
  *
  * @throws CodedError `ERR_ADDRESS` with Go's text: `address X: missing port in address`, …
  */
@@ -28,7 +28,7 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
 }
 
 /**
- * A port number, 0 for an empty text.
+ * Parses a port number. The empty string is 0.
  *
  * @throws CodedError `ERR_ADDRESS` with Go's text
  */

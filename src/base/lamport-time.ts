@@ -1,25 +1,26 @@
 /**
- * A Lamport time as Serf has it: any unsigned integer of 64 bits. It is a number where that is exact, and a bigint only above
- * 2^53 - 1, where no cluster comes by counting. `<`, `>` and `===` are right between any two of them; all else is here.
+ * A Lamport time, which in Serf is an unsigned 64-bit integer. It is a number up to 2^53 - 1 and a bigint above that,
+ * which no cluster reaches by normal counting. `<`, `>` and `===` work on any two values; use this module for other
+ * operations.
  */
 export type LamportTime = number | bigint;
 
-/** The largest there is. Serf's own clocks begin again at 0 after it. */
+/** Serf's clocks wrap to 0 after this value. */
 export const MAX_LAMPORT_TIME: LamportTime = (1n << 64n) - 1n;
 
-/** The time in its one form: a number if it can be. */
+/** Normalizes a time to a number if that is exact. */
 export function lamportTime(value: bigint): LamportTime {
   return value <= Number.MAX_SAFE_INTEGER ? Number(value) : value;
 }
 
-/** The time so many ticks later, or earlier for a negative number; it stays within what there is. */
+/** Adds `ticks`, which may be negative, and clamps the result to the valid range. */
 export function movedBy(time: LamportTime, ticks: number): LamportTime {
   if (typeof time === 'number' && time + ticks <= Number.MAX_SAFE_INTEGER) return Math.max(0, time + ticks);
   const moved = BigInt(time) + BigInt(ticks);
   return moved > MAX_LAMPORT_TIME ? MAX_LAMPORT_TIME : lamportTime(moved);
 }
 
-/** Which slot of a ring of this size belongs to a time. */
+/** The index of a time in a ring buffer of this size. */
 export function slotOf(time: LamportTime, size: number): number {
   return typeof time === 'number' ? time % size : Number(time % BigInt(size));
 }

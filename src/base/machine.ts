@@ -1,9 +1,9 @@
-/** The contract between the synchronous protocol core and whatever gives it a body. */
+/** The contract between the synchronous protocol core and the host that provides its I/O and clock. */
 
 /** Milliseconds on a monotonic clock; fractional; comparable on one node only. */
 export type Millis = number;
 
-/** A place datagrams and streams go to. `ip` is the canonical text of an IPv4 or IPv6 address, never a name. */
+/** A destination for datagrams and streams. `ip` is a canonical IPv4 or IPv6 address, never a host name. */
 export interface Address {
   readonly ip: string;
   readonly port: number;
@@ -12,10 +12,10 @@ export interface Address {
 /** A stream's number, chosen by the host and never reused while the machine lives. */
 export type StreamId = number;
 
-/** Names an operation that takes time; the machine settles it exactly once. */
+/** Identifies an asynchronous operation. The state machine settles it exactly once. */
 export type OperationId = number;
 
-/** Why a stream could not be opened or broke; `local` is a fault of this host. */
+/** Why a stream could not be opened or broke. `local` is an error on this host. */
 export type StreamFailure = 'refused' | 'reset' | 'unreachable' | 'local';
 
 /** What happened on a stream. `bytes` is borrowed: valid during the call only. */
@@ -26,10 +26,13 @@ export type StreamInput =
   | { readonly type: 'data'; readonly bytes: Uint8Array }
   | { readonly type: 'failed'; readonly why: StreamFailure };
 
-/** Why the host could not send a datagram: no route or refused by the far end, or a fault of this host. */
+/** Why the host could not send a datagram: no route, refused by the peer, or a local error. */
 export type DatagramFailure = 'unreachable' | 'refused' | 'local';
 
-/** All a host ever sees of a protocol machine. Every call may produce effects; none may be made from inside one. */
+/**
+ * The host's interface to a protocol state machine. Every call may produce effects; an effect must not call back into
+ * it.
+ */
 export interface Machine {
   datagram(now: Millis, from: Address, bytes: Uint8Array): void;
   stream(now: Millis, id: StreamId, input: StreamInput): void;
@@ -41,7 +44,10 @@ export interface Machine {
   nextDeadline(): Millis;
 }
 
-/** All a machine can do to the world. Byte arguments are given away. A host never calls back into the machine here. */
+/**
+ * The network effects of a state machine. The host takes ownership of byte arguments, and never calls back from these
+ * methods.
+ */
 export interface NetworkEffects {
   sendDatagram(to: Address, bytes: Uint8Array): void;
   /** Starts connecting; `opened` or `failed` follows as stream input, never during this call. */

@@ -1,8 +1,8 @@
 /**
- * Makes a directory and those above it that are missing, one by one. Node.js's own `recursive` never comes back where
- * a directory is there and refuses a new one as "not found", as `/proc` does.
+ * Creates a directory and its missing parents, one at a time. The `recursive` option of Node.js never returns if an
+ * existing directory rejects a new entry with ENOENT, as `/proc` does.
  *
- * @param make makes one directory, or throws the system's error
+ * @param make creates one directory, or throws the system's error
  */
 export function makeDirectories(path: string, make: (path: string) => void): void {
   try {

@@ -1,7 +1,8 @@
 /**
- * The transcendental functions the core needs. The language leaves the last bits of `Math.log` and its like to the engine,
- * so the same seed could give another run on another Node; these use only operations that are exact everywhere (IEEE 754
- * + - * /) and give the same bits on every engine. Whole powers of their base give whole results.
+ * Deterministic transcendental functions for the core. JavaScript leaves the last bits of `Math.log` and similar
+ * functions to the engine, so one seed could produce different runs on different Node.js versions. These functions use
+ * only IEEE 754 addition, subtraction, multiplication and division, which give the same bits everywhere. Integer powers
+ * of the base give integer results.
  */
 
 const LN2_HIGH = 0.6931471803691238;
@@ -87,11 +88,11 @@ export function log10(x: number): number {
   const { mantissa, exponent } = split(x);
   const value = exponent * LOG10_2_HIGH + (logOfMantissa(mantissa) * INVERSE_LN10 + exponent * LOG10_2_LOW);
   const whole = Math.round(value);
-  // Powers of ten are where a ceiling is taken: they must not come out a hair above.
+  // Callers take the ceiling of the result, so a power of ten must not come out slightly too high.
   return Math.abs(value - whole) < 1e-12 && POWERS_OF_TEN[whole] === x ? whole : value;
 }
 
-/** Exactly representable, all of them. */
+/** All of these are exactly representable. */
 const POWERS_OF_TEN: readonly number[] = [
   1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
   1e20, 1e21, 1e22,
@@ -103,15 +104,15 @@ export function ascending(values: Iterable<number>): number[] {
 }
 
 /**
- * The smallest value that at least the share `p` (0..1) of the values does not exceed (nearest rank); `undefined` of
- * none. `sorted` is in ascending order.
+ * The smallest value that at least the fraction `p` (0..1) of the values do not exceed (nearest rank); undefined if
+ * there are none. `sorted` is in ascending order.
  */
 export function quantile(sorted: readonly number[], p: number): number | undefined {
   const rank = Math.ceil(Math.min(1, Math.max(0, p)) * sorted.length);
   return sorted[Math.max(0, rank - 1)];
 }
 
-/** The arithmetic mean; `undefined` of none. */
+/** The arithmetic mean; undefined if there are no values. */
 export function mean(values: readonly number[]): number | undefined {
   return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value, 0) / values.length;
 }

@@ -1,14 +1,14 @@
 /**
- * Where a node tells its measurements as they happen, under Serf's names (serf.md 21, agent.md 13) or, where Serf has none,
- * under one that begins with `reeve.`. Absent when nobody wants them, and then they cost nothing. An implementation must return
- * at once and never call back.
+ * Receives a node's measurements as they happen, under Serf's names (serf.md 21, agent.md 13) or, for new metrics,
+ * under names that start with `reeve.`. Absent if metrics are disabled, so that they cost nothing. An implementation
+ * must return immediately and never call back.
  */
 export interface Metrics {
-  /** Something happened, `value` times or bytes. */
+  /** Adds `value` (occurrences or bytes) to a counter. */
   count(name: string, value: number): void;
-  /** One of many measurements: milliseconds, bytes, a queue's length. */
+  /** Records one sample, such as a duration, a size or a queue length. */
   sample(name: string, value: number): void;
-  /** What holds from now on. */
+  /** Sets the current value. */
   gauge(name: string, value: number): void;
   /** Runs `work` and samples how long it took; only the host has a clock for that. */
   timed(name: string, work: () => void): void;

@@ -1,6 +1,6 @@
-/** Hashes of names (FNV-1a with a finish of MurmurHash3's, both public domain), for tables that hold many. */
+/** Name hashing for large tables: FNV-1a with the MurmurHash3 finalizer, both public domain. */
 
-/** Where FNV-1a begins: a seed that is the same everywhere. */
+/** The FNV-1a offset basis, for use as a fixed seed. */
 export const FNV_OFFSET = 0x811c_9dc5;
 const FNV_PRIME = 0x0100_0193;
 
@@ -12,7 +12,7 @@ export function hashName(name: string, seed: number): number {
   return mixed ^ (mixed >>> 13);
 }
 
-/** True when the bytes are this name, in ASCII. A name with other characters equals no bytes. */
+/** True if the bytes are this name in ASCII. A name with non-ASCII characters never matches. */
 export function isAsciiName(name: string, bytes: Uint8Array, from: number, to: number): boolean {
   const length = to - from;
   if (name.length !== length) return false;

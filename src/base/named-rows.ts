@@ -1,14 +1,14 @@
 import { hashName } from './name-hash.ts';
 
-/** Rows a table starts with. */
+/** The initial capacity. */
 const FIRST_ROWS = 8;
-/** Slots of the index per row; at most two thirds of them are ever taken, so that searches stay short. */
+/** Index slots per row. At most two thirds of the slots are used, which keeps searches short. */
 const SLOTS_PER_ROW = 1.5;
 
 /**
- * Things with a name in numbered rows, found by name. Whoever owns the rows keeps other facts about them in columns of
- * its own, typed arrays as long as `capacity`: a big table then costs a few bytes per row and no object. A row keeps its
- * number while it exists; numbers of removed rows are used again.
+ * A table of named items in numbered rows, indexed by name. The owner stores further data in typed arrays of length
+ * `capacity`, so a large table costs a few bytes per row and no extra objects. A row keeps its number while it exists,
+ * and the numbers of removed rows are reused.
  */
 export class NamedRows<T extends { readonly name: string }> {
   readonly #seed: number;
@@ -19,7 +19,9 @@ export class NamedRows<T extends { readonly name: string }> {
   #top = 0;
   #size = 0;
 
-  /** @param seed any integer, best a random one */
+  /**
+   * @param seed any integer, preferably random
+   */
   constructor(seed: number) {
     this.#seed = seed | 0;
   }
@@ -34,12 +36,12 @@ export class NamedRows<T extends { readonly name: string }> {
     return this.#items.length;
   }
 
-  /** Numbers given out so far are below this. */
+  /** All row numbers assigned so far are below this. */
   get top(): number {
     return this.#top;
   }
 
-  /** What is in a row; undefined when it was removed. */
+  /** The item in a row; undefined if it was removed. */
   at(row: number): T | undefined {
     return this.#items[row];
   }
@@ -54,7 +56,7 @@ export class NamedRows<T extends { readonly name: string }> {
     }
   }
 
-  /** Adds something whose name is not there yet; returns its row. */
+  /** Adds an item with a new name and returns its row. */
   add(item: T): number {
     if (this.#size === this.#items.length) this.reserve(Math.ceil(1.5 * this.#size));
     const row = this.#free.pop() ?? this.#top++;
@@ -64,12 +66,11 @@ export class NamedRows<T extends { readonly name: string }> {
     return row;
   }
 
-  /** Puts something else of the same name into a row. */
+  /** Replaces the item in a row with another item of the same name. */
   replace(row: number, item: T): void {
     this.#items[row] = item;
   }
 
-  /** Removes what is in a row. */
   remove(row: number): void {
     this.#unlink(row);
     this.#items[row] = undefined;
@@ -77,7 +78,7 @@ export class NamedRows<T extends { readonly name: string }> {
     this.#size -= 1;
   }
 
-  /** Makes room for `rows` in all, exactly. */
+  /** Grows the capacity to exactly `rows`. */
   reserve(rows: number): void {
     if (rows <= this.#items.length) return;
     const items = new Array<T | undefined>(rows);
@@ -100,7 +101,7 @@ export class NamedRows<T extends { readonly name: string }> {
     this.#slots[slot] = row + 1;
   }
 
-  /** Empties a row's slot and moves those behind it up, so that no search ends too early. */
+  /** Clears a row's slot and shifts later entries back, so that no search stops early. */
   #unlink(row: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;

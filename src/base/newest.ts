@@ -1,6 +1,6 @@
 /**
- * Sets an entry as the newest of a map that keeps only `limit` of them. Returns the value of the oldest, where that had to make
- * room.
+ * Sets an entry as the newest in a map of at most `limit` entries. Returns the value of the evicted oldest entry, if
+ * any.
  */
 export function keepNewest<K, V>(map: Map<K, V>, key: K, value: V, limit: number): V | undefined {
   map.delete(key);

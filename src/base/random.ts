@@ -1,4 +1,4 @@
-/** Chance as an argument: the core never reaches for ambient randomness. */
+/** An injected source of randomness. The core never uses a global one. */
 export interface Random {
   /** Uniform in [0, 1). */
   float(): number;

@@ -1,10 +1,10 @@
-/** What applications, RPC clients and the agent itself ask of a cluster. */
+/** Requests that applications, RPC clients and the agent make to a cluster. */
 
-/** What ends a query: only its deadline, or also that everybody asked has acknowledged it, or answered it. */
+/** When a query ends: only at its deadline, or also once all targets have acknowledged or responded. */
 export const QUERY_ENDS = ['deadline', 'acks', 'responses'] as const;
 export type QueryUntil = (typeof QUERY_ENDS)[number];
 
-/** What a query asks, and of whom. */
+/** The content and targets of a query. */
 export interface QueryParams {
   readonly name: string;
   readonly payload: Uint8Array | null;
@@ -24,12 +24,12 @@ export interface QueryParams {
   readonly until: QueryUntil;
 }
 
-/** What one member said to a query. */
+/** One member's acknowledgement of or response to a query. */
 export type QueryReply =
   | { readonly type: 'ack'; readonly from: string }
   | { readonly type: 'response'; readonly from: string; readonly payload: Uint8Array };
 
-/** A query of every node with nothing optional set. */
+/** A query to all nodes, with default options. */
 export function plainQuery(name: string, payload: Uint8Array | null): QueryParams {
   return {
     name,
@@ -48,7 +48,7 @@ export const KEY_ACTIONS = ['install', 'use', 'remove', 'list'] as const;
 /** A change of every member's keyring, or a request to list the keys. */
 export interface KeyRequest {
   readonly action: (typeof KEY_ACTIONS)[number];
-  /** Base64; not looked at for a listing. */
+  /** In base64. Ignored when listing keys. */
   readonly key?: string;
   /** Removes a key even if that may lock members out. Serf's agents ignore this field. */
   readonly force?: boolean;

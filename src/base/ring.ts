@@ -2,11 +2,13 @@
 export class Ring<T> {
   readonly #capacity: number;
   readonly #items: T[] = [];
-  /** How many of these were taken out; they are let go of together, which costs less than one by one. */
+  /** The number of items already consumed. They are released in batches, which is cheaper than one by one. */
   #taken = 0;
   #dropped = 0;
 
-  /** @param capacity entries kept, at least 1; `Infinity` where something else bounds them */
+  /**
+   * @param capacity the maximum number of entries, at least 1; `Infinity` if they are bounded elsewhere
+   */
   constructor(capacity: number) {
     this.#capacity = Math.max(1, capacity);
   }
@@ -20,7 +22,7 @@ export class Ring<T> {
     return this.#dropped;
   }
 
-  /** Adds at the end; returns the entry that had to go, if any. */
+  /** Appends an item and returns the evicted entry, if any. */
   push(item: T): T | undefined {
     this.#items.push(item);
     if (this.size <= this.#capacity) return undefined;

@@ -1,6 +1,6 @@
-/** The nearest of a few known words to a mistyped one. */
+/** Suggests the closest known word for a mistyped one. */
 
-/** Longer words are not compared: the cost is quadratic and nobody mistypes a name of that length into existence. */
+/** Longer words are not compared, because the cost is quadratic and they are unlikely to be typos. */
 const MAX_WORD_LENGTH = 64;
 
 /** The candidate at most a third of its letters (and at least one edit) away, or undefined. */

@@ -1,16 +1,17 @@
 /**
- * Text of peers (names, tags, answers, errors) made safe for a terminal: control characters rename its window, clear it or
- * hide lines, and marks of direction turn text round. All are shown as escapes instead.
+ * Makes text from peers (names, tags, responses, errors) safe for a terminal. Control characters can retitle the
+ * window, clear it or hide lines, and bidirectional marks can reverse text. All of them are shown as escapes.
  */
 
-// Expressions with Unicode's classes stand in the functions that use them: making them is a part of every start.
+// Regular expressions with Unicode classes are inside the functions, because creating them at load time would slow
+// every start.
 
-/** Text that may have several lines: newlines and tabs lay it out. */
+/** Escapes multi-line text, keeping newlines and tabs. */
 export function escapeForTerminal(text: string): string {
   return text.replace(/(?![\n\t])[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, escaped);
 }
 
-/** Text that stays on its line: a name with a newline must not look like two. */
+/** Escapes single-line text, so that a name with a newline cannot look like two names. */
 export function escapeLineForTerminal(text: string): string {
   return text.replace(/[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, escaped);
 }

@@ -18,58 +18,63 @@ import { HTTP_FIELDS, httpError, httpOptions, maskedUrl } from './config-http.ts
 import type { CheckSpec, CheckTag } from './spec.ts';
 import { tagsOf } from './status.ts';
 
-/** The key `checks`: what this node looks at to say how its services are. */
+/** The `checks` configuration key: health checks for the services on this node. */
 
 /** This also limits the sockets of checks: each HTTP or TCP check has at most one open. */
 const MAX_CHECKS = 256;
 
 const { run, command, user, directory, environment } = HANDLER_FIELDS;
-/** Those of a handler, for a check that runs a program. */
+/** The handler fields that also apply to a check that runs a program. */
 const PROGRAM_FIELDS = { run, command, user, directory, environment } as const;
 
 const CHECK_FIELDS = {
   http: {
     type: 'string',
-    doc: 'A URL that must return a status from 200 to 399. One of `http`, `tcp`, `unit`, `run`, `command` is needed.',
+    doc: 'A URL that must return a status from 200 to 399. A check needs exactly one of `http`, `tcp`, `unit`, `run` and `command`.',
   },
   ...HTTP_FIELDS,
-  tcp: { type: 'string', doc: 'Where connections must be accepted, such as `127.0.0.1:5432`.' },
-  unit: { type: 'string', doc: 'A unit of systemd that must be active, such as `nginx.service`.' },
+  tcp: { type: 'string', doc: 'An address that must accept TCP connections, such as `127.0.0.1:5432`.' },
+  unit: { type: 'string', doc: 'A systemd unit that must be active, such as `nginx.service`.' },
   ...PROGRAM_FIELDS,
-  run: { ...run, doc: 'A command for `/bin/sh -c` that must exit with 0.' },
-  command: { ...command, doc: 'The same as a program and its arguments, without a shell.' },
-  interval: { type: 'duration', min: 1_000, default: '10s', doc: 'From the begin of one look to the next.' },
+  run: { ...run, doc: 'A command for `/bin/sh -c` that must exit with status 0.' },
+  command: { ...command, doc: 'Like `run`, but a program and its arguments, started without a shell.' },
+  interval: {
+    type: 'duration',
+    min: 1_000,
+    default: '10s',
+    doc: 'Time from the start of one probe to the start of the next.',
+  },
   timeout: {
     type: 'duration',
     min: 1,
     default: '5s',
-    doc: 'A look that takes longer is ended, and has failed.',
+    doc: 'A probe that takes longer is terminated and counts as failed.',
   },
   failures: {
     type: 'int',
     min: 1,
     max: 100,
     default: 3,
-    doc: 'Bad results in a row that it takes to change the tag.',
+    doc: 'Number of consecutive failures before the tag changes.',
   },
   passes: {
     type: 'int',
     min: 1,
     max: 100,
     default: 2,
-    doc: 'Good results in a row that it takes; twice as many after each relapse within ten minutes, up to 16 times.',
+    doc: 'Number of consecutive passes needed to recover. It doubles each time the check fails again within ten minutes, up to 16 times this value.',
   },
   warning: {
     type: 'int',
     min: 1,
     max: 999,
     defaultText: 'none',
-    doc: 'The exit status or HTTP status that is only a warning; `1` for plugins of Nagios.',
+    doc: 'The exit status or HTTP status that counts as a warning instead of a failure. Use `1` for Nagios plugins.',
   },
   tag: {
     type: 'string',
     default: HEALTH_TAG,
-    doc: 'The tag that says `passing`, `warning` or `failing`; of several checks with one tag the worst counts. Written as `s3=ready` the tag has that value, and is gone while the check fails.',
+    doc: 'The tag that reports `passing`, `warning` or `failing`. If several checks share a tag, the worst result applies. With a value, as in `s3=ready`, the tag has that value and is removed while the check fails.',
   },
 } as const satisfies BlockFields;
 
@@ -107,7 +112,7 @@ export function checkSpecs(
 }
 
 /**
- * Refuses checks whose tags somebody else sets as well, or for which there is no room beside the configured ones.
+ * Rejects checks whose tags are also set in `tags`, or do not fit alongside the configured tags.
  *
  * @throws CodedError `ERR_CHECK` or `ERR_TAGS_SIZE`
  */
@@ -119,18 +124,18 @@ export function checkTheirTags(
   if (checks.length === 0) return;
   const clash = checks.find(({ spec }) => tags.has(spec.tag.name))?.spec;
   if (clash !== undefined) {
-    const text = `The tag '${clash.tag.name}' is set by 'tags' and by check '${clash.name}': take it out of 'tags', or give the check another 'tag'`;
+    const text = `The tag '${clash.tag.name}' is set by 'tags' and by check '${clash.name}': remove it from 'tags', or give the check a different 'tag'`;
     throw invalid(text);
   }
   try {
     encodeTags(new Map([...tags, ...tagsOfChecks(checks)]), protocol);
   } catch (error) {
-    const text = `No room for the tags of the checks: ${messageOf(error)}; let them share a tag, or take fewer or shorter ones`;
+    const text = `The tags of the checks do not fit: ${messageOf(error)}; let checks share a tag, or use fewer or shorter tags`;
     throw new CodedError('ERR_TAGS_SIZE', text, { cause: error });
   }
 }
 
-/** What these checks say as long as all pass. All verdicts are equally long. */
+/** The tags that these checks set while all of them pass. All verdicts have the same length. */
 export function tagsOfChecks(checks: readonly CheckSettings[]): ReadonlyMap<string, string> {
   return tagsOf(checks.map(({ spec: { tag } }) => ({ tag, verdict: 'passing' })));
 }
@@ -168,7 +173,7 @@ function tagOf({ tag }: Check): CheckTag {
     : { name: tag.slice(0, equals), word: tag.slice(equals + 1) };
 }
 
-/** The program is one of a handler, and on record under the name of the check. */
+/** The program runs like a handler, and appears in the run history under the check's name. */
 function programOf(
   { name, timeoutMs }: CheckSpec,
   block: Block,
@@ -182,7 +187,7 @@ function invalid(text: string): CodedError {
   return new CodedError('ERR_CHECK', text);
 }
 
-/** What is wrong with one check. */
+/** The first error in a check, or undefined. */
 function checkCheck(block: Block): string | undefined {
   const check = stated(CHECK_FIELDS, block);
   const { http, tcp, unit, tag } = check;
@@ -197,13 +202,13 @@ function checkCheck(block: Block): string | undefined {
   if (httpOnly !== undefined) return `'${httpOnly}' is for checks with 'http'`;
   if (isProgram && (check.run ?? check.command?.[0] ?? '').trim() === '') return `'${way}' is empty`;
   if ((way === 'tcp' || way === 'unit') && check.warning !== undefined)
-    return `'warning' is a status, and 'tcp' and 'unit' have none`;
+    return `'warning' needs an exit status or HTTP status, which 'tcp' and 'unit' checks do not have`;
   return (
     (http === undefined ? undefined : httpError(http, check)) ??
     (tcp === undefined ? undefined : addressError(tcp)) ??
     (unit === undefined || /^[\w:.@\\-]{1,255}$/.test(unit)
       ? undefined
-      : `'unit' is '${unit}', which is no name of a unit`) ??
+      : `'unit' is '${unit}', which is not a valid systemd unit name`) ??
     tagError(tag)
   );
 }
@@ -220,20 +225,20 @@ function addressError(text: string): string | undefined {
 
 function tagError(text: string): string | undefined {
   if (!/^[\w.-]{1,64}(?:=[^\p{C}\p{Z}]{1,64})?$/u.test(text)) {
-    return `'tag' is '${text}': write a name, or name=value, without blanks`;
+    return `'tag' is '${text}': write a name, or name=value, without spaces`;
   }
   const [name = '', word] = text.split('=');
   if (name === MAINT_TAG || name === 'duties' || name.startsWith('duty.'))
-    return `'tag' is '${name}', which the agent keeps for something else`;
+    return `'tag' is '${name}', which is reserved by the agent`;
   return name === HEALTH_TAG && word !== undefined
-    ? `'tag' is '${text}', but '${HEALTH_TAG}' says passing, warning or failing: take another name`
+    ? `'tag' is '${text}', but '${HEALTH_TAG}' can only be passing, warning or failing: use a different tag name`
     : undefined;
 }
 
 export const CHECK_KEYS = {
   checks: {
     ...BLOCKS,
-    doc: 'What this node looks at to say whether its services work, by name (at most 256); see [health.md](health.md).',
+    doc: 'Health checks for the services on this node, by name (at most 256); see [health.md](health.md).',
     blocks: { noun: 'check', fields: CHECK_FIELDS, check: checkCheck },
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

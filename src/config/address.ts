@@ -4,13 +4,13 @@ import { readPort, splitHostPort } from '../base/host-port.ts';
 import type { Address } from '../base/machine.ts';
 import type { Cidr } from '../swim/config.ts';
 
-/** The port of gossip when none is given. */
+/** The default gossip port. */
 const DEFAULT_BIND_PORT = 7946;
 
-/** What `rpc_addr` says where no port shall be opened. */
+/** The value of `rpc_addr` that disables the RPC port. */
 export const NO_PORT = 'none';
 
-/** Resolves a host name to the text of one IP address. Rejects with Go's text when there is none. */
+/** Resolves a host name to one IP address. Rejects with Go's error message if there is none. */
 export type Lookup = (host: string) => Promise<string>;
 
 /**

@@ -5,19 +5,18 @@ import type { HandlerUser } from '../handlers/supervised.ts';
 import { resolveHost } from '../runtime/network/resolve.ts';
 import type { Lookup } from './address.ts';
 
-/** What checking a configuration asks this machine. */
+/** The host lookups that configuration validation needs. */
 export interface ConfigHost {
   hostName(): string;
-  /** IP texts of an interface, none when it has none; undefined when there is no such interface. */
+  /** The IP addresses of an interface, possibly none; undefined if the interface does not exist. */
   interfaceAddresses(name: string): readonly string[] | undefined;
   readonly lookup: Lookup;
-  /** A user of this system by name, or undefined when there is none. */
+  /** Looks up a system user; undefined if it does not exist. */
   user(name: string): HandlerUser | undefined;
-  /** The number of a group of this system by name, or undefined when there is none. */
+  /** Looks up a group ID; undefined if the group does not exist. */
   group(name: string): number | undefined;
 }
 
-/** The machine the process runs on. */
 export const systemHost: ConfigHost = {
   hostName: hostname,
   interfaceAddresses: (name) => {
@@ -31,7 +30,7 @@ export const systemHost: ConfigHost = {
   lookup: (host) => resolveHost(host, { signal: new AbortController().signal }),
 };
 
-/** The name service may ask a directory over the network. */
+/** The name service may query a directory server over the network. */
 const LOOKUP_TIMEOUT_MS = 5_000;
 
 function findUser(name: string): HandlerUser | undefined {
@@ -45,7 +44,7 @@ function findGroup(name: string): number | undefined {
   return /^\d+$/.test(gid) ? Number(gid) : undefined;
 }
 
-/** Asks the system's name service, so that a directory's users and groups count too; where it has no `getent`, the file. */
+/** Uses `getent`, so that directory users and groups are found too. Without `getent`, reads the file in /etc. */
 function entryOf(database: 'passwd' | 'group', name: string): readonly string[] {
   if (!/^[^:\0-]/.test(name) || /[:\n\0]/.test(name)) return [];
   try {

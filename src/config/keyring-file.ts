@@ -8,10 +8,10 @@ import { type JsonNode, parseWholeJson } from './read/json.ts';
 import { openToAll } from './validate/secrets.ts';
 
 /**
- * The keys of a keyring file, the primary first (serf.md 12.1). The file must exist, hold at least one key, and be
- * out of reach for everybody but its owner and group.
+ * Reads a keyring file, primary key first (serf.md 12.1). The file must exist, contain at least one key, and be
+ * accessible only to its owner and group.
  *
- * @throws CodedError `ERR_KEYRING_FILE` with Serf's text; it never holds a key
+ * @throws CodedError `ERR_KEYRING_FILE` with Serf's message, which never contains a key
  */
 export function readKeyringFile(path: string): readonly Uint8Array[] {
   const keys = texts(path, parse(path)).map((text) =>
@@ -23,7 +23,8 @@ export function readKeyringFile(path: string): readonly Uint8Array[] {
 }
 
 /**
- * Writes the keys, the primary first: JSON, indented by two, no newline at the end, for the owner alone.
+ * Writes the keys, primary first, as JSON with two-space indentation and no final newline. Only the owner can access
+ * the file.
  *
  * @throws CodedError `ERR_KEYRING_FILE` with Serf's text
  */
@@ -50,7 +51,7 @@ function parse(path: string): JsonNode {
 }
 
 function texts(path: string, root: JsonNode): readonly string[] {
-  const wrong = failure(`Failed to decode keyring file: ${path}: not an array of base64 texts`);
+  const wrong = failure(`Failed to decode keyring file: ${path}: not an array of base64 strings`);
   if (root.kind === 'null') return [];
   if (root.kind !== 'array') throw wrong;
   return root.items.map((item) => {
@@ -59,7 +60,7 @@ function texts(path: string, root: JsonNode): readonly string[] {
   });
 }
 
-/** What `work` gives; an error of its is told after `what`. */
+/** Runs `work` and prefixes any error message with `what`. */
 function attempt<T>(what: string, work: () => T): T {
   try {
     return work();

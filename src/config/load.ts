@@ -10,23 +10,23 @@ import { ownerNotes } from './read/permissions.ts';
 import type { AgentSettings, CheckedConfig } from './settings.ts';
 import { checkConfig } from './validate/validate.ts';
 
-/** A configuration with everything that is wrong with it. */
+/** A configuration together with all of its errors. */
 export interface ReadConfiguration {
   /** In the order they were read. Directories are replaced by their files. */
   readonly files: readonly SourceFile[];
   /** The values of all sources that could be read. */
   readonly merged: MergedConfig;
-  /** Undefined when the values are wrong. */
+  /** Undefined if the values are invalid. */
   readonly settings: AgentSettings | undefined;
-  /** With any of these an agent does not start. */
+  /** Errors that prevent the agent from starting. */
   readonly faults: readonly Diagnostic[];
-  /** The first mistake, with Serf's text. */
+  /** The first error, with Serf's message. */
   readonly error: CodedError | undefined;
   /** Warnings. */
   readonly notes: readonly string[];
 }
 
-/** Reads all sources and checks the values, and goes on after a mistake: defaults, files, environment, flags. */
+/** Reads and validates all sources (defaults, files, environment, flags), continuing after errors. */
 export async function readConfiguration(
   flags: readonly GivenFlag[],
   env: Environment,
@@ -44,7 +44,7 @@ export async function readConfiguration(
       return refuse(refused(error, source));
     }
   };
-  // Serf finds mistakes in flags before it opens a file.
+  // Serf reports flag errors before it opens any file.
   const fromFlags = layerOf('the command line', () => layerFromFlags(flags));
   const paths = configPaths(flags);
   const files = await readSources(paths);
@@ -65,9 +65,9 @@ export async function readConfiguration(
 }
 
 /**
- * The settings of an agent.
+ * Loads the agent's settings.
  *
- * @throws CodedError for the first mistake, with the line to print
+ * @throws CodedError for the first error, with the line to print
  */
 export async function loadConfig(
   flags: readonly GivenFlag[],

@@ -9,9 +9,9 @@ import type { OthersMay } from '../rpc/protocol.ts';
 import type { Cidr, ProfileName } from '../swim/config.ts';
 import type { MergedConfig } from './read/merge.ts';
 
-/** A configuration that has been checked: texts turned into what the agent works with. */
+/** A validated configuration, with its values parsed into the types that the agent uses. */
 export interface AgentSettings {
-  /** What it was made from, with too small intervals already raised. */
+  /** The source configuration, with intervals already raised to their minimum. */
   readonly config: MergedConfig;
   readonly nodeName: string;
   readonly bind: Address;
@@ -27,19 +27,16 @@ export interface AgentSettings {
   readonly logLevel: TraceLevel;
   readonly logFormat: LogFormat;
   readonly handlers: readonly HandlerSpec[];
-  /** Those with a name and supervision of their own. */
+  /** The named handlers from the `handlers` key. */
   readonly supervised: readonly SupervisedSpec[];
-  /** What this node offers to do as one of many. */
   readonly duties: readonly DutySpec[];
-  /** What this node looks at to say how its services are. */
   readonly checks: readonly CheckSettings[];
-  /** Files kept in step with the cluster. */
   readonly renderers: readonly RendererSpec[];
-  /** Where the snapshot is kept; empty for nowhere. */
+  /** Empty if there is no snapshot. */
   readonly snapshotPath: string;
   /** The RPC key; empty for none. */
   readonly rpcAuth: string;
-  /** What clients of the RPC port may do that are neither root nor the agent's user, where there is no key. */
+  /** Permissions on the RPC port for users other than root and the agent's user, if no key is set. */
   readonly rpcOthers: OthersMay;
   /** The group that may use the unix socket; undefined for none. */
   readonly rpcSocketGroup: number | undefined;
@@ -47,22 +44,21 @@ export interface AgentSettings {
   readonly http: HttpSettings | undefined;
   /** The facility in lower case, such as `local0`; undefined for no syslog. */
   readonly syslogFacility: string | undefined;
-  /** Where metrics go by UDP and by TCP; undefined for nowhere. */
+  /** The metrics destinations (UDP and TCP); undefined if not configured. */
   readonly statsd: MetricsTarget | undefined;
   readonly statsite: MetricsTarget | undefined;
 }
 
-/** Where and for whom the HTTP server is. */
 export interface HttpSettings {
   readonly host: string;
   readonly port: number;
-  /** Names that browsers may call it by. */
+  /** Host names that the server accepts. */
   readonly hosts: readonly string[];
-  /** What clients must show; empty for nothing. */
+  /** The token that clients must present; empty if none is required. */
   readonly token: string;
 }
 
-/** A host, perhaps by name, and a port. */
+/** A host name or IP address, and a port. */
 export interface MetricsTarget {
   readonly host: string;
   readonly port: number;
@@ -70,9 +66,9 @@ export interface MetricsTarget {
 
 export type LogFormat = 'text' | 'json';
 
-/** Settings, and what people should be told about them before the agent starts. */
+/** Settings, and the warnings to print before the agent starts. */
 export interface CheckedConfig {
   readonly settings: AgentSettings;
-  /** Whole lines, without the `==> ` in front. */
+  /** Complete lines, without the `==> ` prefix. */
   readonly notes: readonly string[];
 }

@@ -5,7 +5,7 @@ import { fileErrorText } from './read/file.ts';
 import { type JsonNode, parseWholeJson } from './read/json.ts';
 
 /**
- * The tags kept in a tags file; undefined when there is no such file yet (agent.md 9.4).
+ * Reads a tags file; undefined if it does not exist yet (agent.md 9.4).
  *
  * @throws CodedError `ERR_TAGS_FILE` with Serf's text
  */
@@ -45,11 +45,11 @@ function failure(what: string, why: string, cause: unknown): CodedError {
 
 function tagsOf(root: JsonNode): ReadonlyMap<string, string> {
   if (root.kind === 'null') return new Map();
-  if (root.kind !== 'object') throw new Error('not an object of texts');
+  if (root.kind !== 'object') throw new Error('not an object of strings');
   return new Map(
     root.entries.map(({ key, value }) => {
       if (value.kind === 'null') return [key, ''];
-      if (value.kind !== 'string') throw new Error(`tag '${key}' is not a text`);
+      if (value.kind !== 'string') throw new Error(`tag '${key}' is not a string`);
       return [key, value.value];
     }),
   );

@@ -16,8 +16,8 @@ import {
 import { expandSources, isSource } from './sources.ts';
 
 /**
- * How an agent finds its cluster, and finds it again. There is one list of places to try: configured addresses, what
- * configured sources (files, commands, SRV records) name now, and who was heard by multicast DNS.
+ * Finds the cluster at startup and after losing it. There is one list of join targets: configured addresses, the
+ * current results of configured sources (files, commands, SRV records), and agents found by multicast DNS.
  */
 
 const chance = systemRandom();
@@ -37,14 +37,14 @@ export interface DiscoveryContext {
     readonly sleep: (ms: number, until: AbortSignal) => Promise<void>;
   };
   readonly log: AgentLog;
-  /** Ends the search with the run. */
+  /** Aborts discovery when the agent stops. */
   readonly until: AbortSignal;
 }
 
 /**
- * The addresses that configured join entries stand for now, and those `discovered` besides.
+ * Resolves the configured join entries to addresses, and adds those in `discovered`.
  *
- * @throws CodedError `ERR_JOIN_SOURCE` when sources were asked and none gave an address
+ * @throws CodedError `ERR_JOIN_SOURCE` if sources were queried and none returned an address
  */
 export async function joinAddresses(
   entries: readonly string[],
@@ -60,13 +60,13 @@ export async function joinAddresses(
   return addresses;
 }
 
-/** Starts every search the configuration asks for; none of them ends before the run does. */
+/** Starts every configured discovery method. They all run until the agent stops. */
 export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): void {
   void joinAndStayJoined(agent, context);
   const { cluster, settings } = agent;
   const { anchors } = settings.config.values;
   if (anchors.length === 0) return;
-  // Anchors are wanted always, at a steady pace.
+  // Anchors are always retried, at a fixed interval.
   void rejoinLoop({
     ...schedule(context, ANCHOR_INTERVAL_MS, ANCHOR_INTERVAL_MS),
     what: 'anchors',
@@ -76,8 +76,9 @@ export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): 
 }
 
 /**
- * `retry_join` until a member answers; from then on every known place is tried whenever the agent is alone. Some members
- * of a cluster also look for configured addresses where no member is: one that was restarted there may know only itself.
+ * Runs `retry_join` until a member responds. After that, every known address is retried whenever the agent is alone. A
+ * few members of a cluster also retry configured addresses that have no live member, because an agent restarted there
+ * may know only itself.
  */
 async function joinAndStayJoined(agent: JoiningAgent, context: DiscoveryContext): Promise<void> {
   const { cluster, settings } = agent;
@@ -92,7 +93,7 @@ async function joinAndStayJoined(agent: JoiningAgent, context: DiscoveryContext)
     replay_on_join: replay,
   } = values;
   if (later.length > 0) {
-    // Plain addresses are tried at the pace Serf has; sources may have news at any moment.
+    // Plain addresses are retried at Serf's interval. Sources may return new addresses at any time.
     const pace = later.some(isSource)
       ? schedule(context, INITIAL_BACKOFF_MS, intervalMs)
       : { ...schedule(context, intervalMs, intervalMs), random: () => 1 };
@@ -134,7 +135,7 @@ function schedule({ processHost, log, until }: DiscoveryContext, firstMs: number
   };
 }
 
-/** The agent's environment as commands may see it. */
+/** The agent's environment without its secrets, for `exec:` sources. */
 function withoutSecrets(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_NAMES.includes(name)));
 }

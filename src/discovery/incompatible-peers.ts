@@ -1,31 +1,31 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 
-/** Agents that answer this node and are no members of its cluster, because a setting differs. */
+/** Reports agents that respond to this node but cannot join its cluster, because a setting differs. */
 
-const ONE_KEY = 'a cluster has one key: copy it from there to this host, and restart this agent';
+const ONE_KEY = 'all members need the same key: copy it from that host to this one, and restart this agent';
 
-/** What a failed join says, in the words of `swim/exchange/joins.ts`; what that makes of the other; the next step. */
+/** Each row has a fragment of a join error from `swim/exchange/joins.ts`, a description of the peer, and the fix. */
 const DIFFERENCES: readonly (readonly [words: string, what: string, next: string])[] = [
-  ['have different encrypt keys', 'answers, but has another encryption key', ONE_KEY],
+  ['have different encrypt keys', 'responds, but has a different encryption key', ONE_KEY],
   [
     'the peer has an encrypt key and this node has none',
-    'answers, but encrypts, and this node has no key',
+    'responds, but uses encryption, and this node has no key',
     ONE_KEY,
   ],
   [
     'this node has an encrypt key and the peer has none',
-    'answers, but does not encrypt, and this node does',
-    'give that host the same key; docs/encryption.md has the way for a cluster that runs',
+    'responds, but has no encryption key, and this node has one',
+    'give that host the same key; for a running cluster, see docs/encryption.md',
   ],
   [
     'cluster label may differ',
-    'answers, but not as a member of this cluster',
+    'responds, but not as a member of this cluster',
     "compare 'label' and the port of both agents",
   ],
 ];
 
-/** One problem for each way in which others differ; none while another member is alive. */
+/** One problem for each kind of mismatch. Empty while any other member is alive. */
 export function incompatiblePeers(
   cluster: Pick<Cluster, 'members' | 'joinFailures'>,
 ): readonly HealthProblem[] {

@@ -3,34 +3,36 @@ import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import type { ReachReport } from '../runtime/network/join-failures.ts';
 
-/** The one schedule by which an agent looks for others: at once, then again and again with pauses that grow. */
+/** The retry schedule for finding other members: an immediate attempt, then retries with exponential backoff. */
 
-/** Pause between two looks for anchors: soon enough to heal within a minute, and no burden when one is gone. */
+/**
+ * Interval between attempts to reach anchors: short enough to heal a partition within a minute, and cheap if an anchor
+ * is down.
+ */
 export const ANCHOR_INTERVAL_MS = 30_000;
-/** First pause of an agent that finds itself alone; each is twice the one before, up to a cap. */
+/** The first backoff of an agent that is alone. It doubles up to a cap. */
 export const INITIAL_BACKOFF_MS = 1_000;
-/** Pause between two looks at configured addresses without a live member, while there are other members. */
+/** Interval between attempts to reach configured addresses without a live member, while the agent is not alone. */
 export const ABSENT_INTERVAL_MS = 10_000;
-/** How many members of a cluster look for them in that time, on average: enough to miss none, whatever its size. */
+/** The average number of members that make such an attempt per interval, whatever the cluster size. */
 export const ABSENT_RETRIERS = 4;
-/** How often an reeve checks whether members have to be looked for by now. */
+/** How often the agent checks whether it needs to search for members. */
 export const IDLE_CHECK_MS = 5_000;
 
-/** When attempts are made. */
 export interface Schedule {
-  /** The first pause; equal to the cap all are the same. */
+  /** The first delay. If it equals `capMs`, the interval is constant. */
   readonly firstMs: number;
-  /** The longest pause. */
+  /** The maximum delay. */
   readonly capMs: number;
-  /** Uniform in [0, 1): a pause is between half and all of what it would be. 1 keeps it exact. */
+  /** Uniform in [0, 1). Scales each delay to between 50% and 100% of its nominal value; 1 disables this jitter. */
   readonly random: () => number;
-  /** Resolves after the time, or at once when the signal aborts. */
+  /** Resolves after `ms`, or immediately when the signal aborts. */
   readonly sleep: (ms: number) => Promise<void>;
   readonly log: (level: TraceLevel, text: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Calls `attempt` with its number and the pause that follows, until it resolves to true or the signal aborts. */
+/** Calls `attempt` with the attempt number and the next delay, until it resolves to true or the signal aborts. */
 async function keepTrying(
   { firstMs, capMs, random, sleep, signal }: Schedule,
   wanted: () => boolean,
@@ -50,24 +52,24 @@ async function keepTrying(
   }
 }
 
-/** The pause after so many failed attempts: doubled each time up to the cap, and between half and all of that. */
+/** The delay after `attempt` failures: doubled each time up to the cap, then jittered to between 50% and 100%. */
 export function backoffMs(attempt: number, firstMs: number, capMs: number, chance: number): number {
   const whole = Math.min(capMs, firstMs * 2 ** Math.min(attempt - 1, 30));
   return Math.round(whole * (0.5 + chance / 2));
 }
 
 export interface RejoinOptions extends Schedule {
-  /** What is looked for, for the log. */
+  /** Describes the targets in log lines. */
   readonly what: string;
-  /** False while no member has to be looked for. */
+  /** False while no search is needed. */
   readonly wanted: () => boolean;
-  /** Looks the addresses up anew and contacts those where no live member is. */
+  /** Resolves the addresses again and contacts those that have no live member. */
   readonly reach: () => Promise<ReachReport>;
-  /** Tells at DEBUG who is missing: they may well be gone for good. */
+  /** Logs missing members at DEBUG, because they may be gone permanently. */
   readonly isQuiet?: boolean;
 }
 
-/** Looks for members that should be there, until the signal aborts. Only what changes is told at INFO. */
+/** Searches for missing members until the signal aborts. Only changes are logged at INFO. */
 export async function rejoinLoop(options: RejoinOptions): Promise<void> {
   const { what, wanted, reach, log, signal, isQuiet = false } = options;
   let lastLogged = '';
@@ -89,18 +91,18 @@ export async function rejoinLoop(options: RejoinOptions): Promise<void> {
 export interface RetryJoinOptions extends Schedule {
   /** Retries after the first try; 0 never gives up. */
   readonly maxAttempts: number;
-  /** Whether old events are asked for; for the log, where scripts wait for Serf's words. */
+  /** Whether past events are replayed. Used in Serf's log line, which scripts wait for. */
   readonly replay: boolean;
-  /** One try; rejects when no address answered. */
+  /** One attempt. Rejects if no address responded. */
   readonly join: () => Promise<number>;
-  /** True when no other member is known: then this node itself answered, which is no join. */
+  /** True if no other member is known. The response then came from this node itself, which does not count as a join. */
   readonly isAlone: () => boolean;
 }
 
 /**
- * Joins until one address answers (agent.md 10.1). Resolves to `gave-up` after `maxAttempts` retries, of which the first
- * try is none: with 1 it tries twice. Where only this node itself answered there is nobody to wait for: it is one of the
- * first, and must not end because it is alone.
+ * Retries joining until one address responds (agent.md 10.1). Resolves to `gave-up` after `maxAttempts` retries, not
+ * counting the first attempt, so 1 means two attempts. If only this node itself responds, it is one of the cluster's
+ * first nodes and must not exit for being alone.
  */
 export async function retryJoin(options: RetryJoinOptions): Promise<'joined' | 'gave-up' | 'aborted'> {
   const { maxAttempts, replay, join, isAlone, log, signal } = options;

@@ -17,22 +17,22 @@ import { type ProgramEnd, runProgram } from '../system/programs.ts';
 import { diagnoseCommand } from '../system/scripts/script-diagnostics.ts';
 import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
 
-/** Where join addresses come from besides being written out. Each is looked up anew for every attempt. */
+/** Prefixes of dynamic sources of join addresses. Each source is queried again for every attempt. */
 const SCHEMES = ['srv+', 'file:', 'exec:'] as const;
 
 type Scheme = (typeof SCHEMES)[number];
 
 export interface SourceOptions {
   readonly signal: AbortSignal;
-  /** Addresses that are known already, such as those heard by multicast DNS. */
+  /** Addresses that are already known, such as those found by multicast DNS. */
   readonly discovered?: readonly string[];
-  /** Environment of commands. */
+  /** The environment for `exec:` commands. */
   readonly env: Environment;
-  /** Finds SRV records; absent, the name servers of the system do. */
+  /** Looks up SRV records. Defaults to the system's name servers. */
   readonly lookupService?: ServiceLookup;
 }
 
-/** Join addresses, and whole sentences about sources that gave none. */
+/** Join addresses, and an error message for each source that returned none. */
 export interface Expanded {
   readonly addresses: readonly string[];
   readonly problems: readonly string[];
@@ -44,10 +44,10 @@ export function isSource(entry: string): boolean {
 }
 
 /**
- * Replaces every source by the addresses it gives now; addresses stay as they are, in place. A source that fails stops
- * no other.
+ * Replaces each source with its current addresses, keeping plain addresses in place. A failing source does not affect
+ * the others.
  *
- * @throws CodedError `ERR_JOIN_SOURCE` when nothing but problems came of it
+ * @throws CodedError `ERR_JOIN_SOURCE` if there were errors and no addresses
  */
 export async function expandSources(entries: readonly string[], options: SourceOptions): Promise<Expanded> {
   const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options)));
@@ -94,18 +94,17 @@ function schemeOf(entry: string): Scheme | undefined {
   return SCHEMES.find((scheme) => entry.startsWith(scheme));
 }
 
-/** Records of one service that are contacted. */
+/** Maximum number of SRV records used per service. */
 export const MAX_SERVICE_RECORDS = 64;
-/** Wait for one name server, and how many times. */
+/** The timeout and number of attempts per name server. */
 const LOOKUP_TIMEOUT_MS = 3_000;
 const LOOKUP_TRIES = 2;
 
-/** Finds the SRV records of a service. */
 export type ServiceLookup = (
   service: string,
 ) => Promise<readonly Pick<SrvRecord, 'name' | 'port' | 'priority'>[]>;
 
-/** Asks the name servers of the system, read from its configuration anew each time. */
+/** Queries the system's name servers, reading the resolver configuration again each time. */
 const systemServiceLookup: ServiceLookup = (service) =>
   new Resolver({ timeout: LOOKUP_TIMEOUT_MS, tries: LOOKUP_TRIES }).resolveSrv(service);
 
@@ -128,7 +127,7 @@ export function searching(lookup: ServiceLookup, list: SearchList): ServiceLooku
   };
 }
 
-/** `host:port` of every place that offers the service, those of the lowest priority number first. */
+/** The `host:port` of each SRV target, lowest priority number first. */
 export async function lookUpService(service: string, lookup: ServiceLookup): Promise<readonly string[]> {
   const records = [...(await lookup(service))].sort((a, b) => a.priority - b.priority);
   const places = records
@@ -139,7 +138,7 @@ export async function lookUpService(service: string, lookup: ServiceLookup): Pro
   throw new CodedError('ERR_JOIN_SOURCE', `no such service is offered; check the SRV record of ${service}`);
 }
 
-/** Bytes of a file or a command's output that are taken as join addresses; more is a mistake, not a list of seeds. */
+/** Maximum size of a file or command output with join addresses. Anything larger is unlikely to be a seed list. */
 export const MAX_SOURCE_BYTES = 64 * 1024;
 
 /** Join addresses separated by any whitespace; `#` starts a comment that ends with its line. */
@@ -147,13 +146,13 @@ export function addressesIn(text: string): readonly string[] {
   return text.replace(/#.*/g, '').match(/\S+/g) ?? [];
 }
 
-/** The text of a file of join addresses. Rejects when it cannot be read, is no regular file or is too large. */
+/** Reads a file of join addresses. Rejects if it is unreadable, too large or not a regular file. */
 async function readSource(path: string): Promise<string> {
   // A pipe without a writer would keep all other entries waiting.
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stats = await file.stat();
-    if (!stats.isFile()) throw new CodedError('ERR_JOIN_SOURCE', `${path} is no regular file`);
+    if (!stats.isFile()) throw new CodedError('ERR_JOIN_SOURCE', `${path} is not a regular file`);
     if (stats.size > MAX_SOURCE_BYTES) {
       const text = `${path} has ${stats.size} bytes, at most ${MAX_SOURCE_BYTES} are read`;
       throw new CodedError('ERR_JOIN_SOURCE', text);
@@ -165,9 +164,9 @@ async function readSource(path: string): Promise<string> {
   }
 }
 
-/** Longest run of a command that tells join addresses. */
+/** Maximum run time of an `exec:` command. */
 const COMMAND_TIMEOUT_MS = 10_000;
-/** The end of what a failed command wrote to standard error, for the message. */
+/** How much of the end of a failed command's standard error is quoted in the message. */
 const ERROR_TAIL_CHARS = 200;
 
 interface CommandOptions {
@@ -177,8 +176,8 @@ interface CommandOptions {
 }
 
 /**
- * The standard output of `/bin/sh -c command`. Rejects when the exit code is not 0, and when the command had to be ended: it
- * took too long, wrote too much, or the signal aborted.
+ * Returns the standard output of `/bin/sh -c command`. Rejects if the exit code is not 0, or if the command was killed
+ * because of a timeout, too much output or an abort.
  */
 export async function runSource(command: string, options: CommandOptions): Promise<string> {
   const { timeoutMs = COMMAND_TIMEOUT_MS } = options;
@@ -203,7 +202,7 @@ function failureOf(
 ): string | undefined {
   if (why === 'timeout') return `it took longer than ${timeoutMs / 1_000}s and was killed`;
   if (why === 'too-much') return `it wrote more than ${MAX_SOURCE_BYTES} bytes and was killed`;
-  if (why === 'stopped') return 'the agent stops';
+  if (why === 'stopped') return 'the agent is stopping';
   if (exit.type === 'error') return exit.message;
   if (exit.type === 'code' && exit.code === 0) return undefined;
   const how = exit.type === 'signal' ? `signal ${exit.signal}` : `exit code ${exit.code}`;

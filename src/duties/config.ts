@@ -15,64 +15,68 @@ import { encodeTags } from '../serf/members/tags.ts';
 import { POLL_INTERVAL_MS } from './core/duties.ts';
 import type { DutyRule } from './core/ownership.ts';
 
-/** The key `duties`: what one of many members does. */
+/** The `duties` configuration key: singleton jobs that fail over between members. */
 
 const { run, command, timeout, stop_grace, user, directory, environment } = HANDLER_FIELDS;
-/** Those of a handler, for the program that is told. */
+/** The handler fields that also apply to a duty's program. */
 const PROGRAM_FIELDS = { run, command, timeout, stop_grace, user, directory, environment } as const;
 
 const DUTY_FIELDS = {
   ...PROGRAM_FIELDS,
   run: {
     ...run,
-    doc: 'A command for `/bin/sh -c`, told `acquired` and `lost`. This, `command`, or neither.',
+    doc: 'A command for `/bin/sh -c` that is notified of `acquired` and `lost`. Set this, `command`, or neither.',
   },
   count: {
     type: 'int',
     min: 1,
     max: 100,
     default: 1,
-    doc: 'How many members do it at a time; the same on all.',
+    doc: 'Number of members that own the duty at the same time. Must be the same on all members.',
   },
   weight: {
     type: 'int',
     min: 1,
     max: MAX_WEIGHT,
     default: 1,
-    doc: 'How likely this node is chosen, beside the others.',
+    doc: 'Relative likelihood that this node is chosen as an owner.',
   },
   sticky: {
     type: 'bool',
     default: true,
-    doc: 'An owner keeps it while it can. `false` spreads many duties evenly, and moves them when members come; the same on all.',
+    doc: 'An owner keeps the duty as long as it can. With `false`, duties are spread evenly and move when members join. Must be the same on all members.',
   },
   quorum: {
     type: 'amount',
     defaultText: 'none',
-    doc: 'An owner needs more than this percentage of the largest cluster lately seen; the same on all.',
+    doc: 'An owner must see more than this percentage of the largest recent cluster size. Must be the same on all members.',
   },
   grace: {
     type: 'duration',
-    // Between two looks at the cluster an agent may have slept: with less it would give up what it has each time.
+    // With a shorter grace period, the normal gap between two polls would look like a suspended agent, which gives up
+    // its duties.
     min: 2 * POLL_INTERVAL_MS,
     defaultText: '10 probe intervals: `10s`, with profile wan `50s`',
-    doc: 'How long it rests when its owner failed, which may be cut off and needs time to see that; the same on all.',
+    doc: 'Delay before failover after the owner fails, which gives a partitioned owner time to detect the partition. Must be the same on all members.',
   },
 } as const satisfies BlockFields;
 
-/** One duty, checked and with every default filled in. */
+/** A validated duty with all defaults filled in. */
 export interface DutySpec {
   readonly rule: DutyRule;
-  /** Undefined: nothing is told, and `reeve run-if-owner` is all there is. */
+  /** Undefined if no program is notified; the duty is then used only through `reeve run-if-owner`. */
   readonly program: SupervisedSpec | undefined;
 }
 
 export interface DutySources extends SpecSources {
-  /** The profile's. */
+  /** The probe interval of the timing profile. */
   readonly probeIntervalMs: number;
 }
 
-/** Its detection of failures differs by as much between two sides of a partition. */
+/**
+ * The default grace period in probe intervals. Failure detection can differ by this much between the two sides of a
+ * partition.
+ */
 const GRACE_INTERVALS = 10;
 
 /** @throws CodedError `ERR_HANDLER_SPEC` naming the duty */
@@ -86,7 +90,7 @@ export function dutySpecs(blocks: ReadonlyMap<string, Block>, sources: DutySourc
 }
 
 /**
- * Refuses duties whose tags would not fit beside all others, were this node to own them all.
+ * Rejects duties whose tags would not fit alongside the other tags if this node owned every duty.
  *
  * @throws CodedError `ERR_TAGS_SIZE`
  */
@@ -101,7 +105,7 @@ export function checkDutyTagSize(
   try {
     encodeTags(new Map([...tags, ...dutyTags(offers, owned)]), protocol);
   } catch (error) {
-    const text = `No room for the tags of the duties: ${messageOf(error)}; take shorter names, or fewer tags`;
+    const text = `The tags of the duties do not fit: ${messageOf(error)}; use shorter duty names or fewer tags`;
     throw new CodedError('ERR_TAGS_SIZE', text, { cause: error });
   }
 }
@@ -112,7 +116,7 @@ function hasProgram({ run: text, command: argv }: DutyFields): boolean {
   return text !== undefined || argv !== undefined;
 }
 
-/** The program is one of a handler, and on record under `duty.NAME`. */
+/** The program runs like a handler, and appears in the run history as `duty.NAME`. */
 function programOf(name: string, block: Block, sources: DutySources): SupervisedSpec | undefined {
   const fields = [...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field));
   return supervisedSpecs(new Map([[`duty.${name}`, new Map(fields)]]), sources)[0];
@@ -148,7 +152,7 @@ function checkDuty(block: Block): string | undefined {
 export const DUTY_KEYS = {
   duties: {
     ...BLOCKS,
-    doc: 'What one of many members does, by name; see [duties.md](duties.md).',
+    doc: 'Duties (singleton jobs with failover), by name; see [duties.md](duties.md).',
     blocks: { noun: 'duty', fields: DUTY_FIELDS, check: checkDuty },
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

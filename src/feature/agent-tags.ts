@@ -6,22 +6,22 @@ import { startTimer, type Timer } from '../system/timers.ts';
 
 type Tags = ReadonlyMap<string, string>;
 
-/** The feature that keeps a tag, as it ends the sentence "Tag 'x' is kept …". */
+/** The feature that manages a tag, worded to complete the sentence "Tag 'x' is kept …". */
 type TagOwner = `by ${string}`;
 
-/** What changes within this time is gossiped together. */
+/** Changes within this time are gossiped together. */
 const BATCH_MS = 200;
 
 export interface AgentTagsOptions {
-  /** Those that people set: by the configuration, the tags file or `reeve tags`. */
+  /** The user's tags, from the configuration, the tags file or `reeve tags`. */
   readonly tags: Tags;
   readonly protocolVersion: number;
-  /** Where those are kept; empty for nowhere. */
+  /** The tags file; empty if there is none. */
   readonly file: string;
   readonly warn: (text: string) => void;
 }
 
-/** The tags of this node as they change at run time: those that people set, and those that parts of the agent keep. */
+/** This node's tags at run time: those that the user sets, and those that features manage. */
 export class AgentTags {
   readonly #options: AgentTagsOptions;
   #given: Tags;
@@ -34,17 +34,19 @@ export class AgentTags {
     this.#given = options.tags;
   }
 
-  /** Everything that the node announces. What a part keeps wins. */
+  /** All tags that the node announces. Feature tags override user tags. */
   get current(): Tags {
     return merged(this.#given, this.#kept);
   }
 
-  /** The node runs and has announced `current`: later changes are gossiped by `publish`. */
+  /** Called once the node is running and has announced `current`. Later changes are gossiped through `publish`. */
   publishTo(publish: (tags: Tags) => Promise<void>): void {
     this.#publish = publish;
   }
 
-  /** Minus `remove`, plus `set`: a key in both is set (agent.md 3.3). Throws a CodedError with Serf's text. */
+  /**
+   * Deletes `remove`, then adds `set`, so a key in both is set (agent.md 3.3). Throws a CodedError with Serf's message.
+   */
   async update(set: Tags, remove: readonly string[]): Promise<void> {
     for (const name of [...set.keys(), ...remove]) {
       const owner = this.#ownerOf(name);
@@ -54,8 +56,9 @@ export class AgentTags {
   }
 
   /**
-   * What people set after a changed configuration: keys that it dropped go, keys that it set or changed are set, and every tag
-   * set at run time stays. Undefined when the configured tags are the same. Throws a CodedError when they are too big.
+   * The user's tags after a reload: keys removed from the configuration are deleted, added or changed keys are set, and
+   * tags set at run time are kept. Undefined if the configured tags are unchanged. Throws a CodedError if they are too
+   * large.
    */
   reconfigured(before: Tags, after: Tags): Tags | undefined {
     // Rejects a set that cannot possibly fit before it is copied and compared.
@@ -68,9 +71,9 @@ export class AgentTags {
     return tags;
   }
 
-  /** Replaces the tags that people set. Throws a CodedError with Serf's text. */
+  /** Replaces the user's tags. Throws a CodedError with Serf's message. */
   async replace(tags: Tags): Promise<void> {
-    // First, so that a set that is too big is not found in the file at the next start.
+    // Check the size first, so that oversized tags never reach the file that the next start reads.
     this.#encode(merged(tags, this.#kept));
     if (this.#options.file !== '') writeTagsFile(this.#options.file, tags);
     this.#given = tags;
@@ -78,9 +81,9 @@ export class AgentTags {
   }
 
   /**
-   * Replaces what a part of the agent says. It is gossiped in a moment, with all else that changes until then, or by `flush`.
+   * Replaces the tags of one feature. They are gossiped with other changes after a short delay, or by `flush`.
    *
-   * @throws CodedError `ERR_TAGS_SIZE` when there is no room for it; nothing has changed then
+   * @throws CodedError `ERR_TAGS_SIZE` if they do not fit, in which case nothing changes
    */
   keep(owner: TagOwner, tags: Tags): void {
     const before: Tags = this.#kept.get(owner) ?? new Map();
@@ -95,21 +98,23 @@ export class AgentTags {
     }
     for (const name of tags.keys()) {
       if (!this.#given.has(name) || before.has(name)) continue;
-      this.#options.warn(`Tag '${name}' is also set by hand; what counts is kept ${owner}`);
+      this.#options.warn(
+        `Tag '${name}' is also set manually; that value is ignored because the tag is kept ${owner}`,
+      );
     }
     this.#kept.set(owner, tags);
     if (this.#publish !== undefined)
       this.#timer ??= startTimer(() => void this.#publishTags(), BATCH_MS).unref();
   }
 
-  /** Gossips all changes now; resolves when others have been told. */
+  /** Gossips all pending changes now, and resolves when they have been broadcast. */
   async flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     await this.#publish?.(this.current);
   }
 
-  /** Gossips nothing more. */
+  /** Stops gossiping changes. */
   close(): void {
     clearTimeout(this.#timer);
     this.#publish = undefined;
@@ -117,7 +122,7 @@ export class AgentTags {
 
   async #publishTags(): Promise<void> {
     await this.flush().catch((error: unknown) => {
-      this.#options.warn(`Others may hear late of changed tags: ${messageOf(error)}`);
+      this.#options.warn(`Other members may receive the changed tags late: ${messageOf(error)}`);
     });
   }
 

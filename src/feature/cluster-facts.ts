@@ -8,17 +8,18 @@ import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { FeatureHost } from './host.ts';
 
 /**
- * Probe intervals without a message from any member after which a node is cut off. In each one it asks a member and is asked by
- * about one; the first member is called failed later than this at the soonest, for a suspicion lasts longer.
+ * The number of probe intervals without any message after which a node counts as isolated. In each interval a node
+ * probes one member and is probed by about one. A suspicion lasts longer than this, so isolation is detected before the
+ * first member is declared failed.
  */
 const SILENT_INTERVALS = 3;
 
-/** How long a node may hear no member before it counts as cut off. */
+/** How long a node may receive nothing from any member before it counts as isolated. */
 export function maxSilenceMs({ profile }: AgentSettings): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
-/** What handlers and renderers of the whole view go by: a member that comes and goes has failed, as its events say. */
+/** The facts for `state` handlers and renderers. A flapping member counts as failed, consistent with its events. */
 export function steadyFacts(host: Parameters<typeof clusterFacts>[0]): ClusterFacts {
   const facts = clusterFacts(host);
   const { flapping } = host.cluster.peerHealth();
@@ -27,7 +28,7 @@ export function steadyFacts(host: Parameters<typeof clusterFacts>[0]): ClusterFa
   return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
 }
 
-/** The cluster as it is at this moment. */
+/** A snapshot of the cluster. */
 export function clusterFacts({
   cluster,
   settings,
@@ -46,7 +47,7 @@ export function clusterFacts({
   };
 }
 
-/** True when this node knows no address to join: then it is the cluster, and need not wait for one. */
+/** True if this node knows no address to join. It is then the whole cluster and need not wait for other members. */
 export function hasNoJoinTargets(cluster: Cluster, settings: AgentSettings): boolean {
   const { start_join, retry_join, anchors, discover } = settings.config.values;
   const configured = start_join.length + retry_join.length + anchors.length;

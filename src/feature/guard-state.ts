@@ -7,7 +7,7 @@ import { makePrivateDirectory } from '../system/files.ts';
 import { StateFile } from '../system/state-file.ts';
 import type { FeatureHost } from './host.ts';
 
-/** What guards know, in `guards/KIND-NAME.json` of the state directory. Trouble with it is logged once and stops nothing. */
+/** Stores guard state in `guards/KIND-NAME.json` in the state directory. Errors are logged once and are not fatal. */
 export class GuardStateFile implements GuardStateStore {
   readonly #host: Pick<FeatureHost, 'now' | 'log' | 'settings'>;
   readonly #kind: 'renderer' | 'handler';
@@ -54,7 +54,7 @@ export class GuardStateFile implements GuardStateStore {
     return join(directory, 'guards', `${this.#kind}-${encodeURIComponent(name)}.json`);
   }
 
-  /** The wall clock: every other clock begins anew at a restart. */
+  /** Uses the wall clock, because all other clocks reset on restart. */
   #now(): number {
     return this.#host.now().getTime();
   }
@@ -62,16 +62,16 @@ export class GuardStateFile implements GuardStateStore {
   #warn(path: string, error: unknown): void {
     if (this.#warned) return;
     this.#warned = true;
-    const next = 'guards begin without what the run before saw';
+    const next = 'guards start without the state of the previous run';
     this.#host.log.write('WARN', 'agent', oneLine(`${path}: ${messageOf(error)}; ${next}`));
   }
 }
 
-/** A memory from JSON; a clock that was set back makes nothing younger than it was. Throws for anything else. */
+/** Parses saved guard state, and throws if it is invalid. Ages never decrease, even if the clock was set back. */
 function parseState(found: unknown, now: number): SavedGuardState {
   const { at, applied, seen, foreign } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen))
-    throw new Error('no memory of guards');
+    throw new Error('not a valid guard state file');
   const agoMs = Math.max(0, now - at);
   return {
     agoMs,

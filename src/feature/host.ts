@@ -7,7 +7,10 @@ import type { MetricsHub } from '../statsd/hub.ts';
 import type { Environment } from '../system/programs.ts';
 import type { AgentTags } from './agent-tags.ts';
 
-/** What the agent offers before its node starts. Tags that a feature keeps now are part of the node's first announcement. */
+/**
+ * What the agent provides before its node starts. Tags that a feature sets at this stage are in the node's first
+ * announcement.
+ */
 export interface StartupHost {
   readonly env: Environment;
   readonly now: () => Date;

@@ -5,87 +5,91 @@ import { HANDLER_KINDS, OVERFLOW_RULES } from './supervised.ts';
 
 /** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */
 
-/** Which members a handler is about. */
+/** The member filter of a handler. */
 export const MEMBER_FIELDS = {
-  name: { type: 'string', doc: 'Regular expression that the whole name of a member must match.' },
-  tags: { type: 'map', doc: 'For each tag a regular expression that its whole value must match.' },
+  name: { type: 'string', doc: 'Regular expression that must match the whole member name.' },
+  tags: { type: 'map', doc: 'For each tag, a regular expression that must match its whole value.' },
   self: {
     type: 'string',
     choices: SELF_RULES,
     default: 'include',
-    doc: 'Whether this node counts like any other, alone, or not at all.',
+    doc: 'Whether this node is included like any other member, is the only member selected, or is excluded.',
   },
   statuses: {
     type: 'strings',
     defaultText: '`alive`',
-    doc: 'For `state`: which members are in the view, by status (alive, leaving, left, failed).',
+    doc: 'For `state`: the member statuses to include in the view (alive, leaving, left, failed).',
   },
   service: {
     type: 'string',
     choices: SERVICE_RULES,
     default: 'any',
-    doc: 'For `state`: `in` leaves out members that are in maintenance or fail their checks.',
+    doc: 'For `state`: `in` excludes members that are in maintenance or fail their checks.',
   },
 } as const satisfies BlockFields;
 
 export const HANDLER_FIELDS = {
-  run: { type: 'string', doc: 'A command for `/bin/sh -c`. Either this or `command`.' },
+  run: { type: 'string', doc: 'A command for `/bin/sh -c`. Set either this or `command`.' },
   command: { type: 'strings', doc: 'A program and its arguments, started without a shell.' },
   kind: {
     type: 'string',
     choices: HANDLER_KINDS,
     default: 'classic',
-    doc: 'One run for each event, one process fed all events, or runs on the whole view.',
+    doc: '`classic` runs once per event, `persistent` is one long-running process that receives all events, and `state` runs with the whole view.',
   },
   events: {
     type: 'strings',
     default: ['*'],
-    doc: 'Which events, as in `event_handlers`: `member-join`, `user:deploy`, `query:load`. Not for `state`.',
+    doc: 'Events to handle, as in `event_handlers`: `member-join`, `user:deploy`, `query:load`. Not valid for `state`.',
   },
-  members: { type: 'block', fields: MEMBER_FIELDS, doc: 'Which members; events about no member pass.' },
+  members: {
+    type: 'block',
+    fields: MEMBER_FIELDS,
+    doc: 'Member filter. It does not affect events that are not about a member.',
+  },
   timeout: {
     type: 'duration',
     defaultText: '`handler_timeout`',
-    doc: 'Longest run; for `persistent` the longest wait for an acknowledgement or for input to be taken. 0 for no limit.',
+    doc: 'Maximum run time. For `persistent`: the maximum wait for an acknowledgement or for the process to read its input. 0 disables the limit.',
   },
-  stop_grace: { type: 'duration', default: '5s', doc: 'Between TERM and KILL.' },
+  stop_grace: { type: 'duration', default: '5s', doc: 'Time between SIGTERM and SIGKILL.' },
   queue: {
     type: 'block',
-    doc: 'Events that wait for the handler.',
+    doc: 'The queue of events that wait for the handler.',
     fields: {
-      limit: { type: 'int', min: 1, max: 100_000, default: 1024, doc: 'How many may wait.' },
+      limit: { type: 'int', min: 1, max: 100_000, default: 1024, doc: 'Maximum number of queued events.' },
       overflow: {
         type: 'string',
         choices: OVERFLOW_RULES,
         default: 'drop-oldest',
-        doc: 'Which one is lost when one more comes; counted and logged.',
+        doc: 'Which event is dropped when the queue is full. Drops are counted and logged.',
       },
     },
   },
   retry: {
     type: 'block',
-    doc: 'What follows a failed run; for `persistent` the pauses before the process is started again.',
+    doc: 'Retry policy for failed runs. For `persistent`: the backoff before the process is restarted.',
     fields: {
       attempts: {
         type: 'int',
         min: 0,
         max: 1_000,
         defaultText: '`1`; `persistent` `0`',
-        doc: 'Runs for one event in all, 0 for no end; for `persistent` times that one event is sent. Not for `state`.',
+        doc: 'Total number of runs per event; 0 is unlimited. For `persistent`: how many times an event is sent. Not valid for `state`.',
       },
       backoff: {
         type: 'duration',
         min: 10,
         default: '1s',
-        doc: 'The first pause; each further one is twice as long.',
+        doc: 'Delay before the first retry. It doubles with each further retry.',
       },
-      max_backoff: { type: 'duration', min: 10, default: '1m', doc: 'The longest pause.' },
+      max_backoff: { type: 'duration', min: 10, default: '1m', doc: 'Maximum delay between retries.' },
       jitter: {
         type: 'number',
         min: 0,
         max: 1,
         default: 0.2,
-        doc: 'Share by which a pause varies at random.',
+        doc: 'Fraction by which each delay varies randomly.',
       },
     },
   },
@@ -94,39 +98,39 @@ export const HANDLER_FIELDS = {
     min: 1,
     max: 64,
     default: 1,
-    doc: 'Runs at a time; more than one gives up the order. For `classic` only.',
+    doc: 'Number of concurrent runs. Above 1, events may be handled out of order. For `classic` only.',
   },
-  user: { type: 'string', doc: 'User to run as, with all groups of that user; needs `setpriv`.' },
+  user: { type: 'string', doc: "User to run as, with all of that user's groups. Requires `setpriv`." },
   directory: { type: 'string', defaultText: "the agent's", doc: 'Working directory.' },
   environment: {
     type: 'block',
-    doc: "Variables besides Serf's own. Secrets of the agent are never handed down.",
+    doc: "Environment variables in addition to those that Serf sets. The agent's secrets are never passed on.",
     fields: {
       inherit: {
         type: 'strings',
         defaultText: 'all',
-        doc: "Names of the agent's variables that the handler gets, and no other ones.",
+        doc: 'Names of the only variables that are inherited from the agent.',
       },
-      set: { type: 'map', doc: 'Variables with values of their own.' },
+      set: { type: 'map', doc: 'Additional variables and their values.' },
     },
   },
   rerun_interrupted: {
     type: 'bool',
     default: false,
-    doc: 'Run once again, at the next start, what an agent that died did not finish. For `classic`; needs a state directory.',
+    doc: 'If the agent dies during a run, repeat that run once at the next start. For `classic`; requires a state directory.',
   },
   ...ofStateHandlers(POLICY_FIELDS),
   acknowledge: {
     type: 'bool',
     default: false,
-    doc: 'For `persistent`: the process answers each event with `{"ack": ID}`; what it did not is sent again.',
+    doc: 'For `persistent`: the process acknowledges each event with `{"ack": ID}`. Unacknowledged events are sent again.',
   },
   in_flight: {
     type: 'int',
     min: 1,
     max: 10_000,
     default: 256,
-    doc: 'For `persistent` with `acknowledge`: how many events may be unanswered.',
+    doc: 'For `persistent` with `acknowledge`: the maximum number of unacknowledged events.',
   },
 } as const satisfies BlockFields;
 
@@ -138,7 +142,7 @@ function ofStateHandlers<F extends BlockFields>(fields: F): F {
   return Object.fromEntries(entries) as F;
 }
 
-/** Fields that mean something to some kinds only: stating one elsewhere would be without effect, so it is refused. */
+/** Fields that apply only to some handler kinds. On any other kind they would have no effect, so they are rejected. */
 export const FIELDS_OF_KINDS: Readonly<Record<string, readonly string[]>> = {
   concurrency: ['classic'],
   rerun_interrupted: ['classic'],

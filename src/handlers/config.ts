@@ -8,13 +8,13 @@ import { viewFilter } from '../policy/view.ts';
 import { FIELDS_OF_KINDS, HANDLER_FIELDS } from './config-keys.ts';
 import type { HandlerUser, SupervisedSpec } from './supervised.ts';
 
-/** From the blocks of `handlers` to what runs them: texts compiled, defaults filled in, users looked up. */
+/** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
 
 export interface SpecSources {
   readonly host: { user(name: string): HandlerUser | undefined };
   /** `handler_timeout`. */
   readonly timeoutMs: number;
-  /** Variables with keys of the agent, which nobody may ask for. */
+  /** Environment variables that contain the agent's secrets. A handler may not inherit them. */
   readonly secretNames: readonly string[];
 }
 
@@ -74,7 +74,10 @@ function filtersOf({ events }: Handler): readonly EventFilter[] {
   return events.flatMap((entry) => {
     const filters = parseEventFilter(entry);
     if (!('invalid' in filters)) return filters;
-    throw new CodedError('ERR_HANDLER_SPEC', `events holds '${filters.invalid}', which is no event`);
+    throw new CodedError(
+      'ERR_HANDLER_SPEC',
+      `events contains '${filters.invalid}', which is not a valid event`,
+    );
   });
 }
 
@@ -93,17 +96,17 @@ function environmentOf(
   if (secret !== undefined) {
     throw new CodedError(
       'ERR_HANDLER_SPEC',
-      `environment.inherit names ${secret}, which holds a key of the agent and is never handed down`,
+      `environment.inherit names ${secret}, which contains an agent secret and is never passed to handlers`,
     );
   }
   const bad = [...set.keys()].find((name) => name === '' || name.includes('=') || name.includes('\0'));
   if (bad !== undefined) {
-    throw new CodedError('ERR_HANDLER_SPEC', `environment.set: '${bad}' cannot be the name of a variable`);
+    throw new CodedError('ERR_HANDLER_SPEC', `environment.set: '${bad}' is not a valid variable name`);
   }
   return { inherit, set };
 }
 
-/** A block as plain arrays, in the order of its names, so that only a change of meaning changes its text. */
+/** A block as plain arrays sorted by key, so that its serialized form changes only when its meaning does. */
 function plain(value: unknown): unknown {
   if (!(value instanceof Map)) return value;
   return [...value]
@@ -123,7 +126,7 @@ function checkHandler(block: Block): string | undefined {
     }
   }
   if (kind === 'state' && handler.retry.attempts !== undefined) {
-    return "'retry.attempts' is not for kind state, which is tried until it succeeds";
+    return "'retry.attempts' is not for kind state, which is retried until it succeeds";
   }
   if (kind !== 'state' && handler.members.statuses !== undefined)
     return "'members.statuses' is for kind state";
@@ -138,7 +141,6 @@ function checkHandler(block: Block): string | undefined {
   return undefined;
 }
 
-/** The key of supervised handlers. */
 export const HANDLER_KEYS = {
   handlers: {
     ...BLOCKS,

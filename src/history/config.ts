@@ -7,12 +7,12 @@ export const HISTORY_KEYS = {
     ...NUMBER,
     default: 20_000,
     own: true,
-    doc: 'Entries kept of what this node saw (`reeve history`), 100000 at most; the oldest of each kind go first.',
+    doc: "Maximum number of entries in this node's history (`reeve history`), up to 100000. The oldest entries of each kind are dropped first.",
   },
   history_age: {
     ...PERIOD,
     default: 30 * DAY,
     own: true,
-    doc: 'Older entries of the history are forgotten.',
+    doc: 'Maximum age of history entries.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

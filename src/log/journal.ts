@@ -1,22 +1,22 @@
 import { fstatSync } from 'node:fs';
 import type { TraceLevel } from '../base/trace.ts';
 
-/** Where standard output is systemd's journal, lines say how severe they are in front; the journal takes that off. */
+/** If standard output is the systemd journal, each line starts with a priority prefix, which the journal strips. */
 
-/** Levels as those of the journal. */
+/** The journal priority of each log level. */
 const PRIORITIES = { TRACE: 7, DEBUG: 7, INFO: 6, WARN: 4, ERR: 3 } as const satisfies Readonly<
   Record<TraceLevel, number>
 >;
 
-/** A line of this level for the journal, `<4>` in front of a warning; it takes each newline for the end of an entry. */
+/** Adds the priority prefix, such as `<4>` for a warning. The journal treats every newline as the end of an entry. */
 export function journalLine(level: TraceLevel, line: string): string {
   const priority = `<${PRIORITIES[level]}>`;
   return `${priority}${line.replaceAll('\n', `\n${priority}`)}`;
 }
 
 /**
- * True where standard output is the journal itself: the variable is inherited by everything below a service, so it is
- * the file that counts.
+ * True if standard output is the journal. All descendants of a service inherit the variable, so it is compared with the
+ * actual file.
  *
  * @param stream `JOURNAL_STREAM`, the file's device and inode
  */

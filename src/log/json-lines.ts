@@ -1,15 +1,18 @@
 import { pino } from 'pino';
 import type { TraceLevel } from '../base/trace.ts';
 
-/** Our levels as pino wants them, in lower case: the higher, the more severe. */
+/** The log levels in pino's format: lowercase, with higher numbers for more severe levels. */
 const LEVELS = { trace: 10, debug: 20, info: 30, warn: 40, err: 50 } as const satisfies Readonly<
   Record<Lowercase<TraceLevel>, number>
 >;
 
-/** Makes a line of JSON without its end: `level`, `time`, what `details` has, `msg`. */
+/** Formats a JSON line, without a newline: `level`, `time`, the fields of `details`, and `msg`. */
 export type JsonLine = (level: TraceLevel, details: object, msg: string) => string;
 
-/** The log as JSON, written by pino. Loaded only where it is asked for: it would be a third of every other start. */
+/**
+ * Formats the log as JSON with pino. Loaded only on demand, because loading pino would take a third of the startup
+ * time.
+ */
 export function jsonLines(now: () => Date): JsonLine {
   let line = '';
   const logger = pino(
@@ -29,7 +32,7 @@ export function jsonLines(now: () => Date): JsonLine {
   );
   return (level, details, msg) => {
     logger[level.toLowerCase() as Lowercase<TraceLevel>](details, msg);
-    // JSON escapes the older control characters only.
+    // JSON escapes only the C0 control characters.
     return line.replace(/\p{Cc}/gu, (found) => `\\u00${found.charCodeAt(0).toString(16)}`);
   };
 }

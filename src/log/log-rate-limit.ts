@@ -2,29 +2,29 @@ import type { Millis } from '../base/machine.ts';
 import { escapeForTerminal } from '../base/terminal-escape.ts';
 import type { TraceLevel, TraceRecord } from '../base/trace.ts';
 
-/** Lines of one kind let through per window. Who asks for debugging wants many, but not a full disk. */
+/** Maximum lines of one kind per window. Debug levels allow many more, but not enough to fill the disk. */
 const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 100, WARN: 20, ERR: 20 } as const;
 const WINDOW_MS = 10_000;
-/** What members do is written in full, also when a large cluster comes at once; only who goes on for long is cut short. */
+/** Large enough to log every member event when a large cluster joins at once. Only a sustained flood is limited. */
 const INFO_BURST = 10_000;
 const INFO_PER_WINDOW = 1_000;
-/** Any user of the host can connect as often as he likes, whatever he may do then. */
+/** Any local user can trigger this line by connecting, regardless of permissions. */
 const VISIT = 'Accepted client';
 
 interface Kind {
   readonly record: TraceRecord;
-  /** Lines let through at once, and later in each window. */
+  /** Lines allowed in a burst, and then per window. */
   readonly limit: number;
   readonly perWindow: number;
   since: Millis;
-  /** Those that count against the limit; each window forgives as many as it lets through. */
+  /** Lines counted against the limit. Each window subtracts its allowance. */
   lines: number;
   suppressed: number;
 }
 
 /**
- * Keeps hostile or broken peers from filling the disk: complaints of one kind are counted instead of written once
- * there are many of them, and so are clients that come and go. What members do (INFO) has far more room.
+ * Keeps hostile or broken peers from filling the disk. Once there are many warnings of one kind, or many client
+ * connections, they are counted instead of written. Member events (INFO) have a much higher limit.
  */
 export class LogRateLimiter {
   readonly #kinds: Readonly<Record<TraceLevel | 'news', Map<string, Kind>>> = {
@@ -35,14 +35,14 @@ export class LogRateLimiter {
     WARN: new Map(),
     ERR: new Map(),
   };
-  /** When the first window is over in which lines were held back. */
+  /** The end of the earliest window in which lines were suppressed. */
   #dueAt: Millis = Number.POSITIVE_INFINITY;
 
   /** True when the record should be written. */
   admits(now: Millis, record: TraceRecord): boolean {
     const { level, source, message, text } = record;
     const isInfo = level === 'INFO' && !message.startsWith(VISIT);
-    // A record without `text` has its details in `message`, so only its source tells its kind.
+    // A record without `text` has its details in `message`, so only its source identifies its kind.
     const key = text === undefined ? source : message;
     const kinds = this.#kinds[isInfo ? 'news' : level];
     let kind = kinds.get(key);
@@ -62,7 +62,7 @@ export class LogRateLimiter {
     return false;
   }
 
-  /** Takes how many lines of each kind were held back, once its window is over. */
+  /** Returns and resets the number of suppressed lines of each kind whose window has ended. */
   takeSuppressed(now: Millis): readonly { readonly record: TraceRecord; readonly count: number }[] {
     if (now < this.#dueAt) return [];
     this.#dueAt = Number.POSITIVE_INFINITY;
@@ -99,13 +99,15 @@ export function logLine(time: string, level: TraceLevel, source: string, text: s
   return `${time} [${level}] ${source}: ${visible(text)}`;
 }
 
-/** Characters shown of a text that quotes a peer: a name can have sixty thousand, and 512 lines are kept for monitors. */
+/**
+ * Maximum length of a line that quotes a peer. A name can have 60,000 characters, and 512 lines are kept for monitors.
+ */
 export const QUOTING_LINE_CHARS = 2048;
 
-/** Nearly all lines have nothing else, and need no closer look. */
+/** Fast path: nearly all lines contain only printable ASCII. */
 const PRINTABLE = /^[ -~]*$/;
 
-/** Text as one line: what a peer sends must not look like a line of ours, nor fill the log. */
+/** Reduces text to one line of limited length, so that a peer cannot forge log lines or fill the log. */
 export function oneLine(text: string): string {
   const shown = text.length > QUOTING_LINE_CHARS ? `${text.slice(0, QUOTING_LINE_CHARS)}…` : text;
   return PRINTABLE.test(shown) ? shown : shown.replaceAll('\r', '\\r').replaceAll('\n', '\\n');

@@ -1,19 +1,21 @@
 import { Ring } from '../base/ring.ts';
 import { type BufferOptions, Subscription } from '../events/subscription.ts';
 
-/** Lines a new monitor is shown (agent.md 4.2). */
+/** The number of recent lines that a new monitor receives (agent.md 4.2). */
 export const LOG_RING_LINES = 512;
 
 /**
- * The last lines of the log, of all levels, and the monitors that follow it. Most lines are never read, and not even written
- * then.
+ * The most recent log lines of all levels, and the monitors that follow the log. Most lines are never read, so they are
+ * formatted on demand.
  */
 export class LogRing<T> {
   readonly #lines = new Ring<T>(LOG_RING_LINES);
   readonly #readers = new Set<Subscription<string>>();
   readonly #textOf: (line: T) => string;
 
-  /** @param textOf writes a line for a reader */
+  /**
+   * @param textOf formats a line for a reader
+   */
   constructor(textOf: (line: T) => string) {
     this.#textOf = textOf;
   }
@@ -25,7 +27,7 @@ export class LogRing<T> {
     for (const reader of this.#readers) reader.offer(text);
   }
 
-  /** The lines kept, then live ones, from this call on. A reader that lags loses its oldest lines. */
+  /** Yields the stored lines, then new lines. A slow reader loses its oldest lines. */
   follow(options: BufferOptions<string>): AsyncIterable<string> {
     const reader = new Subscription<string>(options, () => void this.#readers.delete(reader));
     for (const line of this.#lines) reader.offer(this.#textOf(line));

@@ -9,7 +9,7 @@ import { LogRateLimiter, logLine, logTime, oneLine, QUOTING_LINE_CHARS } from '.
 import { LogRing } from './log-ring.ts';
 import type { LineWriter } from './output.ts';
 
-/** Lines held until the banner is out; more than a start ever writes. */
+/** Maximum lines buffered until the banner has been printed. Startup never writes this many. */
 const GATE_LINES = 4096;
 
 /** The higher, the more severe. */
@@ -19,36 +19,36 @@ const SEVERITY = { TRACE: 0, DEBUG: 1, INFO: 2, WARN: 3, ERR: 4 } as const satis
 
 export interface LogOptions {
   readonly level: TraceLevel;
-  /** Lines are JSON, made by this; absent: Serf's text. */
+  /** Formats lines as JSON. If absent, Serf's text format is used. */
   readonly json?: JsonLine | undefined;
   readonly out: LineWriter;
-  /** The output is systemd's journal, which wants to know how severe each line is. */
+  /** True if the output is the systemd journal, which needs a priority prefix on each line. */
   readonly journal?: boolean | undefined;
   /** The wall clock; lines show local time. */
   readonly now?: (() => Date) | undefined;
-  /** A monotonic clock: a flood ends in time also when the wall clock is set back. */
+  /** A monotonic clock, so that rate limits expire on time even if the wall clock is set back. */
   readonly clock?: (() => Millis) | undefined;
 }
 
-/** Where the lines of the log go besides the output: `source: text`, from the level shown on. */
+/** An additional destination for the log. It receives `source: text` for lines at or above the log level. */
 export interface LogTap {
   write(level: TraceLevel, text: string): void;
 }
 
-/** What a line of the log is made of, and the line once somebody wanted it. */
+/** The parts of a log line, and the formatted line once it has been needed. */
 interface Line {
   readonly at: Date;
   readonly level: TraceLevel;
   readonly source: string;
   readonly text: string;
-  /** It may quote a peer, and is no single line yet. */
+  /** True if the text may quote a peer and has not yet been reduced to one line. */
   readonly isQuote: boolean;
   written: string | undefined;
 }
 
 /**
- * The agent's log: Serf's lines or JSON on standard output, and the ring that monitors read. The level filters the
- * output only; the ring has every line (agent.md 11).
+ * The agent's log: Serf's text format or JSON on standard output, and the ring buffer that monitors read. The log level
+ * filters only the output; the ring buffer has every line (agent.md 11).
  */
 export class AgentLog implements Trace {
   readonly #ring = new LogRing<Line>((line) => this.#lineOf(line));
@@ -72,12 +72,11 @@ export class AgentLog implements Trace {
     this.#isJournal = options.journal === true;
   }
 
-  /** The least severe level shown from now on. */
   setLevel(level: TraceLevel): void {
     this.#level = level;
   }
 
-  /** What the core or another part tells. It may quote a peer, so it is always one line, and a flood is cut short. */
+  /** Logs a trace record. It may quote a peer, so it is reduced to one line and rate-limited. */
   note(record: TraceRecord): void {
     const now = this.#clock();
     for (const { record: kind, count } of this.#rateLimiter.takeSuppressed(now)) {
@@ -87,22 +86,22 @@ export class AgentLog implements Trace {
     if (this.#rateLimiter.admits(now, record)) this.#write(record, record.text ?? record.message, true);
   }
 
-  /** A line of the agent's own, which may hold newlines: `text` follows `source: `. */
+  /** Logs trusted text from the agent, which may contain newlines, as `source: text`. */
   write(level: TraceLevel, source: string, text: string): void {
     this.#write({ level, source, message: text }, text, false);
   }
 
-  /** Sends all later lines to `tap` too; undefined ends that. */
+  /** Also sends all later lines to `tap`. Undefined removes the tap. */
   tapInto(tap: LogTap | undefined): void {
     this.#tap = tap;
   }
 
-  /** Lets held lines and all later ones out. */
+  /** Writes the buffered lines and stops buffering. */
   open(): void {
     this.#gate.open();
   }
 
-  /** The last lines, then live ones; without the four blanks of the output. */
+  /** Yields recent lines, then new lines, without the four-space indentation of the output. */
   follow(options: BufferOptions<string>): AsyncIterable<string> {
     return this.#ring.follow(options);
   }
@@ -110,7 +109,7 @@ export class AgentLog implements Trace {
   #write(record: TraceRecord, original: string, isQuote: boolean): void {
     const { level, source, message, fields } = record;
     const isShown = SEVERITY[level] >= SEVERITY[this.#level];
-    // A long text would be kept whole until somebody reads it.
+    // Format long text now; otherwise all of it would stay in memory until it is read.
     const isDue = isShown || original.length > QUOTING_LINE_CHARS;
     const text = isDue && isQuote ? oneLine(original) : original;
     const entry = { at: this.#now(), level, source, text, isQuote: isQuote && !isDue, written: undefined };
@@ -128,7 +127,7 @@ export class AgentLog implements Trace {
   }
 
   #lostLine(lost: number): string {
-    const text = `${lost} lines lost: this output took no more (a slow reader or a full disk)`;
+    const text = `${lost} lines lost: the output could not be written (a slow reader or a full disk)`;
     if (this.#json !== undefined) return this.#json('WARN', { source: 'agent' }, text);
     return `    ${logLine(this.#timeText(this.#now()), 'WARN', 'agent', text)}`;
   }
@@ -150,7 +149,7 @@ export class AgentLog implements Trace {
   }
 }
 
-/** Holds lines until the banner is out, and tells of lines a stalled reader cost. */
+/** Buffers lines until the banner has been printed, and reports lines dropped because of a stalled reader. */
 class Gate {
   readonly #out: LineWriter;
   readonly #lostLine: (lost: number) => string;

@@ -3,22 +3,22 @@ import { hostPort } from '../base/address.ts';
 import type { AgentSettings } from '../config/settings.ts';
 import type { JsonLine } from './json-lines.ts';
 
-/** The agent's standard output and error: one writer each, for a reader that may be slow or gone. */
+/** Writers for the agent's standard output and standard error that tolerate a slow or missing reader. */
 
-/** What a stalled reader may make us hold; more is dropped, because logs must never cost the agent its memory. */
+/** Maximum bytes buffered for a stalled reader. Further lines are dropped, so that logging cannot exhaust memory. */
 const MAX_BACKLOG_BYTES = 1 << 20;
 
 /** A stream of lines that never throws and never grows without bound. */
 export interface LineWriter {
   /** Writes `text` and a newline; false when it had to be dropped. */
   line(text: string): boolean;
-  /** Resolves when what was written has left the process or never will. */
+  /** Resolves when all output has been written or can no longer be written. */
   flush(): Promise<void>;
 }
 
 /**
- * Standard output or error of this process. A file is written by ourselves: a stream of Node.js is over after its first
- * error, and a disk that was full for a moment would end the log.
+ * A writer for standard output or standard error. Files are written directly, because a Node.js stream closes after its
+ * first error, so a briefly full disk would stop the log permanently.
  */
 export function processWriter(stream: NodeJS.WriteStream & { readonly fd: number }): LineWriter {
   const direct = fileWriter((bytes) => writeSync(stream.fd, bytes));
@@ -34,9 +34,9 @@ function isFile(descriptor: number): boolean {
 }
 
 /**
- * A `LineWriter` over a file, which takes what the disk has room for. Each line is a new try.
+ * A `LineWriter` for a file. It writes as much as fits on the disk, and tries again with each line.
  *
- * @param write takes bytes and says how many of them it took, or throws
+ * @param write writes bytes and returns how many it wrote, or throws
  */
 export function fileWriter(write: (bytes: Uint8Array) => number): LineWriter {
   let isTorn = false;
@@ -57,14 +57,14 @@ export function fileWriter(write: (bytes: Uint8Array) => number): LineWriter {
   };
 }
 
-/** So much text of one turn is written together. */
+/** Maximum characters batched into one write. */
 const GATHERED_CHARS = 64 * 1024;
 
 /**
- * A `LineWriter` over a process stream. It is over after its first error (EPIPE: the reader left). The lines of one turn are
- * written together: a burst of events has one for each, and the system would be called for every one of them.
+ * A `LineWriter` for a process stream, which is unusable after its first error (EPIPE if the reader has exited). Lines
+ * from one event loop turn are batched, so that a burst of events does not cost one system call per line.
  *
- * @param afterwards takes what comes then: a named pipe may have another reader one day
+ * @param afterwards receives the lines after an error, because a named pipe may get a new reader
  */
 export function lineWriter(
   stream: NodeJS.WritableStream & { readonly writableLength?: number },
@@ -99,7 +99,7 @@ export function lineWriter(
   };
 }
 
-/** Lets `first` write what it has before each line: on a terminal both are read as one text. */
+/** Flushes `first` before each line, so that the two streams stay in order on a terminal. */
 export function writerAfter(first: LineWriter, writer: LineWriter): LineWriter {
   return {
     line: (text) => {
@@ -110,12 +110,12 @@ export function writerAfter(first: LineWriter, writer: LineWriter): LineWriter {
   };
 }
 
-/** The agent's announcements, in Serf's form: `==> ` before a heading, four blanks before a detail. */
+/** The agent's announcements in Serf's format: `==> ` before a heading, four spaces before a detail. */
 export interface Announcer {
   heading(text: string): void;
-  /** An empty text is an empty line, without blanks. */
+  /** An empty string prints an empty line, without indentation. */
   detail(text: string): void;
-  /** A heading that tells what went wrong. */
+  /** Prints an error as a heading. */
   error(text: string): void;
 }
 
@@ -128,7 +128,7 @@ export function announcer(out: LineWriter, err: LineWriter): Announcer {
   };
 }
 
-/** The same as JSON lines, for programs that read the output; errors stay text for people. */
+/** Like `announcer`, but prints JSON lines. Errors remain plain text. */
 export function jsonAnnouncer(out: LineWriter, err: LineWriter, json: JsonLine): Announcer {
   const heading = (text: string): void => {
     if (text !== '') out.line(json('INFO', { source: 'agent' }, text));
@@ -136,7 +136,9 @@ export function jsonAnnouncer(out: LineWriter, err: LineWriter, json: JsonLine):
   return { ...announcer(out, err), heading, detail: (text) => heading(text.trim()) };
 }
 
-/** The lines under `Serf agent running!`, letter for letter Serf's, the unaligned one included (agent.md 10.1). */
+/**
+ * The lines under `Serf agent running!`. They match Serf exactly, including its one misaligned line (agent.md 10.1).
+ */
 export function bannerLines(settings: AgentSettings, isEncrypted: boolean): readonly string[] {
   const { nodeName, bind, advertise, profile, snapshotPath } = settings;
   const { rpc_addr: rpcAddress, enable_compression: isCompressed, discover } = settings.config.values;

@@ -10,30 +10,32 @@ import { oneLine } from './log-rate-limit.ts';
 import type { LogTap } from './logging.ts';
 
 /**
- * The log, sent to syslog too. Node.js has no unix datagram sockets, so one `logger` of util-linux runs for as long as
- * the agent and is fed lines, each with its priority in front (agent.md 11).
+ * Copies the log to syslog (agent.md 11). Node.js has no unix datagram sockets, so the agent runs one long-lived
+ * `logger` process (util-linux) and writes lines with a priority prefix to it.
  */
 
-/** Lines held while `logger` is slow or gone; the oldest are lost first, and the next line that goes out says so. */
+/**
+ * Maximum lines queued while `logger` is slow or down. The oldest are dropped first, and the loss is reported later.
+ */
 const QUEUE_LINES = 1_024;
-/** What may wait in the pipe before lines are held here. */
+/** Maximum bytes pending in the pipe before lines are queued here. */
 const PIPE_BYTES = 64 * 1024;
 /** Longest message; `logger` would split a longer one. */
 const MAX_MESSAGE_BYTES = 8_192;
 const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
-/** A `logger` that ran for so long was healthy: the next pause is a short one again. */
+/** A `logger` that ran this long counts as healthy, which resets the backoff. */
 const HEALTHY_MS = 60_000;
-/** How long the last lines may take at the end. */
+/** Timeout for sending the remaining lines at shutdown. */
 const CLOSE_MS = 2_000;
-/** What is kept of what `logger` complains about. */
+/** Maximum characters kept from the standard error of `logger`. */
 const MAX_STDERR_CHARS = 300;
-/** How long to wait before a complaint of `logger` is logged: where it dies of it, its end is logged instead. */
+/** Delay before an error from `logger` is logged. If `logger` exits in that time, the exit is logged instead. */
 const STDERR_WAIT_MS = 1_000;
-/** A `logger` that cannot send complains about every line; one complaint in this time is logged. */
+/** A `logger` that cannot send prints an error for every line. At most one is logged per interval. */
 const STDERR_LOG_INTERVAL_MS = 60_000;
 
-/** The sockets syslog daemons listen on, as Serf looks for them. */
+/** The syslog sockets, in the order that Serf tries them. */
 const SOCKETS = ['/dev/log', '/var/run/syslog', '/var/run/log'];
 
 const FACILITY_CODES: readonly string[] = [
@@ -41,7 +43,10 @@ const FACILITY_CODES: readonly string[] = [
   ...['', '', '', '', 'local0', 'local1', 'local2', 'local3', 'local4', 'local5', 'local6', 'local7'],
 ];
 
-/** Serf's levels as syslog's: one step milder than their names (agent.md 11). */
+/**
+ * The syslog severity of each level. As in Serf, the lower levels are shifted by one: INFO is sent as notice (agent.md
+ * 11).
+ */
 const SEVERITIES = { TRACE: 7, DEBUG: 6, INFO: 5, WARN: 4, ERR: 3 } as const satisfies Readonly<
   Record<TraceLevel, number>
 >;
@@ -49,26 +54,26 @@ const SEVERITIES = { TRACE: 7, DEBUG: 6, INFO: 5, WARN: 4, ERR: 3 } as const sat
 export interface SyslogOptions {
   /** In lower case, such as `local0`. */
   readonly facility: string;
-  /** Told about trouble and its end, once each; may write to the log, and so to here. */
+  /** Called once per failure and once per recovery. It may write to the log, and therefore re-enter this class. */
   readonly onError: (text: string) => void;
-  /** Which program to feed; tests have another. */
+  /** The program to run. Tests override it. */
   readonly command?: string;
-  /** Which socket it writes to; absent for the one of this system. */
+  /** The socket to write to. Defaults to the system's syslog socket. */
   readonly socket?: string;
-  /** Pause before a dead program is started again, doubled each time up to a minute. */
+  /** The first delay before `logger` is restarted. It doubles up to one minute. */
   readonly firstPauseMs?: number;
-  /** How long a program that complains may take to die of it. */
+  /** Overrides `STDERR_WAIT_MS`. */
   readonly stderrWaitMs?: number;
 }
 
-/** One long-lived `logger`, started again when it dies. */
+/** Runs one long-lived `logger` process, and restarts it when it exits. */
 export class Syslog implements LogTap {
   readonly #options: SyslogOptions;
   readonly #held = new Ring<string>(QUEUE_LINES);
   readonly #facility: number;
   #child: ChildProcess | undefined;
   #lost = 0;
-  /** How many of those no line has reported yet. */
+  /** Lost lines that have not been reported yet. */
   #unreported = 0;
   #backoffMs: number;
   #timer: Timer | undefined;
@@ -76,7 +81,7 @@ export class Syslog implements LogTap {
   #isDown = false;
   #stderrLoggedAt = Number.NEGATIVE_INFINITY;
 
-  /** Starts the program. Where there is no syslog yet, that is logged, and tried again for as long as the agent runs. */
+  /** Starts `logger`. If syslog is unavailable, logs that and retries for as long as the agent runs. */
   constructor(options: SyslogOptions) {
     this.#options = options;
     this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
@@ -84,7 +89,7 @@ export class Syslog implements LogTap {
     this.#start();
   }
 
-  /** Lines lost so far because syslog was slow or away. */
+  /** Lines lost so far because syslog was slow or unavailable. */
   get lost(): number {
     return this.#lost;
   }
@@ -95,7 +100,7 @@ export class Syslog implements LogTap {
     this.#drain();
   }
 
-  /** Lets the last lines out, for a moment, and ends the program. */
+  /** Sends the remaining lines, with a short timeout, and stops `logger`. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -122,7 +127,7 @@ export class Syslog implements LogTap {
 
   #drain(): void {
     const stdin = this.#child?.stdin;
-    // What a program gets that is about to die is lost.
+    // Lines written to a process that is about to exit would be lost.
     if (this.#isDown || stdin === undefined || stdin === null || !stdin.writable) return;
     while (stdin.writableLength < PIPE_BYTES) {
       const line = this.#held.shift();
@@ -140,12 +145,12 @@ export class Syslog implements LogTap {
       this.#died(0, `there is no ${socket ?? SOCKETS.join(', ')}: start a syslog daemon`);
       return;
     }
-    // The process id is part of the tag: with `--id` logger would send it as a credential too, which root without
-    // capabilities, as in a sandbox or container, may not.
+    // The PID is part of the tag because `--id` would also send it as a credential. That fails for root without
+    // capabilities, as in a sandbox or container.
     const args = ['--tag', `serf[${process.pid}]`, '--prio-prefix', '--socket-errors=on'];
     const child = spawn(command, [...args, '--size', String(MAX_MESSAGE_BYTES), '--socket', socket], {
       stdio: ['pipe', 'ignore', 'pipe'],
-      // A group of its own: an interrupt at the terminal is for the agent, whose last lines it still has to send.
+      // Use a separate process group, so that Ctrl-C stops only the agent and `logger` can still send its last lines.
       detached: true,
     });
     const startedAt = performance.now();
@@ -154,7 +159,7 @@ export class Syslog implements LogTap {
       stderrText = `${stderrText}${text}`.slice(-MAX_STDERR_CHARS);
       this.#reportStderr(child, text.trim());
     });
-    // EPIPE: its end tells the same, with the reason.
+    // Ignore EPIPE. The exit of the process is reported, with its reason.
     child.stdin?.on('error', () => undefined);
     child.stdin?.on('drain', () => this.#drain());
     child.once('error', (error) => this.#died(0, notRunning(command, error)));
@@ -165,7 +170,7 @@ export class Syslog implements LogTap {
     this.#drain();
   }
 
-  /** Tells of lines that a living program could not send, which are lost. */
+  /** Reports that a running `logger` failed to send lines, which are lost. */
   #reportStderr(child: ChildProcess, text: string): void {
     const now = performance.now();
     if (now - this.#stderrLoggedAt < STDERR_LOG_INTERVAL_MS) return;
@@ -176,7 +181,7 @@ export class Syslog implements LogTap {
     );
   }
 
-  /** A program that cannot work dies within a moment, and its end tells why. */
+  /** Runs `callback` after a short delay, unless `logger` has exited by then, in which case its exit is reported. */
   #ifStillRunning(child: ChildProcess, callback: () => void): void {
     const ifAlive = (): void => {
       if (!this.#closed && this.#child === child) callback();
@@ -202,12 +207,12 @@ export class Syslog implements LogTap {
     this.#isDown = true;
     const reason = why === '' ? '' : ` (${oneLine(why)})`;
     this.#options.onError(
-      `syslog: 'logger' does not run${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${backoffMs / 1000}s`,
+      `syslog: 'logger' is not running${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${backoffMs / 1000}s`,
     );
   }
 }
 
-/** A directory of this name, as `/var/run/log` often is, takes no lines. */
+/** Excludes directories; `/var/run/log` is often one. */
 function isThere(socket: string): boolean {
   return statSync(socket, { throwIfNoEntry: false })?.isDirectory() === false;
 }

@@ -3,7 +3,7 @@ import { CodedError } from '../base/errors.ts';
 import type { Amount } from './config.ts';
 import type { ActingRules } from './governor-types.ts';
 
-/** The fields by which handlers of kind `state` and renderers are told when to act, and when not to. */
+/** The fields that control when `state` handlers and renderers act. */
 
 const FLAP_FIELDS = {
   threshold: {
@@ -11,56 +11,60 @@ const FLAP_FIELDS = {
     min: 1,
     max: 1_000,
     default: 3,
-    doc: 'Returns, each weighing less the older it is, at which a node is kept out.',
+    doc: 'Penalty at which a flapping node is excluded. Each time the node returns, its penalty rises by 1; the penalty decays over time.',
   },
   half_life: {
     type: 'duration',
     min: 1,
     default: '1m',
-    doc: 'Time in which the weight of a return halves.',
+    doc: 'Time in which the penalty decays by half.',
   },
-  hold: { type: 'duration', default: '5m', doc: 'Longest time a node is kept out after its last change.' },
+  hold: {
+    type: 'duration',
+    default: '5m',
+    doc: 'Maximum time that a flapping node stays excluded after its last change.',
+  },
 } as const satisfies BlockFields;
 
 const GUARD_FIELDS = {
   settle: {
     type: 'duration',
-    defaultText: 'for ever',
-    doc: 'How long the first push/pull with another member is waited for before the view counts without one.',
+    defaultText: 'indefinitely',
+    doc: 'How long to wait for the first state sync (push/pull) with another member before acting without one.',
   },
-  allow_empty: { type: 'bool', default: false, doc: 'An empty view may replace one that was not.' },
+  allow_empty: { type: 'bool', default: false, doc: 'Allow an empty view to replace a non-empty one.' },
   allow_all_failing: {
     type: 'bool',
     default: false,
-    doc: 'The view may be empty because all members fail their checks. Otherwise that counts as a fault of the checks.',
+    doc: 'Allow the view to become empty because all members fail their checks. By default, the guard assumes that the checks are broken.',
   },
-  min_members: { type: 'int', min: 0, default: 0, doc: 'Fewest members of a view.' },
+  min_members: { type: 'int', min: 0, default: 0, doc: 'Minimum number of members in the view.' },
   max_removed: {
     type: 'amount',
-    defaultText: 'no bound',
-    doc: 'Most members that may go within `max_removed_window`.',
+    defaultText: 'no limit',
+    doc: 'Maximum number or percentage of members that may be removed within `max_removed_window`.',
   },
-  max_removed_window: { type: 'duration', default: '5m', doc: 'The window of `max_removed`.' },
+  max_removed_window: { type: 'duration', default: '5m', doc: 'Time window for `max_removed`.' },
   require_quorum: {
     type: 'amount',
     defaultText: 'none',
-    doc: 'Percentage of the largest cluster lately seen that must be alive and not suspected.',
+    doc: 'Percentage of the largest recent cluster size that must be alive and not suspected.',
   },
   quorum_window: {
     type: 'duration',
     default: '1h',
-    doc: 'How long a member seen alive counts as part of that cluster, unless it left in good order.',
+    doc: 'How long a member counts toward that cluster size after it was last seen alive, unless it left gracefully.',
   },
   hold_when_isolated: {
     type: 'bool',
     default: false,
-    doc: 'Do nothing while no other member is alive, heard, or free of suspicion.',
+    doc: 'Do not act while this node is isolated: all other members are down or suspected, or no traffic arrives from them.',
   },
   flap: {
     type: 'block',
     optional: true,
     fields: FLAP_FIELDS,
-    doc: 'Keeps nodes out that come and go; off unless stated.',
+    doc: 'Flap damping: excludes nodes that repeatedly disappear and return. Disabled unless set.',
   },
 } as const satisfies BlockFields;
 
@@ -68,33 +72,41 @@ export const POLICY_FIELDS = {
   resync: {
     type: 'duration',
     default: '10m',
-    doc: 'How often everything is looked at without a change; 0 for never.',
+    doc: 'Interval at which the view is applied again even if nothing changed; 0 disables this.',
   },
-  guards: { type: 'block', fields: GUARD_FIELDS, doc: 'What makes a view too doubtful to be acted on.' },
+  guards: {
+    type: 'block',
+    fields: GUARD_FIELDS,
+    doc: 'Safety conditions. The view (the list of selected members) is not applied while one of them is violated.',
+  },
   wait: {
     type: 'block',
-    doc: 'How changes that come together are gathered.',
+    doc: 'Debouncing: combines changes that occur close together.',
     fields: {
-      min: { type: 'duration', default: '1s', doc: 'Quiet time after a change before it is acted on.' },
+      min: {
+        type: 'duration',
+        default: '1s',
+        doc: 'Time without further changes before a change is applied.',
+      },
       max: {
         type: 'duration',
         defaultText: '`10s`',
-        doc: 'Longest wait after the first of several changes.',
+        doc: 'Maximum delay after the first of several changes.',
       },
     },
   },
   splay: {
     type: 'duration',
     default: '0s',
-    doc: 'Each node waits a fixed part of this before it acts on a change, so that a fleet does not do so at once.',
+    doc: 'Maximum extra delay before a change is applied. Each node waits a fixed fraction of it, so that nodes do not all act at once.',
   },
 } as const satisfies BlockFields;
 
-/** Long enough for a burst of joins to be one change, short enough for a dead backend to go soon. */
+/** Long enough to combine a burst of joins into one change, and short enough to remove a dead backend promptly. */
 const MAX_WAIT_MS = 10_000;
 
 /**
- * What these fields say.
+ * Converts the policy fields to `ActingRules`.
  *
  * @throws CodedError `ERR_CONFIG_RANGE`
  */
@@ -139,5 +151,5 @@ function shareOf(text: string): number {
 function percent(field: string, text: string): number {
   const share = Number(text.slice(0, -1)) / 100;
   if (share <= 1) return share;
-  throw new CodedError('ERR_CONFIG_RANGE', `'guards.${field}' is ${text}, which is more than all`);
+  throw new CodedError('ERR_CONFIG_RANGE', `'guards.${field}' is ${text}, but must be at most 100%`);
 }

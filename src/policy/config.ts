@@ -3,27 +3,26 @@ import type { Millis } from '../base/machine.ts';
 /** A number of members, or a share of them (0 to 1). */
 export type Amount = { readonly count: number } | { readonly share: number };
 
-/** When a flapping node is left out. */
+/** Flap damping settings. */
 export interface FlapConfig {
   /** How many returns make a node count as flapping; older returns count less. */
   readonly threshold: number;
-  /** Time after which a return counts half. */
+  /** The time in which the penalty for a return decays by half. */
   readonly halfLifeMs: Millis;
   /** The longest time that a node is left out after its last change. */
   readonly holdMs: Millis;
 }
 
-/** When a view is too doubtful to be acted on. */
+/** The conditions that a view must meet before it is applied. */
 export interface GuardConfig {
-  /** Act after this time even without a push/pull. Undefined waits for one, however long it takes. */
+  /** Act after this time even without a push/pull. If undefined, wait indefinitely. */
   readonly settleMs: Millis | undefined;
   /** Let an empty view replace one that was not empty. */
   readonly allowEmpty: boolean;
   /** Let a view lose its last members to failing checks. */
   readonly allowAllFailing: boolean;
-  /** Fewest members of a view. */
   readonly minMembers: number;
-  /** Most members that may go within `removedWindowMs`; undefined sets no bound. */
+  /** Maximum members removed within `removedWindowMs`; undefined for no limit. */
   readonly maxRemoved: Amount | undefined;
   readonly removedWindowMs: Millis;
   /** Share (0 to 1) of the largest recent cluster that must be alive; 0 turns the guard off. */
@@ -42,17 +41,17 @@ export interface WaitConfig {
   readonly maxMs: Millis;
 }
 
-/** How an attempt that failed is repeated. */
+/** The backoff for failed attempts. */
 export interface RetryConfig {
-  /** First pause; each is twice the one before. */
+  /** The first delay. It doubles with each failure. */
   readonly firstMs: Millis;
   readonly maxMs: Millis;
 }
 
-/** After this many failures the pause no longer grows, which keeps the power of two finite. */
+/** Caps the exponent of the backoff, which keeps the power of two finite. */
 const MAX_DOUBLINGS = 30;
 
-/** How long to wait after so many failures in a row. */
+/** The delay after this many consecutive failures. */
 export function retryBackoff({ firstMs, maxMs }: RetryConfig, failures: number): Millis {
   return Math.min(firstMs * 2 ** Math.min(failures - 1, MAX_DOUBLINGS), maxMs);
 }
@@ -60,5 +59,5 @@ export function retryBackoff({ firstMs, maxMs }: RetryConfig, failures: number):
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 
-/** The pauses of renderers; no configuration changes them. */
+/** The backoff of renderers, which is not configurable. */
 export const DEFAULT_RETRY: RetryConfig = { firstMs: SECOND, maxMs: 5 * MINUTE };

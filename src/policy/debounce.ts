@@ -9,18 +9,18 @@ export class Debounce {
   #first: Millis | undefined;
   #last: Millis = 0;
 
-  /** Something changed. */
+  /** Records a change. */
   touch(now: Millis): void {
     this.#first ??= now;
     this.#last = now;
   }
 
-  /** The changes were acted on, or undone. */
+  /** Called when the changes were applied or reverted. */
   clear(): void {
     this.#first = undefined;
   }
 
-  /** When the changes so far are to be acted on; `Infinity` when there are none. */
+  /** When the pending changes are due; `Infinity` if there are none. */
   due({ minMs, maxMs }: WaitConfig): Millis {
     if (this.#first === undefined) return Number.POSITIVE_INFINITY;
     return Math.min(this.#last + minMs, this.#first + Math.max(minMs, maxMs));

@@ -2,10 +2,10 @@ import type { Millis } from '../base/machine.ts';
 import type { FlapConfig } from './config.ts';
 
 interface Flapper {
-  /** Returns, halved with every half-life, as of `at`. */
+  /** The number of returns, decayed by the half-life, as of `at`. */
   penalty: number;
   at: Millis;
-  /** When it last came, went or changed its address. */
+  /** When the node last appeared, disappeared or changed its address. */
   changedAt: Millis;
   /** Undefined while it is gone. */
   address: string | undefined;
@@ -26,7 +26,7 @@ const REUSE_SHARE = 0.5;
 export class FlapDamping {
   readonly #nodes = new Map<string, Flapper>();
 
-  /** Takes the members in view with the address of each, and returns those to leave out. */
+  /** Takes the members in the view with their addresses, and returns the names to exclude. */
   observe(now: Millis, present: ReadonlyMap<string, string>, config: FlapConfig): ReadonlySet<string> {
     for (const [name, address] of present) this.#seen(now, name, address, config);
     const damped = new Set<string>();

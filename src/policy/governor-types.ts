@@ -5,7 +5,7 @@ import type { ReachabilitySweep } from './reachability.ts';
 import type { RecentlySeen, SeenCluster } from './recent-members.ts';
 import type { View, ViewChange, ViewFilter } from './view.ts';
 
-/** What goes into a governor and what comes out. */
+/** The input and output types of `Governor`. */
 
 /** Why an action is due. */
 export type ActionReason = 'start' | 'change' | 'reload' | 'resync' | 'retry' | 'approve';
@@ -23,7 +23,7 @@ export interface ActingRules {
 export interface GovernorOptions extends ActingRules {
   /** This node's name. */
   readonly self: string;
-  /** The handler's or renderer's name. Together with the node's it decides the splay. */
+  /** The handler's or renderer's name. Together with the node name, it determines the splay. */
   readonly name: string;
   readonly filter: ViewFilter;
   readonly retry: RetryConfig;
@@ -33,13 +33,13 @@ export interface GovernorOptions extends ActingRules {
 export interface ClusterFacts extends SeenCluster {
   /** Push/pulls completed with another member since the start. */
   readonly exchanges: number;
-  /** No address is configured or remembered that could be joined. */
+  /** True if there is no configured or remembered address to join. */
   readonly nobodyToJoin: boolean;
-  /** Finds out who does not answer. */
+  /** Finds unreachable members. */
   readonly reachability: ReachabilitySweep;
 }
 
-/** What to do now, with the whole view. */
+/** An action to perform now, with the complete view. */
 export interface Action {
   readonly reason: ActionReason;
   readonly view: View;
@@ -51,7 +51,7 @@ export interface Action {
   readonly attempt: number;
 }
 
-/** The state of a governor, for people. */
+/** The state of a governor, for display. */
 export interface GovernorStatus {
   /** `starting` before the first action, `waiting` while a change is debounced. */
   readonly state: 'starting' | 'idle' | 'waiting' | 'held' | 'running' | 'retrying';
@@ -60,28 +60,28 @@ export interface GovernorStatus {
   readonly damped: readonly string[];
   readonly holds: readonly Hold[];
   readonly heldSince: Millis | undefined;
-  /** Members that are gone, and that whoever acts still has because of the holds. */
+  /** Members that are gone but remain in the applied view because of a hold. */
   readonly kept: readonly string[];
 }
 
-/** What guards should still know after a restart. */
+/** Guard state that persists across restarts. */
 export interface GuardState {
   /** Names in the view that was last acted on successfully. */
   readonly applied: readonly string[];
   readonly seen: RecentlySeen;
-  /** How long ago this was known. */
+  /** The age of this state. */
   readonly agoMs: Millis;
 }
 
-/** What is kept on disk. */
+/** The state as stored on disk. */
 export interface SavedGuardState extends GuardState {
   /** The renderer's file, and how many lines outside the block it had after the last render. */
   readonly foreign?: { readonly target: string; readonly lines: number } | undefined;
 }
 
-/** Keeps memories on disk. Handlers and renderers have one each. */
+/** Stores guard state on disk. There is one store for handlers and one for renderers. */
 export interface GuardStateStore {
   restore(name: string): SavedGuardState | undefined;
-  /** Undefined changes nothing. */
+  /** Does nothing if `memory` is undefined. */
   keep(name: string, memory: SavedGuardState | undefined): void;
 }

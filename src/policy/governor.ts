@@ -19,16 +19,16 @@ import { type ClusterSize, RecentMembers } from './recent-members.ts';
 import { splayOf } from './splay.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 
-/** How often guards are asked again while they hold. Their time windows end without an event. */
+/** How often guards are evaluated again during a hold, because their time windows expire without an event. */
 const HOLD_CHECK_MS: Millis = 1_000;
-/** How often to see whether all members have answered before one is taken out. */
+/** How often to check whether the reachability sweep has finished, before a member is removed. */
 const ANSWERS_CHECK_MS: Millis = 100;
 
 const NO_VIEW: View = { members: [], generation: 0, leftOut: [] };
 
 /**
- * Decides when a handler or renderer acts, and on which view: filter, flap damping, debounce, splay, guards, retries and
- * resync. It has no timer and does nothing itself: `GovernorLoop` calls it, carries out its actions, and reports how they went.
+ * Decides when a handler or renderer acts, and on which view: filter, flap damping, debounce, splay, guards, retries
+ * and resync. It has no timers or side effects. `GovernorLoop` calls it, performs its actions and reports the results.
  */
 export class Governor {
   readonly #startedAt: Millis;
@@ -45,9 +45,9 @@ export class Governor {
   #view = NO_VIEW;
   #damped: ReadonlySet<string> = new Set();
   #applied: readonly MemberInfo[] | undefined;
-  /** Names that the run before acted on last, until this one has acted. */
+  /** The names that the previous agent run last applied. Used until this run has acted. */
   #former: readonly string[] = [];
-  /** This node's tags and address as text, now and when they were last acted on. */
+  /** This node's serialized tags and address, now and at the last action. */
   #self = '';
   #appliedSelf = '';
   #hasContent = false;
@@ -63,17 +63,17 @@ export class Governor {
   #holds: readonly Hold[] = [];
   #heldSince: Millis | undefined;
 
-  /** `now` is when `settle` begins to count. `savedState` is what an earlier run left. */
+  /** The `settle` timeout starts at `now`. `savedState` comes from the previous agent run. */
   constructor(now: Millis, options: GovernorOptions, savedState?: GuardState) {
     this.#startedAt = now;
     this.#options = options;
     if (savedState === undefined) return;
-    // A view that is older than the quorum window says nothing about who is missing now.
+    // A view older than the quorum window cannot show which members are missing now.
     if (savedState.agoMs <= options.guards.quorumWindowMs) this.#former = savedState.applied;
     this.#recentMembers.restore(now, savedState.seen);
   }
 
-  /** What the next run should know; undefined before the first success of this one. */
+  /** The state to save for the next run; undefined until an action of this run has succeeded. */
   savedState(now: Millis): GuardState | undefined {
     if (this.#applied === undefined) return undefined;
     const applied = this.#applied.map(({ name }) => name);
@@ -96,17 +96,17 @@ export class Governor {
     };
   }
 
-  /** Whether an earlier run left something that an empty view would wipe out. */
+  /** Records whether an earlier run left content that an empty view would erase. */
   foundContent(hasContent: boolean): void {
     this.#hasContent = hasContent;
   }
 
-  /** Takes the cluster as it is now. Calling it without a change is cheap. */
+  /** Updates the governor with the current cluster. Cheap if nothing has changed. */
   observe(now: Millis, seen: ClusterFacts): void {
     const { filter, guards, self } = this.#options;
     const facts = this.#missing.observe(now, seen, self, guards);
     this.#facts = facts;
-    // A node without anybody to join is the cluster. It stays settled when others join it.
+    // A node with no join targets is the whole cluster. It stays settled when other nodes join it.
     this.#isSettled ||= facts.exchanges > 0 || facts.nobodyToJoin;
     this.#cluster = this.#recentMembers.observe(now, facts, guards.quorumWindowMs);
     const { members, leftOut, ...unfit } = select(facts.members, filter, self);
@@ -131,7 +131,7 @@ export class Governor {
     else this.#debounce.touch(now);
   }
 
-  /** What to do at `now`, if anything. There is nothing more until `settled` is called. */
+  /** The action due at `now`, if any. No further action is returned until `settled` is called. */
   tick(now: Millis): Action | undefined {
     if (this.#running !== undefined || this.#facts === undefined) return undefined;
     const reason = this.#dueReason(now);
@@ -161,13 +161,15 @@ export class Governor {
     return this.#running;
   }
 
-  /** The action is over. After a success later views are compared with its view. A failure is tried again. */
+  /**
+   * Reports the result of an action. After a success, its view is the baseline for later changes. A failure is retried.
+   */
   settled(now: Millis, ok: boolean): void {
     const action = this.#running;
     if (action === undefined) return;
     this.#running = undefined;
     const { resyncMs, retry } = this.#options;
-    // One that was asked for meanwhile is still to come.
+    // Keep a resync that was requested during the action.
     if (resyncMs > 0) this.#resyncAt = Math.min(this.#resyncAt, now + resyncMs);
     if (!ok) {
       this.#failures += 1;
@@ -184,37 +186,37 @@ export class Governor {
     this.#hasContent = action.view.members.length > 0;
     const present = action.view.members.map(({ name }) => name);
     this.#removals.record(now, removed, present);
-    // Changes during the action were compared with the view before it.
+    // Changes during the action were compared with the previous view, so compare again.
     if (this.#isApplied()) this.#debounce.clear();
     else this.#debounce.touch(now);
   }
 
   /**
-   * Acts again even if the view is the same: the configuration changed, or somebody asked for it.
+   * Acts again even if the view is unchanged, after a configuration change or a user request.
    *
-   * @param isAskedFor somebody waits for it, and need not wait until all members have answered
+   * @param isAskedFor true if a user is waiting, in which case the action does not wait for the reachability sweep
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
-    // New guards decide alone: what the old ones held no longer matters.
+    // If the guards changed, holds by the old guards no longer matter.
     if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) this.#cooldown.clear();
     this.#options = options;
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
   }
 
-  /** Resyncs now, because somebody else may have undone the last action. */
+  /** Resyncs now, because another program may have undone the last action. */
   resync(now: Millis): void {
     this.#resyncAt = now;
   }
 
-  /** Overrides the guards once, for the view as it is then. False when nothing is held back. */
+  /** Overrides the guards once, for the view at the time of the action. Returns false if there is no hold. */
   approve(): boolean {
     if (this.#holds.length === 0) return false;
     this.#urgent = 'approve';
     return true;
   }
 
-  /** When `observe` and `tick` are next worth calling; `Infinity` while an action runs or nothing is planned. */
+  /** When to call `observe` and `tick` next; `Infinity` while an action runs or nothing is scheduled. */
   nextDeadline(now: Millis): Millis {
     if (this.#running !== undefined || this.#facts === undefined) return Number.POSITIVE_INFINITY;
     const { flap } = this.#options.guards;
@@ -225,7 +227,7 @@ export class Governor {
     return next <= now && this.#awaitsAnswers() ? now + ANSWERS_CHECK_MS : next;
   }
 
-  /** Somebody is to be taken out, and it is not known yet who else is missing. */
+  /** True if a member is about to be removed and the sweep has not yet shown which others are unreachable. */
   #awaitsAnswers(): boolean {
     if (this.#isAskedFor || this.#urgent === 'approve') return false;
     return this.#missing.isOpen && this.#removedBy(this.#view).length > 0;
@@ -281,14 +283,14 @@ export class Governor {
       if (this.#applied !== undefined || this.#former.length > 0) this.#cooldown.held(found, exchanges);
       return isSettling(found) ? found.slice(0, 1) : found;
     }
-    // Everybody is back. After a start only the names of the last view are known.
+    // Check whether all members are back. After a restart, only the names in the last view are known.
     const isBack = this.#applied === undefined ? this.#removedBy(this.#view).length === 0 : this.#isApplied();
     if (isBack) return [];
     const { wait } = this.#options;
     return this.#cooldown.holds(now, { exchanges, isAlone: this.#cluster.alive <= 1, wait });
   }
 
-  /** Names in the last view that was acted on that are missing in `view`, but those that an operator took out. */
+  /** Names in the last applied view that are missing from `view`, except those that an operator removed. */
   #removedBy(view: View): readonly string[] {
     const present = new Set(view.members.map(({ name }) => name));
     const before = this.#applied?.map(({ name }) => name) ?? this.#former;

@@ -14,35 +14,38 @@ export type GuardName =
   | 'require_quorum'
   | 'hold_when_isolated';
 
-/** One guard that holds an action back, and why, for people. */
+/** A guard that blocks an action, with a human-readable reason. */
 export interface Hold {
   readonly guard: GuardName;
   readonly text: string;
 }
 
-/** What guards decide by. */
+/** The inputs of the guards. */
 export interface GuardFacts {
   readonly now: Millis;
   /** When the governor started. */
   readonly startedAt: Millis;
   /** A push/pull with another member was completed. */
   readonly synced: boolean;
-  /** No address is configured or remembered that could be joined: this node is the cluster. */
+  /** True if there is no configured or remembered address to join, so this node is the whole cluster. */
   readonly nobodyToJoin: boolean;
   readonly cluster: ClusterSize;
-  /** Members of the view. */
+  /** The number of members in the view. */
   readonly size: number;
-  /** Members that would be in the view, and are not because their checks fail. */
+  /** The number of members excluded from the view only because their checks fail. */
   readonly failing: number;
-  /** There is something that an empty view would wipe out. */
+  /** True if there is content that an empty view would erase. */
   readonly hasContent: boolean;
-  /** Members acted on last; 0 before the first time. */
+  /** The size of the last applied view; 0 before the first action. */
   readonly appliedSize: number;
-  /** How many of those are missing in the view. */
+  /** How many members of the last applied view are missing now. */
   readonly removedNow: number;
   /** Members of the view that are suspected of having failed. */
   readonly suspected: number;
-  /** Of each other member that was removed within the window and is not back, how long it still counts; the shortest first. */
+  /**
+   * For each other member that was removed within the window and has not returned, its remaining time in the window,
+   * ascending.
+   */
   readonly removedLately: readonly Millis[];
 }
 
@@ -52,15 +55,15 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
   settle: ({ settleMs }, { now, startedAt, synced, nobodyToJoin }) => {
     if (synced || nobodyToJoin) return undefined;
     if (settleMs !== undefined && now - startedAt >= settleMs) return undefined;
-    return 'waiting for the cluster; this ends by itself as soon as another member answers';
+    return 'waiting for the cluster; the hold ends as soon as another member responds';
   },
   allow_empty: ({ allowEmpty }, { size, hasContent }) =>
     size > 0 || allowEmpty || !hasContent ? undefined : 'an empty view would replace one that is not empty',
-  // One wrong check reaches all members with the next rollout; that all services break at once is less likely.
+  // One rollout can deliver a broken check to all members, which is more likely than all services failing at once.
   allow_all_failing: ({ allowAllFailing }, { size, failing, hasContent }) =>
     size > 0 || failing === 0 || allowAllFailing || !hasContent
       ? undefined
-      : `nobody would be left, because the checks of ${plural(failing, 'member')} fail: that may be a fault of the checks`,
+      : `no member would be left, because the checks of ${plural(failing, 'member')} fail: the checks may be broken`,
   min_members: ({ minMembers }, { size }) =>
     size >= minMembers ? undefined : `${plural(size, 'member')} in view, at least ${minMembers} are needed`,
   max_removed: ({ maxRemoved }, { appliedSize, removedNow, removedLately, suspected }) => {
@@ -71,16 +74,14 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
     const isAllowed = (forgotten: number): boolean =>
       removed - forgotten <= allowedOf(maxRemoved, total - forgotten);
     if (isAllowed(0)) return undefined;
-    const earlier = earlierOnes === 0 ? '' : `, ${earlierOnes} of them a little earlier`;
+    const earlier = earlierOnes === 0 ? '' : `, ${earlierOnes} of them already removed`;
     const soon = suspected === 0 ? '' : `, ${suspected} of them only suspected so far`;
     const endsIn = removedLately.find((_, i) => isAllowed(i + 1));
     const end =
-      endsIn === undefined
-        ? ''
-        : `; this ends by itself in ${formatDuration(Math.ceil(endsIn / 1_000) * 1_000)}`;
-    return `${removed} of ${plural(total, 'member')} would be gone${earlier}${soon}, at most ${amountText(maxRemoved)} may${end}`;
+      endsIn === undefined ? '' : `; the hold ends in ${formatDuration(Math.ceil(endsIn / 1_000) * 1_000)}`;
+    return `${removed} of ${plural(total, 'member')} would be removed${earlier}${soon}, but the limit is ${amountText(maxRemoved)}${end}`;
   },
-  // In a partition members fail one by one. Suspicion is faster than that, and silence is immediate.
+  // In a partition, members are declared failed one by one. Suspicion and silence reveal the partition sooner.
   require_quorum: ({ requireQuorum }, { cluster: { alive, suspected, silent, largest } }) => {
     const needed = Math.ceil(requireQuorum * largest - 1e-9);
     const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
@@ -88,23 +89,23 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
     const suspectNote =
       confirmedAlive === alive
         ? ''
-        : `, ${alive - confirmedAlive} more are ${silent ? 'not heard' : 'suspected'}`;
-    return `${confirmedAlive} of the ${largest} members lately seen are alive${suspectNote}, ${needed} are needed`;
+        : `, ${alive - confirmedAlive} more are ${silent ? 'not responding' : 'suspected'}`;
+    return `${confirmedAlive} of the ${largest} recently seen members are alive${suspectNote}, ${needed} are needed`;
   },
   hold_when_isolated: ({ holdWhenIsolated }, { cluster, nobodyToJoin }) => {
     const { alive, suspected, failed, silent, largest } = cluster;
     if (!holdWhenIsolated) return undefined;
     if (alive > 1) {
-      if (silent) return 'nothing is heard of any other member: this node is cut off, or all others are down';
+      if (silent) return 'no traffic from any other member: this node is isolated, or all others are down';
       if (suspected < alive - 1) return undefined;
-      return 'every other member is suspected: this node is cut off, or all others are down';
+      return 'every other member is suspected: this node is isolated, or all others are down';
     }
     if (failed === 0 && largest <= 1 && nobodyToJoin) return undefined;
-    return 'no other member is alive: this node is cut off, or all others are down';
+    return 'no other member is alive: this node is isolated, or all others are down';
   },
 };
 
-/** This node has not heard of the cluster yet. What other guards say of its view then means nothing to people. */
+/** True if this node has not synced with the cluster yet. The other guards' reasons are then not worth showing. */
 export function isSettling(holds: readonly Hold[]): boolean {
   return holds[0]?.guard === 'settle';
 }
@@ -122,7 +123,7 @@ export class Removals {
   /** Name → when it was removed, oldest first. */
   readonly #gone = new Map<string, Millis>();
 
-  /** Records which members an action removed, and which are there. */
+  /** Records which members an action removed, and which are present. */
   record(now: Millis, removed: readonly string[], present: readonly string[]): void {
     for (const name of removed) {
       this.#gone.delete(name);
@@ -131,7 +132,7 @@ export class Removals {
     for (const name of present) this.#gone.delete(name);
   }
 
-  /** How long each that was removed within the window still counts, the shortest first, without those `present` now. */
+  /** The remaining time in the window of each removed member that is not `present`, in ascending order. */
   within(now: Millis, windowMs: Millis, present: ReadonlySet<string>): readonly Millis[] {
     for (const [name, at] of this.#gone) {
       if (now - at <= windowMs) break;

@@ -6,19 +6,19 @@ import type { GuardName, Hold } from './guards.ts';
 /** After this many times `wait.maxMs` a view is acted on even if it still changes. */
 const MAX_WAITS = 6;
 
-/** What is known when no guard holds any more. */
+/** The inputs once all guards pass. */
 export interface HoldCooldownFacts {
   /** Push/pulls completed so far. */
   readonly exchanges: number;
-  /** Nobody else is alive, so there is no push/pull to wait for. */
+  /** True if no other member is alive, so there is no push/pull to wait for. */
   readonly isAlone: boolean;
   readonly wait: WaitConfig;
 }
 
 /**
- * Waits a little longer after a hold. When a partition heals, members come back one by one, as each refutes its own death.
- * The first view that passes the guards still lacks most of them. So nothing is done until `wait.maxMs` has passed without a
- * change. A node that was cut off also waits for a push/pull.
+ * Extends a hold briefly after the guards pass. When a partition heals, members return one by one as each refutes its
+ * own death, so the first view that passes the guards still lacks most of them. The hold therefore lasts until
+ * `wait.maxMs` has passed without a change. A node that was isolated also waits for a push/pull.
  */
 export class HoldCooldown {
   readonly #guards = new Set<GuardName>();
@@ -27,7 +27,7 @@ export class HoldCooldown {
   #since: Millis | undefined;
   #changedAt: Millis = 0;
 
-  /** These guards hold now, with so many push/pulls completed. */
+  /** Records the current holds and the number of completed push/pulls. */
   held(holds: readonly Hold[], exchanges: number): void {
     // `settle` holds before the first push/pull, so nothing was lost that could come back.
     for (const { guard } of holds) if (guard !== 'settle') this.#guards.add(guard);
@@ -35,18 +35,23 @@ export class HoldCooldown {
     this.#since = undefined;
   }
 
-  /** The view changed. */
+  /** Records a change of the view. */
   changed(now: Millis): void {
     this.#changedAt = now;
   }
 
-  /** What there is still to wait for, now that no guard holds. */
+  /** The holds that remain during the cooldown. */
   holds(now: Millis, { exchanges, isAlone, wait: { maxMs } }: HoldCooldownFacts): readonly Hold[] {
     const isolating = ISOLATING.find((guard) => this.#guards.has(guard));
     const guard = isolating ?? [...this.#guards][0];
     if (guard === undefined) return [];
     if (isolating !== undefined && !isAlone && exchanges === this.#exchanges) {
-      return [{ guard, text: 'others are heard again, and a push/pull with one of them is waited for' }];
+      return [
+        {
+          guard,
+          text: 'other members are reachable again; waiting for a state sync (push/pull) with one of them',
+        },
+      ];
     }
     this.#since ??= now;
     const restAt = Math.max(this.#changedAt, this.#since) + maxMs;
@@ -54,17 +59,17 @@ export class HoldCooldown {
     return [
       {
         guard,
-        text: `nothing speaks against it any more: this ends by itself when nothing has changed for ${formatDuration(maxMs)}`,
+        text: `all guards pass again; the hold ends when nothing has changed for ${formatDuration(maxMs)}`,
       },
     ];
   }
 
-  /** Nothing is held back any longer. */
+  /** Ends the cooldown. */
   clear(): void {
     this.#guards.clear();
     this.#since = undefined;
   }
 }
 
-/** Guards that hold when this node is cut off from the others. */
+/** Guards that hold when this node is isolated. */
 const ISOLATING: readonly GuardName[] = ['hold_when_isolated', 'require_quorum'];

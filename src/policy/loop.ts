@@ -10,10 +10,10 @@ import type {
   SavedGuardState,
 } from './governor-types.ts';
 
-/** How often a hold that goes on is logged again. */
+/** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
 
-/** A monotonic clock with timers; tests bring a virtual one. */
+/** A monotonic clock with timers. Tests supply a virtual clock. */
 export interface Clock {
   readonly now: () => Millis;
   /** Calls `wake` at `at`. The function that it returns cancels that. */
@@ -24,15 +24,15 @@ export interface Clock {
 export interface LoopContext {
   /** The cluster as it is now. */
   facts(): ClusterFacts;
-  /** False once the agent leaves: what it sees from then on is not a cluster to act on. */
+  /** False once the agent is leaving, because its view of the cluster must not be applied after that. */
   isStaying?(): boolean;
   /** One line of the agent's log, without its `agent: ` prefix. */
   log(level: TraceLevel, text: string): void;
   /** Absent without metrics. */
   readonly metrics?: Metrics | undefined;
-  /** What guards hold back has changed; an empty text is nothing. */
+  /** Called when the hold changes. `text` is empty if there is no hold. */
   onHold?(kind: Governed['kind'], name: string, text: string): void;
-  /** Where guards keep what they know. */
+  /** Persists guard state across restarts. */
   readonly memory?: GuardStateStore | undefined;
 }
 
@@ -40,13 +40,13 @@ export interface LoopContext {
 export interface Governed {
   readonly kind: 'handler' | 'renderer';
   options(): GovernorOptions;
-  /** Carries out an action and calls `done` at its end. False when there is nothing to do. */
+  /** Performs an action and calls `done` when it finishes. Returns false if there is nothing to do. */
   act(action: Action, done: (ok: boolean) => void): boolean;
-  /** What else to keep over a restart. */
+  /** Additional state to persist across restarts. */
   notes?(): Pick<SavedGuardState, 'foreign'>;
 }
 
-/** Runs a governor: asks it when something may have changed or its time has come, acts, and logs what holds it back. */
+/** Drives a governor: evaluates it on changes and at its deadlines, performs its actions, and logs holds. */
 export class GovernorLoop {
   readonly governor: Governor;
   readonly #governed: Governed;
@@ -57,7 +57,9 @@ export class GovernorLoop {
   #loggedHolds = '';
   #loggedAt: Millis = 0;
 
-  /** @param memory what the run before knew */
+  /**
+   * @param memory the state saved by the previous agent run
+   */
   constructor(governed: Governed, context: LoopContext, clock: Clock, memory: SavedGuardState | undefined) {
     this.#governed = governed;
     this.#context = context;
@@ -69,7 +71,7 @@ export class GovernorLoop {
     return this.#isStopped;
   }
 
-  /** Something may have changed: looks, and acts if it is time. Never throws. */
+  /** Evaluates the governor and performs any action that is due. Never throws. */
   wake(): void {
     if (this.#isStopped || this.#context.isStaying?.() === false) return;
     const now = this.#clock.now();
@@ -87,26 +89,26 @@ export class GovernorLoop {
     this.#cancelTimer = Number.isFinite(next) ? this.#clock.wakeAt(next, () => this.wake()) : () => {};
   }
 
-  /** As the governor's `reload`, with the options as they are now. */
+  /** Calls the governor's `reload` with the current options. */
   reload(isAskedFor = false): void {
     this.governor.reload(this.#governed.options(), isAskedFor);
     this.wake();
   }
 
-  /** Looks now whether somebody else has undone the last action. */
+  /** Resyncs now, in case another program has undone the last action. */
   resync(): void {
     this.governor.resync(this.#clock.now());
     this.wake();
   }
 
-  /** Lets what is held back go ahead once. False when nothing is. */
+  /** Overrides the current hold once. Returns false if there is no hold. */
   approve(): boolean {
     const isApproved = this.governor.approve();
     if (isApproved) this.wake();
     return isApproved;
   }
 
-  /** Begins nothing more. */
+  /** Stops starting actions. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer();
@@ -122,7 +124,7 @@ export class GovernorLoop {
     );
   }
 
-  /** Logs new holds, reminds of old ones, and says when they are over. */
+  /** Logs when a hold starts, periodically while it lasts, and when it ends. */
   #logHolds(now: Millis): void {
     const { kind } = this.#governed;
     const { name } = this.#governed.options();
@@ -130,11 +132,11 @@ export class GovernorLoop {
     const guards = holds.map(({ guard }) => guard).join(' ');
     const isNew = guards !== this.#loggedHolds;
     const why = holds.map(({ guard, text }) => `${guard}: ${text}`).join('; ');
-    // Every start waits a moment for its first push/pull.
-    // One reason is enough to remember; the log has them all.
+    // Do not record `settle`, because every start briefly waits for its first push/pull. Record only the first reason;
+    // the log has all of them.
     if (isNew) this.#context.onHold?.(kind, name, guards === 'settle' ? '' : (holds[0]?.text ?? ''));
     if (holds.length > 0 && (isNew || now - this.#loggedAt >= HOLD_LOG_INTERVAL_MS)) {
-      // That is no reason for a warning unless it lasts.
+      // A `settle` hold is a warning only if it persists.
       const level = guards === 'settle' && this.#loggedHolds === '' ? 'INFO' : 'WARN';
       const next = level === 'INFO' ? '' : `; 'reeve handlers approve ${name}' lets it ${VERBS[kind]} once`;
       this.#context.log(level, `${HELD[kind](name, why)}${next}`);

@@ -3,21 +3,21 @@ import type { GuardConfig } from './config.ts';
 import type { ClusterFacts } from './governor-types.ts';
 
 /**
- * After a failure, members that do not answer this node count as suspected for so long. Whoever others still hear then is
- * there, and only the way to it is broken.
+ * For this long after a failure, members that do not respond to this node count as suspected. A member that is still
+ * alive after that is reachable by others, so only the path from this node is broken.
  */
 const SWEEP_WINDOW_MS: Millis = 60_000;
 
 /**
- * Where one member fails, many may be missing: those on the other side of a partition are called failed one by one. Before a
- * guard lets the first one go, all others are called.
+ * Detects whether one failure is the start of a partition, in which members are declared failed one by one. All other
+ * members are pinged before a guard allows the first removal.
  */
 export class Missing {
   #failed: ReadonlySet<string> = new Set();
   #failedAt: Millis = Number.NEGATIVE_INFINITY;
   #sweep: ClusterFacts['reachability'] | undefined;
 
-  /** The cluster, with those who do not answer among the suspects. */
+  /** Returns the cluster facts with unreachable members added to the suspects. */
   observe(now: Millis, facts: ClusterFacts, self: string, guards: GuardConfig): ClusterFacts {
     const failed = new Set(facts.members.flatMap(({ name, status }) => (status === 'failed' ? [name] : [])));
     if ([...failed].some((name) => !this.#failed.has(name))) this.#failedAt = now;
@@ -29,7 +29,10 @@ export class Missing {
     return { ...facts, suspects: new Set([...facts.suspects, ...absent]) };
   }
 
-  /** Some have neither answered since the last failure nor missed enough calls: that takes a second or two at most. */
+  /**
+   * True while some member has neither responded since the last failure nor missed enough pings. This lasts at most a
+   * second or two.
+   */
   get isOpen(): boolean {
     return this.#sweep?.isOver(this.#failedAt) === false;
   }

@@ -2,30 +2,31 @@ import type { Millis } from '../base/machine.ts';
 import { FNV_OFFSET, hashName } from '../base/name-hash.ts';
 import type { MemberInfo } from '../events/event.ts';
 
-/** Between two calls, however many ask for one. */
+/** Minimum interval between sweeps, however many callers request one. */
 const SWEEP_INTERVAL_MS: Millis = 500;
-/** So many calls in a row without an answer: the network may lose one. */
+/** Consecutive missed pings before a member counts as unreachable. One is not enough, because packets get lost. */
 const MAX_MISSED_PINGS = 3;
-/** Without a call for this long, what is known of earlier ones is of no use. */
+/** After this long without a sweep, earlier results are discarded. */
 const STALE_MS: Millis = 5_000;
-/** Members called at one time. In a larger cluster they speak for the others. */
+/** Maximum members pinged per sweep. In a larger cluster, the result is extrapolated from this sample. */
 const MAX_PINGED_MEMBERS = 500;
 
-/** Asks a live member for a sign of life; `answered` is called at most once. */
+/** Pings a live member. `answered` is called at most once. */
 export type Ping = (name: string, answered: () => void) => void;
 
 type Names = Pick<ReadonlySet<string>, 'has'>;
 
 interface PingTarget {
-  /** Calls in a row without an answer. */
+  /** Consecutive unanswered pings. */
   missed: number;
-  /** When the last call was made that was answered. */
+  /** When the last acknowledged ping was sent. */
   ackedAt: Millis;
 }
 
 /**
- * Finds out within a second or two who cannot be reached. Probes find that of one member after the other: the small side of a
- * partition would believe in its quorum until the other side has long acted. An agent has one, and whoever needs it calls.
+ * Finds unreachable members within a second or two. Regular probes test one member at a time, so the minority side of a
+ * partition would assume that it had a quorum until long after the majority had acted. Each agent has one shared
+ * instance.
  */
 export class ReachabilitySweep {
   readonly #ping: Ping;
@@ -34,13 +35,17 @@ export class ReachabilitySweep {
   #sweptAt: Millis = Number.NEGATIVE_INFINITY;
   #absent: ReadonlySet<string> = new Set();
 
-  /** @param detours who is known to be there and not to answer this node: they are not called */
+  /**
+   * @param indirectlyReachable members known to be alive but not directly reachable, which are not pinged
+   */
   constructor(ping: Ping, indirectlyReachable: () => Names = () => new Set()) {
     this.#ping = ping;
     this.#indirectlyReachable = indirectlyReachable;
   }
 
-  /** Calls all live members but `self`, unless that was just done. Returns the names of those who have missed too many calls. */
+  /**
+   * Pings all live members except `self`, unless a sweep just ran. Returns the members that have missed too many pings.
+   */
   sweep(now: Millis, self: string, members: readonly MemberInfo[]): ReadonlySet<string> {
     if (now - this.#sweptAt < SWEEP_INTERVAL_MS) return this.#absent;
     if (now - this.#sweptAt > STALE_MS) this.#targets.clear();
@@ -72,7 +77,7 @@ export class ReachabilitySweep {
     return this.#absent;
   }
 
-  /** Whether everybody has answered since then, or a moment before, or is known to be absent. */
+  /** True if every member has responded since `since` (or shortly before), or is known to be unreachable. */
   isOver(since: Millis): boolean {
     for (const [name, { ackedAt: heardAt }] of this.#targets) {
       if (heardAt < since - SWEEP_INTERVAL_MS && !this.#absent.has(name)) return false;
@@ -85,7 +90,7 @@ function isAbsent({ missed }: PingTarget): boolean {
   return missed >= MAX_MISSED_PINGS;
 }
 
-/** Always the same one, which has nothing to do with where members are. */
+/** A stable pseudo-random order that is independent of where members are located. */
 function inDrawnOrder(names: readonly string[]): readonly string[] {
   const drawn = names.map((name) => ({ name, at: hashName(name, FNV_OFFSET) }));
   return drawn.sort((a, b) => a.at - b.at).map(({ name }) => name);

@@ -12,16 +12,16 @@ export interface ClusterSize {
   readonly suspected: number;
   /** Members that failed and may come back. */
   readonly failed: number;
-  /** No member was heard for longer than a live one stays silent. */
+  /** True if no member has sent anything for longer than a live member would stay silent. */
   readonly silent: boolean;
   /** Members alive now or recently, without those that left gracefully. */
   readonly largest: number;
 }
 
-/** Members that were seen recently, as it survives a restart: their names, how long ago each was alive, and where. */
+/** Recently seen members as persisted across restarts: name, time since last seen alive, and address. */
 export type RecentlySeen = readonly (readonly [name: string, agoMs: Millis, place?: string])[];
 
-/** What a file says of them, `olderMs` later; nothing of what is not as it was written. */
+/** Parses saved entries and adds `olderMs` to their ages. Malformed entries are skipped. */
 export function parseRecentlySeen(found: readonly unknown[], olderMs: Millis): RecentlySeen {
   return found.flatMap((entry): RecentlySeen => {
     const [name, agoMs, place] = Array.isArray(entry) ? (entry as unknown[]) : [];
@@ -36,28 +36,30 @@ export interface SeenCluster {
   readonly members: readonly MemberInfo[];
   /** Names of live members that are suspected of having failed. */
   readonly suspects: ReadonlySet<string>;
-  /** Other members count as alive, but none was heard for longer than a live one stays silent. */
+  /**
+   * True if other members count as alive, but none has sent anything for longer than a live member would stay silent.
+   */
   readonly silent: boolean;
 }
 
 interface Seen {
   /** When it was last alive. */
   readonly at: Millis;
-  /** Its address and port as a text. */
+  /** The member's address and port as a string. */
   readonly place: string | undefined;
-  /** What that was made from. */
+  /** The raw address from which `place` was formatted. */
   readonly addr?: Uint8Array;
   readonly port?: number;
 }
 
 /**
- * Remembers who was in the cluster recently. This tells a partition from a cluster that was always small. A member that goes by
- * another name now is one, and not two.
+ * Remembers recent members, to distinguish a partition from a cluster that was always small. A renamed member is
+ * counted once.
  */
 export class RecentMembers {
-  /** By name, those seen last at the end. */
+  /** Keyed by name, most recently seen last. */
   readonly #seen = new Map<string, Seen>();
-  /** Who was seen last at a place. */
+  /** The name last seen at each address. */
   readonly #names = new Map<string, string>();
 
   /** Restores what an earlier run has seen. */
@@ -104,7 +106,7 @@ export class RecentMembers {
     const before = this.#names.get(place);
     if (before === name) return;
     this.#names.set(place, name);
-    // Unless it has moved.
+    // Forget the previous name at this address, unless that member has moved to another address.
     if (before !== undefined && this.#seen.get(before)?.place === place) this.#seen.delete(before);
   }
 
@@ -114,7 +116,7 @@ export class RecentMembers {
     if (place !== undefined && this.#names.get(place) === name) this.#names.delete(place);
   }
 
-  /** Made anew only where it may be another one: there may be thousands of members. */
+  /** Formats the address only if it may have changed, because there may be thousands of members. */
   #addressOf({ name, addr, port }: MemberInfo): string {
     const known = this.#seen.get(name);
     const isSame = known?.addr === addr && known.port === port;

@@ -9,7 +9,7 @@ import { type MemberInfo, type MemberStatus, VIEW_STATUSES } from '../events/eve
 export interface View {
   /** Sorted by name, by code unit. */
   readonly members: readonly MemberInfo[];
-  /** Grows by one whenever the members change. It has a meaning only on this node and until the agent stops. */
+  /** Increases by one whenever the members change. Valid only on this node and until the agent stops. */
   readonly generation: number;
   /** Members that pass the filter and are still left out, each with the reason. */
   readonly leftOut: readonly LeftOut[];
@@ -19,15 +19,18 @@ export interface View {
 export interface ViewFilter {
   /** Statuses that are listed. */
   readonly statuses: ReadonlySet<MemberStatus>;
-  /** Whether the name fits; absent means any. */
+  /** Tests the name. If absent, any name matches. */
   readonly name?: ((name: string) => boolean) | undefined;
-  /** For each tag, whether its value fits. A missing tag counts as an empty value. */
+  /** A test for each tag's value. A missing tag counts as an empty value. */
   readonly tags: ReadonlyMap<string, (value: string) => boolean>;
   /** Only members in service. */
   readonly inService?: boolean | undefined;
-  /** `only` lists this node alone, `except` everybody else. */
+  /** `only` selects just this node, and `except` selects all other members. */
   readonly self: 'any' | 'only' | 'except';
-  /** Why a member that fits is still left out, such as a value outside its grammar. Undefined lists it. */
+  /**
+   * Returns a reason to exclude a matching member, such as a value that violates its grammar, or undefined to include
+   * it.
+   */
   readonly refuse?: ((member: MemberInfo) => string | undefined) | undefined;
 }
 
@@ -38,11 +41,11 @@ const SELF_FILTERS = { include: 'any', only: 'only', exclude: 'except' } as cons
 /** The values of `members.service`. */
 export const SERVICE_RULES = ['any', 'in'] as const;
 
-/** Compiling a long expression takes much time and memory. No sensible one is near this. */
+/** Compiling a long expression is expensive, and realistic expressions are far shorter than this. */
 const MAX_EXPRESSION_LENGTH = 1_024;
 
 /**
- * The filter that a configuration states; everybody alive where it says nothing.
+ * Builds the filter from a configuration. The default selects all alive members.
  *
  * @throws CodedError `ERR_CONFIG_RANGE` naming the field with a bad expression or an unknown status
  */
@@ -67,10 +70,13 @@ function statusOf(text: string): MemberStatus {
   const status = VIEW_STATUSES.find((known) => known === text);
   if (status !== undefined) return status;
   const known = VIEW_STATUSES.join(', ');
-  throw new CodedError('ERR_CONFIG_RANGE', `'members.statuses' holds '${text}', which is none of ${known}`);
+  throw new CodedError(
+    'ERR_CONFIG_RANGE',
+    `'members.statuses' contains '${text}', which is not one of ${known}`,
+  );
 }
 
-/** Tests whether a whole text matches. This takes linear time, whatever peers put into names and tags. */
+/** Returns a test for a full match. It runs in linear time, whatever peers put into names and tags. */
 function matching(field: string, text: string): (value: string) => boolean {
   const wrong = (why: string): CodedError => new CodedError('ERR_CONFIG_RANGE', `'${field}' is ${why}`);
   if (text.length > MAX_EXPRESSION_LENGTH) throw wrong(`longer than ${MAX_EXPRESSION_LENGTH} characters`);
@@ -78,15 +84,15 @@ function matching(field: string, text: string): (value: string) => boolean {
     const expression = RE2JS.compile(text);
     return (value) => expression.matches(value);
   } catch (error) {
-    throw wrong(`no regular expression: ${messageOf(error)}`);
+    throw wrong(`not a valid regular expression: ${messageOf(error)}`);
   }
 }
 
-/** What a filter makes of all members. */
+/** The result of applying a filter to all members. */
 export interface Selection extends Pick<View, 'members' | 'leftOut'> {
   /** How many are left out because their checks fail. */
   readonly failing: number;
-  /** Who is left out because of a maintenance. */
+  /** The members excluded because they are in maintenance. */
   readonly inMaintenance: ReadonlySet<string>;
 }
 
@@ -122,7 +128,7 @@ export function selects(filter: ViewFilter, member: MemberInfo, self: string): b
   return true;
 }
 
-/** A text that is equal exactly for equal members. The order of tags does not matter. */
+/** A string that is equal exactly for equal members, regardless of tag order. */
 export function fingerprint(member: MemberInfo): string {
   const tags = [...member.tags].sort(([a], [b]) => compareText(a, b));
   return JSON.stringify([member.name, [...member.addr], member.port, member.status, tags]);
@@ -131,9 +137,9 @@ export function fingerprint(member: MemberInfo): string {
 /** The difference between two views; each list is sorted by name. */
 export interface ViewChange {
   readonly added: readonly MemberInfo[];
-  /** As they were. */
+  /** With their previous values. */
   readonly removed: readonly MemberInfo[];
-  /** As they are. */
+  /** With their current values. */
   readonly changed: readonly MemberInfo[];
 }
 

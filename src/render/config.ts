@@ -9,7 +9,7 @@ import { RENDERER_FIELDS } from './config-keys.ts';
 import { commandError, type ManagedBlock, type RendererSpec, type Step } from './spec.ts';
 import { exclusionReason, fieldRules } from './template/grammar.ts';
 
-/** From the blocks of `renderers` to what keeps their files: texts compiled, defaults filled in. */
+/** Converts the `renderers` blocks to specs: compiles expressions and fills in defaults. */
 
 type Renderer = Stated<typeof RENDERER_FIELDS>;
 
@@ -83,7 +83,7 @@ function managedBlock(name: string, block: NonNullable<Renderer['block']>): Mana
   const end = (block.end ?? `${lead}END reeve ${name}`).trimEnd();
   for (const line of [begin, end]) {
     if (line === '' || /[\r\n\0]/.test(line))
-      throw invalid("'block.begin' and 'block.end' are one line each");
+      throw invalid("'block.begin' and 'block.end' must each be one non-empty line");
   }
   if (begin === end) throw invalid("'block.begin' and 'block.end' must differ");
   return { begin, end, comment, unique, domain };
@@ -96,7 +96,7 @@ function commandOf(renderer: Renderer, step: Step): readonly string[] | undefine
   throw invalid(`'${step}' ${problem}`);
 }
 
-/** Two renderers of one file would undo each other; blocks of their own may share it. */
+/** Two renderers of one file would overwrite each other, unless each manages a separate block. */
 function refuseSharedTargets(specs: readonly RendererSpec[]): void {
   const targets = new Map<string, { first: RendererSpec; byMarker: Map<string, RendererSpec> }>();
   for (const spec of specs) {
@@ -109,12 +109,12 @@ function refuseSharedTargets(specs: readonly RendererSpec[]): void {
     for (const marker of markers) byMarker.set(marker, spec);
     if (other === undefined || other === spec) continue;
     throw invalid(
-      `Renderers '${other.name}' and '${spec.name}' both keep ${spec.target}: give each a 'block' with markers of its own`,
+      `Renderers '${other.name}' and '${spec.name}' both write ${spec.target}: give each a 'block' with different markers`,
     );
   }
 }
 
-/** Maps have no JSON of their own. */
+/** A `JSON.stringify` replacer, needed because maps have no JSON representation. */
 function mapsAsLists(_key: string, value: unknown): unknown {
   return value instanceof Map ? [...value] : value;
 }
@@ -132,11 +132,10 @@ function checkRenderer(block: Block): string | undefined {
   }
 }
 
-/** The key of renderers. */
 export const RENDERER_KEYS = {
   renderers: {
     ...BLOCKS,
-    doc: 'Files kept in step with the cluster, by name; see [renderers.md](renderers.md).',
+    doc: 'Files that are rendered from templates and updated when membership changes, by name; see [renderers.md](renderers.md).',
     blocks: { noun: 'renderer', fields: RENDERER_FIELDS, check: checkRenderer },
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

@@ -1,24 +1,24 @@
 import type { Metrics } from '../base/metrics.ts';
 
-/** Where finished lines go. */
+/** A destination for formatted metric lines. */
 export interface MetricsSink {
-  /** Takes one line, its newline included; never throws, never waits. */
+  /** Accepts one line, including its newline. Never throws or blocks. */
   line(text: string): void;
   /** Lines lost since the start. */
   readonly dropped: number;
-  /** Sends what is left, for a moment. */
+  /** Sends the remaining lines, with a short timeout. */
   close(): Promise<void>;
 }
 
-/** Begins the names of measurements that Serf does not have. Its dashboards get exactly its own. */
+/** The prefix of metrics that Serf does not have, so that Serf dashboards see only Serf's metrics. */
 const REEVE_PREFIX = 'reeve.';
 
-/** Hands measurements to whoever wants them: as lines to every sink, as they are to a listener. It keeps nothing itself. */
+/** Forwards measurements to every sink as formatted lines, and to the listener unformatted. It stores nothing. */
 export class MetricsHub implements Metrics {
   readonly #sinks: readonly MetricsSink[];
   readonly #hostName: string;
   readonly #clock: () => number;
-  /** Comes later than the first measurements: what nobody needs for a start is loaded after it. */
+  /** Set after the first measurements, because modules that startup does not need are loaded later. */
   listener: Metrics | undefined;
 
   /** @param clock milliseconds, monotonic */
@@ -65,20 +65,20 @@ export class MetricsHub implements Metrics {
   }
 }
 
-/** Lines are as statsd and statsite read them, with Serf's keys (agent.md 13). */
+/** The statsd and statsite line format, with Serf's keys (agent.md 13). */
 
-/** `c` counts, `ms` samples, `g` is what holds now. */
+/** `c` is a counter, `ms` a sample and `g` a gauge. */
 export type LineKind = 'c' | 'ms' | 'g';
 
-/** Before every key, as Serf's own agents have it, so that dashboards go on working. */
+/** Serf's prefix for every key, kept so that existing dashboards continue to work. */
 const PREFIX = 'serf-agent';
 
-/** Longest key; names of events and scripts are part of some. */
+/** Maximum key length. Some keys include event or script names. */
 const MAX_KEY_CHARS = 512;
 
 /**
- * What a key cannot hold: blanks and colons, which Serf replaces too, and what would end the key or the line. A peer
- * chooses the names of events.
+ * Characters not allowed in a key: whitespace and colons, which Serf also replaces, and characters that would end the
+ * key or the line. Event names come from peers and are untrusted.
  */
 const UNSAFE = /[\s:|@#\p{Cc}]/gu;
 

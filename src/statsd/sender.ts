@@ -6,50 +6,48 @@ import type { MetricsTarget } from '../config/settings.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 import type { MetricsSink } from './hub.ts';
 
-/** What may wait for a connection or a slow reader; more is lost, and counted. */
+/** Maximum bytes buffered for a pending connection or a slow reader. Further lines are dropped and counted. */
 const BACKLOG_BYTES = 256 * 1024;
-/** How long a line waits for others to be sent with it. */
+/** How long lines are batched before they are sent. */
 const FLUSH_MS = 100;
 const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
-/** How long the last lines may take at the end. */
+/** Timeout for sending the remaining lines at shutdown. */
 const CLOSE_MS = 1_000;
-/** A packet of statsd fits every network, as Serf's. */
+/** The same statsd packet size as Serf's, which fits common MTUs. */
 const PACKET_BYTES = 1_400;
 
 export interface SenderOptions {
   readonly target: MetricsTarget;
   readonly lookup: Lookup;
-  /** Told of trouble when it begins, and when it is over. */
+  /** Called when sending starts to fail, and when it recovers. */
   readonly onError: (text: string) => void;
-  /** Pause before a lost connection is tried again, doubled each time up to a minute. */
+  /** The first reconnect delay. It doubles up to one minute. */
   readonly firstPauseMs?: number;
 }
 
-/** A socket to a server of metrics. */
+/** A socket to a metrics server. */
 interface Connection {
   readonly isOpen: boolean;
-  /** Bytes that it has taken and not sent yet. */
+  /** Bytes accepted but not yet sent. */
   readonly waiting: number;
-  /** Takes whole lines. */
+  /** Accepts only complete lines. */
   send(lines: string): void;
   close(): Promise<void>;
 }
 
-/** What becomes of a connection. */
 interface ConnectionEvents {
-  /** Something can be sent, or was. */
+  /** The connection is ready, or a send succeeded. */
   works(): void;
-  /** Lines are lost. */
+  /** These lines could not be sent. */
   lost(lines: string, why: string): void;
-  /** It is over, and another one is needed. */
+  /** The connection has closed and must be replaced. */
   broken(why: string): void;
 }
 
-/** How each kind of server is reached. */
 const CONNECT = { statsd: datagramsTo, statsite: connectionTo } as const;
 
-/** Sends lines to statsd or statsite. What cannot be sent is lost and counted. */
+/** Sends lines to statsd or statsite. Lines that cannot be sent are dropped and counted. */
 export class MetricsSender implements MetricsSink {
   readonly #kind: keyof typeof CONNECT;
   readonly #options: SenderOptions;
@@ -91,7 +89,7 @@ export class MetricsSender implements MetricsSink {
     await this.#connection?.close();
   }
 
-  /** Without a connection lines wait for it. */
+  /** Lines stay buffered while there is no connection. */
   #flush(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -121,7 +119,7 @@ export class MetricsSender implements MetricsSink {
 
   #works(): void {
     this.#backoffMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
-    if (this.#isFailing) this.#options.onError(`metrics: ${this.#kind} can be sent to again`);
+    if (this.#isFailing) this.#options.onError(`metrics: ${this.#kind} is reachable again`);
     this.#isFailing = false;
     if (this.#timer === undefined) this.#flush();
   }
@@ -139,7 +137,7 @@ export class MetricsSender implements MetricsSink {
     this.#isFailing = true;
     const { host, port } = this.#options.target;
     this.#options.onError(
-      `metrics: cannot send to ${this.#kind} at ${host}:${port}: ${why}; metrics are lost until it can`,
+      `metrics: cannot send to ${this.#kind} at ${host}:${port}: ${why}; metrics are dropped until it is reachable`,
     );
   }
 }
@@ -184,7 +182,7 @@ function datagramsTo(host: string, port: number, events: ConnectionEvents): Conn
 /** One TCP connection. */
 function connectionTo(host: string, port: number, events: ConnectionEvents): Connection {
   const socket = connect({ host, port }).unref();
-  // Nothing is ever said to us; what is must not fill our memory.
+  // The server should send nothing. Discard any input so that it cannot use up memory.
   socket.resume();
   let why = 'the connection was closed';
   socket.on('error', (error) => {

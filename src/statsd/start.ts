@@ -6,15 +6,15 @@ import { repeat } from '../system/timers.ts';
 import { MetricsHub } from './hub.ts';
 import { MetricsSender } from './sender.ts';
 
-/** How often the runtime's own figures are sent, as in Serf. */
+/** Interval between runtime metrics, as in Serf. */
 const RUNTIME_EVERY_MS = 1_000;
 const NANOS_PER_MILLI = 1e6;
 
 /**
- * The metrics of an agent, or undefined where none are configured.
+ * Starts the agent's metrics; undefined if none are configured.
  *
- * @param onError called when they cannot be sent, and when they can again
- * @param until ends the runtime's own figures
+ * @param onError called when sending fails, and when it recovers
+ * @param until stops the runtime metrics
  */
 export function startMetrics(
   settings: Pick<AgentSettings, 'statsd' | 'statsite' | 'http'>,
@@ -33,8 +33,8 @@ export function startMetrics(
 }
 
 /**
- * The figures of Go's runtime that Node.js has too, under the same names. There are none for single allocations:
- * `malloc_count`, `free_count` and `heap_objects` are left out.
+ * Reports the Go runtime metrics that have a Node.js equivalent, under the same names. Node.js has no per-allocation
+ * metrics, so `malloc_count`, `free_count` and `heap_objects` are omitted.
  */
 function measureRuntime(metrics: Metrics, until: AbortSignal): void {
   let pausedNanos = 0;
@@ -61,7 +61,7 @@ function measureRuntime(metrics: Metrics, until: AbortSignal): void {
   until.addEventListener('abort', () => observer.disconnect(), { once: true });
 }
 
-/** The system does not tell without a free descriptor. */
+/** Undefined if no file descriptor is free, because reading the memory usage needs one. */
 function memoryNow(): NodeJS.MemoryUsage | undefined {
   try {
     return process.memoryUsage();

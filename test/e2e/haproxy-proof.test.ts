@@ -131,7 +131,7 @@ async function expectLoud(at: Site): Promise<void> {
     execFileSync(process.execPath, [AGENT, ...words, `-rpc-addr=unix:${at.socket(BALANCER)}`], {
       encoding: 'utf8',
     });
-  expect(ask('render', '-list')).toContain('nothing is heard of any other member');
+  expect(ask('render', '-list')).toContain('no traffic from any other member');
   expect(ask('info')).toContain('hold_when_isolated');
   const told = at
     .log(BALANCER)
@@ -139,7 +139,7 @@ async function expectLoud(at: Site): Promise<void> {
     .filter((line) => line.includes("renderer 'haproxy' HOLDS"));
   // Which of the two it sees first is a matter of chance.
   expect(told.at(-1)).toMatch(
-    /hold_when_isolated: (?:nothing is heard of any other member|every other member is suspected)/,
+    /hold_when_isolated: (?:no traffic from any other member|every other member is suspected)/,
   );
   at.agent(BALANCER)?.kill('SIGUSR1');
   await at.until('the counters are told', () =>

@@ -168,7 +168,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed(first);
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
     for (const step of others) succeed(step);
-    await until(() => host.run('reeve health').text.includes('does not encrypt, and this node does'));
+    await until(() => host.run('reeve health').text.includes('has no encryption key, and this node has one'));
     succeed('rm /etc/reeve/encryption.json /etc/reeve/keyring; systemctl restart reeve');
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
@@ -183,7 +183,9 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
     succeed(use);
     await until(() =>
-      host.run('reeve health').text.includes('10.88.0.3 answers, but does not encrypt, and this node does'),
+      host
+        .run('reeve health')
+        .text.includes('10.88.0.3 responds, but has no encryption key, and this node has one'),
     );
     succeed('rm /etc/reeve/encryption.json; systemctl restart reeve');
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));

@@ -166,7 +166,7 @@ describeWithSerf('a join that fails', () => {
 
   it.concurrent('a node that is alone for want of the right key says so, in its health and beside its members', async () => {
     const joiner = joiners.get('other key');
-    const sentence = `this node is alone: ${ip(2)} answers, but has another encryption key`;
+    const sentence = `this node is alone: ${ip(2)} responds, but has a different encryption key`;
     const told = await waitFor('its health', async () => {
       const { stdout } = (await joiner?.cli(['health'], { via: 'reeve' })) ?? { stdout: '' };
       return stdout.includes('alone: 127') ? stdout : undefined;

@@ -13,7 +13,7 @@ import type { RendererSpec } from '../../render/spec.ts';
 import type { Environment } from '../../system/programs.ts';
 import { startErrors } from './start-errors.ts';
 
-/** Everything there is to say about a configuration; its faults are sorted by file and line. */
+/** The result of inspecting a configuration. Errors are sorted by file and line. */
 export type Inspection = Omit<ReadConfiguration, 'error'>;
 
 /** Reads a configuration as `run` would, and also the files that an agent reads later. Writes nothing and opens no socket. */
@@ -34,20 +34,20 @@ export async function inspectSources(
   return { ...read, faults: byFile(diagnostics, files), notes };
 }
 
-/** What stands in a file and counts for nothing. */
+/** Warnings about input in a file that is ignored. */
 function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {
   if (isYaml(path) || 'error' in read) return [];
   const lineAt = lineFinder(text);
   return ignoredInputIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
 }
 
-/** Renderers whose template cannot be used: the agent starts, and their files are not written. */
+/** Warnings about unusable templates. The agent still starts, but does not write their target files. */
 async function templateNotes(specs: readonly RendererSpec[]): Promise<readonly string[]> {
   const results = await Promise.allSettled(specs.map(prepareRenderer));
   return results.flatMap((result) => (result.status === 'rejected' ? [messageOf(result.reason)] : []));
 }
 
-/** Faults in the order of the files, and of the lines in each; those outside files at the end. */
+/** Sorts errors by file, then by line. Errors without a file come last. */
 function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]): readonly Diagnostic[] {
   const paths = new Set(files.map(({ path }) => path));
   const inFiles = [...paths].flatMap((path) =>
@@ -56,7 +56,7 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
   return [...inFiles, ...diagnostics.filter(({ place }) => place === undefined)];
 }
 
-/** What a start would refuse, at the place of the setting that is to blame. */
+/** The errors that startup would report, each at the position of the setting that causes it. */
 function startDiagnostics(settings: AgentSettings): readonly Diagnostic[] {
   return startErrors(settings).map(({ keys, error: { code, message: text } }) => {
     const origins = keys.flatMap((key) => settings.config.origins.get(key) ?? []);

@@ -7,13 +7,13 @@ import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
 import { nodeConfigErrors, readStartState, type StartState } from '../start-node.ts';
 import { rpcPort } from '../start-rpc.ts';
 
-/** One reason why an agent would not start, and the keys that may be to blame. */
+/** An error that would prevent startup, and the keys that may have caused it. */
 export interface StartError {
   readonly keys: readonly ConfigKey[];
   readonly error: CodedError;
 }
 
-/** Where what is wrong with a node or the files of its state comes from. */
+/** For each error code of the node or its state files, the keys that can cause it. */
 const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_KEYRING_FILE: ['keyring_file'],
   ERR_TAGS_FILE: ['tags_file'],
@@ -25,7 +25,7 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_ADDRESS: ['cidrs_allowed'],
 };
 
-/** What a start would refuse of checked settings before it opens anything. Changes nothing. */
+/** The errors that startup would report for validated settings before it opens anything. Has no side effects. */
 export function startErrors(settings: AgentSettings): readonly StartError[] {
   const { values } = settings.config;
   const errors: StartError[] = [];

@@ -23,33 +23,33 @@ import {
   MAX_ERRORS,
 } from './value.ts';
 
-/** What a syntax error most often comes from. */
+/** The most common cause of each syntax error. */
 const HINTS: readonly (readonly [end: string, hint: string])[] = [
   ['after object key:value pair', 'is a comma missing before it?'],
   ['after array element', 'is a comma missing before it?'],
-  ['looking for beginning of object key string', 'is there a comma too many, or a key without quotes?'],
-  ['looking for beginning of value', 'texts stand in double quotes'],
+  ['looking for beginning of object key string', 'is there an extra comma, or a key without quotes?'],
+  ['looking for beginning of value', 'strings need double quotes'],
   ['unexpected EOF', 'a bracket or brace is not closed'],
-  ['invalid or unfinished string', 'a text ends on its line, with a double quote'],
+  ['invalid or unfinished string', 'a string must end with a double quote on the same line'],
 ];
 
-/** Text copied from a web page may contain them, and they look like spaces in the excerpt. */
+/** Text copied from a web page may contain no-break spaces, which look like spaces in the excerpt. */
 const NO_BREAK_SPACE_HINT = 'the line contains a no-break space (U+00A0); replace it with a space';
 
 /** Names the schema of the file for editors; it configures nothing. */
 const SCHEMA_KEY = '$schema';
 
-/** Objects that hold keys of the table: `mdns` for `mdns.interface`. */
+/** Objects that contain dotted keys, such as `mdns` for `mdns.interface`. */
 const GROUPS = new Set(
   CONFIG_KEYS.filter((key) => key.includes('.')).map((key) => key.slice(0, key.indexOf('.'))),
 );
 
-/** What a file states, or everything that is wrong with it. */
+/** The values of a file, or all of its errors. */
 export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
 
 /**
- * The layer a configuration file states. Keys match in any case; `null` is as good as absent; types are strict. An error
- * (`ERR_CONFIG_DECODE`) has Serf's text, with the place and the nearest known key added.
+ * Decodes a configuration file into a layer. Keys are case-insensitive, `null` counts as absent, and types are strict.
+ * An error (`ERR_CONFIG_DECODE`) has Serf's message, plus the position and the closest known key.
  */
 export function readConfig(path: string, text: string, syntax: Syntax = JSON_SYNTAX): ReadConfig {
   return runAtOnce(readConfigSteps(path, text, syntax));
@@ -69,7 +69,7 @@ export function* readConfigSteps(path: string, text: string, syntax: Syntax): St
       continue;
     }
     const value = yield* file.value(key, found.value);
-    // Of a key that is stated twice in one file the later counts, as in Go.
+    // If a key appears twice in one file, the later value wins, as in Go.
     if (value !== undefined) entries.set(key, { value, at: found.at });
   }
   const layer = yield* mapSteps(entries, ([key, { value, at }]) => ({ key, value, origin: file.origin(at) }));
@@ -77,20 +77,20 @@ export function* readConfigSteps(path: string, text: string, syntax: Syntax): St
   return refusal === undefined ? { layer } : { ...refusal, partial: layer };
 }
 
-/** One of Serf's lines about a file. */
+/** One line of Serf's error message for a file. */
 interface Line {
   readonly key: string;
   readonly text: string;
 }
 
-/** One file being read: collects what is wrong with it, so that one run names every mistake. */
+/** Reads one file and collects its errors, so that a single run reports all of them. */
 class FileReader {
   readonly #path: string;
   readonly #text: string;
   readonly #syntax: Syntax;
   readonly #position: (offset: number) => SourcePosition;
   readonly #lines: Line[] = [];
-  /** Serf reads durations when everything else is right, and stops at the first bad one. */
+  /** Serf parses durations only if there are no other errors, and stops at the first invalid one. */
   #badDuration: string | undefined;
   readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
   readonly #diagnostics: Diagnostic[] = [];
@@ -102,7 +102,7 @@ class FileReader {
     this.#position = placeFinder(path, text);
   }
 
-  /** The members of the file's object. */
+  /** The entries of the file's top-level object. */
   *root(): Steps<{ readonly entries: readonly JsonEntry[] } | Refusal> {
     let root: JsonNode;
     try {
@@ -115,11 +115,11 @@ class FileReader {
     if (root.kind === 'null') return { entries: [] };
     return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#position(root.at), {
       code: 'ERR_CONFIG_DECODE',
-      text: `a configuration is one object: ${this.#syntax.object}`,
+      text: `a configuration must be one object: ${this.#syntax.object}`,
     });
   }
 
-  /** Entries with the members of a known group under dotted names. */
+  /** Flattens known groups into entries with dotted names. */
   entries(entries: readonly JsonEntry[]): readonly JsonEntry[] {
     return entries.flatMap((entry) => {
       const group = entry.key.toLowerCase();
@@ -132,7 +132,7 @@ class FileReader {
     });
   }
 
-  /** Undefined when the node states nothing, or nothing right. */
+  /** Undefined if the value is absent or invalid. */
   *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
     const spec = valueTypeOf(key);
     if (isAbsent(spec, node)) return undefined;
@@ -141,7 +141,7 @@ class FileReader {
       spec.type === 'blocks'
         ? yield* decodeBlocks(key, spec.blocks, node, errors)
         : decodeValue(key, spec, node, errors);
-    // Serf has no blocks, so there its words would only be harder to read.
+    // Serf has no blocks, so its less readable wording is not needed for them.
     this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
     return errors.length === 0 ? value : undefined;
   }
@@ -164,7 +164,7 @@ class FileReader {
     this.#diagnostics.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
   }
 
-  /** What was collected, in the form Serf prints it. */
+  /** The collected errors, formatted as Serf prints them. */
   refusal(): Refusal | undefined {
     const lines = [...this.#lines];
     if (this.#unknown.length > 0) {

@@ -1,41 +1,40 @@
 import { lineFinder } from './json.ts';
 import { isYaml } from './syntax.ts';
 
-/** What is wrong with a configuration, and where, so that it can be shown to whoever wrote it. */
+/** Configuration errors with their source positions, and the excerpts that display them. */
 
-/** A place in a file; lines and columns count from 1, columns and `length` in characters. */
+/** A position in a file. Lines and columns start at 1; columns and `length` count characters. */
 export interface SourcePosition {
   readonly path: string;
   readonly line: number;
   readonly column: number;
-  /** How many characters are meant; at least one. */
+  /** The number of characters to mark; at least one. */
   readonly length: number;
 }
 
-/** One thing that is wrong. */
 export interface Diagnostic {
   /** As documented in docs/errors.md. */
   readonly code: string;
-  /** What is wrong, in plain words and without the place. */
+  /** The problem in plain words, without the position. */
   readonly text: string;
-  /** What was probably meant: `did you mean 'bind'?`. */
+  /** A suggested fix, such as `did you mean 'bind'?`. */
   readonly hint?: string | undefined;
-  /** Where, when a file states it. */
+  /** The position, if the value came from a file. */
   readonly place?: SourcePosition | undefined;
-  /** Where, when it is no file: `-bind`, `REEVE_RPC_AUTH`. */
+  /** The flag or variable, if the value did not come from a file: `-bind`, `REEVE_RPC_AUTH`. */
   readonly source?: string | undefined;
 }
 
-/** Faults by line and column; those without a place first. */
+/** Sorts by line and column. Diagnostics without a position come first. */
 export function inOrder(diagnostics: readonly Diagnostic[]): readonly Diagnostic[] {
   const at = ({ place }: Diagnostic): number => (place === undefined ? 0 : place.line * 1e6 + place.column);
   return [...diagnostics].sort((a, b) => at(a) - at(b));
 }
 
-/** A string, or a run of characters that ends where JSON's punctuation or a blank begins. */
+/** A string, or a run of characters up to the next JSON punctuation or whitespace. */
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^\s,:[\]{}]+|[\s\S]|$/uy;
 
-/** The place of the token at `offset` in the text of a file. */
+/** The position of the token at `offset` in a file's text. */
 export function positionAt(path: string, text: string, offset: number): SourcePosition {
   return placeFinder(path, text)(offset);
 }
@@ -67,22 +66,25 @@ export function positionText({ path, line, column }: SourcePosition): string {
   return `${path}:${line}:${column}`;
 }
 
-/** Lines shown before the one that is meant. */
+/** Context lines shown before the marked line. */
 const LINES_BEFORE = 2;
-/** Characters of a line that are shown; a longer one is cut around the place. */
+/** Maximum characters shown per line. Longer lines are cropped around the marked position. */
 const LINE_CHARS = 100;
 
-/** A value whose key sounds like a secret: a file that cannot be read may hold one anywhere. The lookahead keeps this linear. */
+/**
+ * Matches a value whose key suggests a secret. An unparsable file may contain one anywhere. The lookahead keeps
+ * matching linear.
+ */
 const SECRET =
   /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw|headers))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
-/** The same in YAML: up to the end of the line, and all lines that stand further in. */
+/** The YAML equivalent: matches the rest of the line and all following lines that are indented further. */
 const YAML_SECRET =
   /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw|headers))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
 /** The request headers of a check. Any of them may be a credential. */
 const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4096})/giu;
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
 
-/** A few lines of a file with a pointer under what is meant, each line with its number. */
+/** A few numbered lines of a file, with a marker under the given position. */
 export function excerpt(text: string, place: SourcePosition, width = LINE_CHARS): readonly string[] {
   const lines = masked(text, isYaml(place.path)).split(/\r?\n/, place.line);
   const first = Math.max(1, place.line - LINES_BEFORE);
@@ -96,13 +98,16 @@ export function excerpt(text: string, place: SourcePosition, width = LINE_CHARS)
   return [...shown, `${' '.repeat(digits)} | ${pointer}`];
 }
 
-/** How many characters are left out at the start of each line, so that the place is seen. */
+/** How many characters to skip at the start of each line so that the marked position is visible. */
 function shiftFor(place: SourcePosition, width: number): number {
   const end = place.column - 1 + Math.min(place.length, width / 2);
   return end <= width ? 0 : place.column - 1 - Math.floor(width / 3);
 }
 
-/** A tab counts as one character in columns, so it is shown as one; a control could rewrite the terminal. */
+/**
+ * Shows a tab as one character, to match the column count, and replaces control characters, which could affect the
+ * terminal.
+ */
 function cut(line: string, shift: number, width: number): string {
   const visible = new RegExp(`^.{0,${shift}}(.{0,${width + 1}})`, 'su').exec(line)?.[1] ?? '';
   const chars = [...visible.replace(/\p{Cc}/gu, (char) => (char === '\t' ? ' ' : '·'))];
@@ -110,7 +115,7 @@ function cut(line: string, shift: number, width: number): string {
   return shift === 0 ? end : `…${[...end].slice(1).join('')}`;
 }
 
-/** Secrets as stars, one for each character, so that every place stays where it is. */
+/** Replaces each character of a secret with an asterisk, so that positions do not shift. */
 function masked(text: string, yaml: boolean): string {
   const quoted = [HEADERS, URL_CREDENTIALS, SECRET].reduce(
     (rest, pattern) => rest.replace(pattern, (_, key: string, value: string) => `${key}${stars(value)}`),

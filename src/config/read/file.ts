@@ -10,10 +10,9 @@ import type { Refusal } from './merge.ts';
 import { refuseOtherWriters } from './permissions.ts';
 import { hasConfigExtension, syntaxOf } from './syntax.ts';
 
-/** A configuration is a page or two; more is some other file named by mistake. */
+/** Configurations are small. A larger file was probably passed by accident. */
 const MAX_FILE_BYTES = 1 << 20;
 
-/** One source as it was read. */
 export interface SourceFile {
   readonly path: string;
   /** Empty when it could not be read. */
@@ -22,9 +21,9 @@ export interface SourceFile {
 }
 
 /**
- * Reads configuration files in the order given. A directory stands for its files that end in `.json`, or as our other
- * syntaxes do, by name, not recursively; a file is read whatever its name (agent.md 9.1). Pipes and devices in a directory
- * are passed over. What cannot be read or decoded is told in its place.
+ * Reads configuration files in the given order (agent.md 9.1). A directory expands to its files with a supported
+ * extension, sorted by name and not recursively; pipes and devices in it are skipped. An explicitly named file is read
+ * whatever its extension. A file that cannot be read or decoded yields an entry with the error.
  */
 export async function readSources(paths: readonly string[]): Promise<readonly SourceFile[]> {
   const sources: SourceFile[] = [];
@@ -50,13 +49,13 @@ async function readSource(path: string): Promise<SourceFile> {
   }
 }
 
-/** An error as a mistake in a source; `source` names it if it is not a file. */
+/** Wraps an error as a `Refusal`. `source` names the origin if it is not a file. */
 export function refused(error: unknown, source?: string): Refusal {
   if (!(error instanceof CodedError)) throw error;
   return { error, faults: [{ code: error.code, text: error.message, source }] };
 }
 
-/** The files that `path` stands for: itself, or those of a directory. */
+/** `path` itself, or its configuration files if it is a directory. */
 export function filesOf(path: string): readonly string[] {
   try {
     if (!statSync(path).isDirectory()) return [path];

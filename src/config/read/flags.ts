@@ -7,7 +7,7 @@ import type { JsonNode } from './json.ts';
 import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
 import { type DecodeError, decodeValue, isAbsent } from './value.ts';
 
-/** What the command line and the environment of `reeve run` state. */
+/** Reads configuration values from the command line and environment of `reeve run`. */
 
 /** One flag as it was typed, without its dash; a bare boolean flag has the value `true`. */
 export interface GivenFlag {
@@ -15,11 +15,11 @@ export interface GivenFlag {
   readonly value: string;
 }
 
-/** Flags that name a file or a directory of configuration, and what they do. All others stand in the table of keys. */
+/** Flags that name a configuration file or directory, with their help text. All other flags are in the key table. */
 export const FILE_FLAGS = {
-  'config-file': 'File to read configuration from, JSON or YAML; may be repeated.',
+  'config-file': 'Configuration file in JSON or YAML. The flag may be repeated.',
   'config-dir':
-    "Directory whose files '*.json', '*.jsonc', '*.yaml' and '*.yml' are read in order of their names; may be repeated.",
+    "Directory of configuration files ('*.json', '*.jsonc', '*.yaml', '*.yml'), read in name order. The flag may be repeated.",
 } as const;
 
 /** The files and directories that flags name, in the order of the command line. */
@@ -33,7 +33,8 @@ export function flagsForPaths(paths: readonly string[]): readonly GivenFlag[] {
 }
 
 /**
- * What all other flags state. Mistakes are found in Serf's order: numbers and booleans, then tags, then durations.
+ * The layer for all flags except `FILE_FLAGS`. Errors are detected in Serf's order: numbers and booleans, then tags,
+ * then durations.
  *
  * @throws CodedError `ERR_FLAG` with Go's text, `ERR_TAG` or `ERR_DURATION` with Serf's (agent.md 9.3)
  */
@@ -62,7 +63,7 @@ export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
   );
 }
 
-/** What the environment states, for the keys that name a variable. */
+/** The layer for keys that have an environment variable. */
 export function layerFromEnvironment(env: Environment): ConfigLayer {
   return CONFIG_KEYS.flatMap((key) => {
     const name = specOf(key).env;
@@ -72,7 +73,10 @@ export function layerFromEnvironment(env: Environment): ConfigLayer {
   });
 }
 
-/** Texts as the value of `key`; none where they say nothing. A key that takes one value keeps the last, as in Go. */
+/**
+ * Converts strings to an entry for `key`, or to none if the value is absent. A single-valued key keeps the last string,
+ * as in Go.
+ */
 function entryFromText(key: ConfigKey, texts: readonly string[], origin: Origin): readonly LayerEntry[] {
   const spec = valueTypeOf(key);
   const node = nodeFromText(spec.type, texts, origin.at);
@@ -84,7 +88,7 @@ function entryFromText(key: ConfigKey, texts: readonly string[], origin: Origin)
   return value === undefined ? [] : [{ key, value, origin }];
 }
 
-/** What a file would have to say for the same. */
+/** The JSON node that would express the same value in a file. */
 function nodeFromText(type: string, texts: readonly string[], from: string): JsonNode {
   const at = 0;
   const last = texts.at(-1) ?? '';

@@ -1,7 +1,7 @@
 import { CodedError } from '../../base/errors.ts';
 import { runAtOnce, type Steps } from '../../system/time-slices.ts';
 
-/** JSON that remembers where everything was, so that a mistake in a file can be pointed at. */
+/** A JSON value with source offsets, so that errors can point to their position in the file. */
 export type JsonNode =
   | { readonly kind: 'object'; readonly at: number; readonly entries: readonly JsonEntry[] }
   | { readonly kind: 'array'; readonly at: number; readonly items: readonly JsonNode[] }
@@ -20,7 +20,7 @@ export interface JsonEntry {
 /** No configuration nests deeper than three; the bound keeps a hostile file from exhausting the stack. */
 export const MAX_DEPTH = 32;
 
-/** The text is no JSON: why, and at which character. */
+/** A syntax error with its offset. */
 export class JsonError extends CodedError {
   readonly reason: string;
   readonly offset: number;
@@ -33,19 +33,19 @@ export class JsonError extends CodedError {
 }
 
 const WHITESPACE = /[ \t\r\n]*/y;
-/** Blanks with comments: from two slashes to the end of the line, or between C's two signs. */
+/** Whitespace, line comments and C-style block comments. */
 const COMMENTS = /(?:[ \t\r\n]+|\/\/[^\n]*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-/** Where a string ends; whether it is a good one is left to JSON.parse. */
+/** Finds the end of a string. Validation is left to JSON.parse. */
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
 const LITERALS = Object.entries({ true: true, false: false, null: null });
 /** A string whose value is the text between its quotes. */
 const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
 
 /**
- * Reads the first JSON value of `text`; what follows it is ignored, as Serf does. Unlike there, comments may stand between
- * its parts, and a comma after the last of a list or an object, so that any line can be commented out. A text with only
- * whitespace and comments is `null`, as in YAML.
+ * Parses the first JSON value of `text` and ignores the rest, as Serf does. Unlike Serf, it allows comments and
+ * trailing commas, so that any line can be commented out. Input with only whitespace and comments is `null`, as in
+ * YAML.
  *
  * @throws JsonError `ERR_JSON` in Go's words with line and column
  */
@@ -58,18 +58,18 @@ export function parseJsonSteps(text: string): Steps<JsonNode> {
   return new JsonReader(text, true).root();
 }
 
-/** Something in a text that a reader passes over without a word. */
+/** Input that the parser silently ignores. */
 export interface IgnoredInput {
   readonly offset: number;
   readonly text: string;
 }
 
-/** What `parseJson` passes over, as Serf does: keys that stand twice in an object, and whatever follows the value. */
+/** Finds what `parseJson` ignores, as Serf does: duplicate keys, and anything after the first value. */
 export function ignoredInputIn(text: string): readonly IgnoredInput[] {
   const reader = new JsonReader(text, true);
   const found = [...repeatedKeys(runAtOnce(reader.root()))];
   const { rest } = reader;
-  if (rest < text.length) found.push({ offset: rest, text: 'this and what follows is not read' });
+  if (rest < text.length) found.push({ offset: rest, text: 'everything from here on is ignored' });
   return found;
 }
 
@@ -78,14 +78,14 @@ function* repeatedKeys(node: JsonNode): Generator<IgnoredInput> {
   if (node.kind !== 'object') return;
   const keys = new Set<string>();
   for (const { key, at, value } of node.entries) {
-    if (keys.has(key)) yield { offset: at, text: `'${key}' stands here again, and the last one counts` };
+    if (keys.has(key)) yield { offset: at, text: `'${key}' is a duplicate key; the last value is used` };
     keys.add(key);
     yield* repeatedKeys(value);
   }
 }
 
 /**
- * Reads `text` as one JSON value with nothing after it, as Serf reads the files it keeps itself.
+ * Parses `text` as exactly one JSON value, as Serf does for the files that it writes itself.
  *
  * @throws CodedError `ERR_JSON` in Go's words with line and column
  */
@@ -118,7 +118,7 @@ class JsonReader {
   readonly #isLoose: boolean;
   #at = 0;
 
-  /** `isLoose` allows comments and a last comma. */
+  /** `isLoose` allows comments and trailing commas. */
   constructor(text: string, isLoose: boolean) {
     this.#text = text;
     this.#isLoose = isLoose;
@@ -148,13 +148,13 @@ class JsonReader {
     return { kind: 'number', at, value: Number(digits) };
   }
 
-  /** Where something follows that is neither blank nor a comment. */
+  /** The offset of the next character that is neither whitespace nor part of a comment. */
   get rest(): number {
     this.#skip();
     return this.#at;
   }
 
-  /** Refuses anything but blanks after the value. */
+  /** Rejects anything but whitespace after the value. */
   end(): void {
     this.#skip();
     if (this.#at < this.#text.length) throw this.#unexpected('after top-level value');
@@ -201,7 +201,7 @@ class JsonReader {
     }
   }
 
-  /** Skips blanks and takes `char` if it is next. */
+  /** Skips whitespace and consumes `char` if it is next. */
   #take(char: string): boolean {
     this.#skip();
     if (this.#text[this.#at] !== char) return false;

@@ -4,10 +4,10 @@ import type { CodedError } from '../../base/errors.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../table/table.ts';
 import type { Diagnostic, SourcePosition } from './diagnostic.ts';
 
-/** All sources put together, and for each key the sources its value is made of. */
+/** The merged values, and the sources that each value came from. */
 export interface MergedConfig {
   readonly values: ConfigValues;
-  /** The winning source, or every contributing one for keys that collect. */
+  /** The winning source, or all contributing sources for lists and maps. */
   readonly origins: ReadonlyMap<ConfigKey, readonly Origin[]>;
 }
 
@@ -18,7 +18,7 @@ export function defaultValues(): ConfigValues {
   return Object.fromEntries(CONFIG_KEYS.map((key) => [key, specOf(key).default])) as unknown as ConfigValues;
 }
 
-/** Puts the layers over the defaults, the first layer lowest, each key by its own rule (agent.md 9.2). */
+/** Merges the layers over the defaults, lowest precedence first, using each key's merge rule (agent.md 9.2). */
 export function mergeLayers(layers: readonly ConfigLayer[]): MergedConfig {
   const values: Record<string, ConfigValue> = { ...defaultValues() };
   const origins = new Map<ConfigKey, readonly Origin[]>(CONFIG_KEYS.map((key) => [key, [DEFAULT_ORIGIN]]));
@@ -48,7 +48,7 @@ export function entriesByKey(layers: readonly ConfigLayer[]): ReadonlyMap<Config
   return byKey;
 }
 
-/** Whether a value that was given takes part, or is the zero that this rule overlooks. */
+/** False for a zero or empty value that this merge rule ignores. */
 function counts(rule: MergeRule, value: ConfigValue): boolean {
   switch (rule) {
     case 'non-empty':
@@ -80,32 +80,31 @@ function collect(parts: readonly ConfigValue[]): ConfigValue {
   return merged;
 }
 
-/** Where a value came from, for people: a file and line, a flag, or an environment variable. */
+/** Where a value came from, for display: a file and line, a flag, or an environment variable. */
 export interface Origin {
   readonly source: 'default' | 'file' | 'environment' | 'flag';
   /** `serf.json:3`, `-bind`, `REEVE_RPC_AUTH`; empty for a default. */
   readonly at: string;
-  /** The key in its file. */
+  /** The position of the key in its file. */
   readonly place?: SourcePosition | undefined;
 }
 
-/** The value of any key. */
 export type ConfigValue = BlockValue;
 
-/** One value as one source gave it. */
+/** One value from one source. */
 export interface LayerEntry {
   readonly key: ConfigKey;
   readonly value: ConfigValue;
   readonly origin: Origin;
 }
 
-/** What one source says: only the keys it mentions, in the order it mentions them. */
+/** The keys that one source sets, in source order. */
 export type ConfigLayer = readonly LayerEntry[];
 
-/** A source that is refused: what is wrong with it, and the error with Serf's text for that. */
+/** A rejected source: its diagnostics, and the corresponding error with Serf's message. */
 export interface Refusal {
   readonly error: CodedError;
   readonly faults: readonly Diagnostic[];
-  /** What could be read all the same, so that a look at the whole can go on. */
+  /** The values that were valid, so that validation of the whole configuration can continue. */
   readonly partial?: ConfigLayer;
 }

@@ -8,18 +8,18 @@ import { mapSteps, type Steps } from '../../system/time-slices.ts';
 import type { AgentSettings } from '../settings.ts';
 
 /**
- * Who may change a configuration. An agent of root runs its handlers as root, so whoever writes there is root after the
- * next reload.
+ * Checks who can modify the configuration. An agent running as root runs its handlers as root, so any user who can
+ * write to the configuration gains root access at the next reload.
  */
 
 /**
- * Refuses a configuration file or directory of root's agent that other users may write.
+ * For an agent running as root, rejects a configuration file or directory that other users can write to.
  *
- * @throws CodedError `ERR_CONFIG_WRITERS` with the command that closes it
+ * @throws CodedError `ERR_CONFIG_WRITERS` with the command that fixes the permissions
  */
 export function refuseOtherWriters(path: string): void {
   const stats = statSync(path);
-  // A pipe or `/dev/null` is no place where somebody leaves a handler.
+  // An attacker cannot plant a handler in a pipe or in `/dev/null`.
   const isPlace = stats.isFile() || stats.isDirectory();
   if (process.getuid?.() !== 0 || !isPlace) return;
   const refuse = (how: string, remedy: string): never => {
@@ -34,7 +34,7 @@ export function refuseOtherWriters(path: string): void {
   if (found?.isOwner === false) refuse(`${found.who} can change it through '${found.path}'`, found.remedy);
 }
 
-/** Warnings about programs of root's agent that others can change. */
+/** For an agent running as root, warnings about programs that other users can modify. */
 export function* programNotes(
   settings: Pick<AgentSettings, 'handlers' | 'supervised' | 'checks' | 'renderers'>,
 ): Steps<readonly string[]> {
@@ -64,7 +64,7 @@ export function* programNotes(
 type Program = Pick<SupervisedSpec, 'command'> &
   Partial<Pick<SupervisedSpec, 'directory' | 'user'>> & { readonly what: string };
 
-/** Warnings about configurations of root's agent that another user owns, or could put another in the place of. */
+/** For an agent running as root, warnings about configuration files that another user owns or could replace. */
 export function ownerNotes(paths: readonly string[]): readonly string[] {
   if (process.getuid?.() !== 0) return [];
   return paths.flatMap((path) => {
@@ -72,10 +72,10 @@ export function ownerNotes(paths: readonly string[]): readonly string[] {
       const found = writableByOthers(path);
       if (found === undefined) return [];
       return [
-        `Warning: ${found.who} can change '${path}' through '${found.path}', and so run handlers as root`,
+        `Warning: ${found.who} can change '${path}' through '${found.path}', and can therefore run handlers as root`,
       ];
     } catch {
-      // Gone since it was read.
+      // The file was removed after it was read.
       return [];
     }
   });

@@ -1,18 +1,18 @@
 import type { Steps } from '../../system/time-slices.ts';
 import { type JsonNode, parseJsonSteps } from './json.ts';
 
-/** How a configuration file is written. */
+/** A configuration file format. */
 export interface Syntax {
-  /** Throws JsonError for what is wrong. */
+  /** Throws JsonError on a syntax error. */
   readonly parse: (text: string) => Steps<JsonNode>;
-  /** How an object looks, for whoever wrote something else. */
+  /** Describes an object in this format, for the error about a top-level value of another type. */
   readonly object: string;
 }
 
-/** JSON, in which comments may stand. */
+/** JSON with comments. */
 export const JSON_SYNTAX: Syntax = { parse: parseJsonSteps, object: 'it starts with {' };
 
-const YAML_OBJECT = "its lines are like 'bind: 10.0.0.5', with a blank after the colon";
+const YAML_OBJECT = "its lines are like 'bind: 10.0.0.5', with a space after the colon";
 
 /** Whether a file in a configuration directory is read, by its name. */
 export function hasConfigExtension(name: string): boolean {
@@ -24,7 +24,7 @@ export function isYaml(path: string): boolean {
   return /\.ya?ml$/i.test(path);
 }
 
-/** The syntax of a file, by its name: anything but YAML is JSON, as Serf has it. */
+/** Selects the format by file name. Anything that is not YAML is JSON, as in Serf. */
 export async function syntaxOf(path: string): Promise<Syntax> {
   if (!isYaml(path)) return JSON_SYNTAX;
   const { parseYaml } = await import('./yaml.ts');

@@ -15,21 +15,21 @@ import { runAtOnce, type Steps } from '../../system/time-slices.ts';
 import { findKey, specOf } from '../table/table.ts';
 import type { JsonEntry, JsonNode } from './json.ts';
 
-/** The one decoder of configuration values, whether a file, a flag or the environment states them. */
+/** Decodes configuration values from files, flags and the environment. */
 
-/** A value that is not what its key or field takes. */
+/** A value that is invalid for its key or field. */
 export interface DecodeError {
   readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';
   /** Offset in the file. */
   readonly at: number;
   /** In plain words, with the name of the key. */
   readonly text: string;
-  /** In Go's words, as Serf prints them; absent where Serf has nothing of the kind. */
+  /** Go's message, as Serf prints it; absent if Serf has no equivalent. */
   readonly go?: string;
   readonly hint?: string;
 }
 
-/** Errors that are reported for one file. Decoding stops there, because an error costs far more than a value. */
+/** Maximum number of errors reported per file. Decoding stops there, because an error costs far more than a value. */
 export const MAX_ERRORS = 50;
 
 function decodeError(at: number, text: string): DecodeError {
@@ -38,14 +38,14 @@ function decodeError(at: number, text: string): DecodeError {
 
 const AMOUNT = /^\d+(?:\.\d+)?%?$/;
 
-/** `null` is as good as absent, and so is an empty duration. */
+/** `null` and an empty duration count as absent. */
 export function isAbsent({ type }: Pick<ValueType, 'type'>, node: JsonNode): boolean {
   return node.kind === 'null' || (type === 'duration' && node.kind === 'string' && node.value === '');
 }
 
 /**
- * The value `node` states for the key or field called `where`. Undefined when it is wrong: `errors` say why then,
- * each with its place.
+ * Decodes `node` for the key or field named `where`. If it is invalid, returns undefined and appends the reasons, with
+ * their positions, to `errors`.
  */
 export function decodeValue(
   where: string,
@@ -61,7 +61,7 @@ export function decodeValue(
   };
   switch (spec.type) {
     case 'string':
-      if (node.kind !== 'string') return mistyped('string', 'a text');
+      if (node.kind !== 'string') return mistyped('string', 'a string');
       if (spec.choices?.includes(node.value) === false) return refuse(noChoice(node.value, spec.choices));
       return node.value;
     case 'bool':
@@ -98,7 +98,7 @@ export function decodeValue(
 function noChoice(text: string, choices: readonly string[]): string {
   const guess = nearest(text, choices);
   const hint = guess === undefined ? '' : `, did you mean '${guess}'?`;
-  return `is '${text}', which is none of ${choices.join(', ')}${hint}`;
+  return `is '${text}', which is not one of ${choices.join(', ')}${hint}`;
 }
 
 function decodeDuration(
@@ -116,7 +116,7 @@ function decodeDuration(
     errors.push({
       code: 'ERR_DURATION',
       at,
-      text: `'${where}' is no duration: ${go.replace(/^time: /, '')}`,
+      text: `'${where}' is not a duration: ${go.replace(/^time: /, '')}`,
       go,
       hint: "write it like '300ms', '5s' or '1h30m'",
     });
@@ -127,7 +127,7 @@ function decodeDuration(
 function decodeStrings(where: string, node: JsonNode, errors: DecodeError[]): readonly string[] | undefined {
   if (node.kind !== 'array') {
     const go = `'${where}': source data must be an array or slice, got ${goKind(node)}`;
-    errors.push({ ...wrongType(where, '', 'a list of texts', node), go });
+    errors.push({ ...wrongType(where, '', 'a list of strings', node), go });
     return undefined;
   }
   return node.items.map((item, index) => textOf(`${where}[${index}]`, item, errors));
@@ -138,21 +138,21 @@ function decodeMap(
   node: JsonNode,
   errors: DecodeError[],
 ): ReadonlyMap<string, string> | undefined {
-  const entries = entriesOf(where, 'an object of texts', node, errors);
+  const entries = entriesOf(where, 'an object of strings', node, errors);
   return (
     entries && new Map(entries.map(({ key, value }) => [key, textOf(`${where}[${key}]`, value, errors)]))
   );
 }
 
-/** Inside a list or an object of texts `null` is an empty one, as in Go. */
+/** In a list or object of strings, `null` is the empty string, as in Go. */
 function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
   if (node.kind === 'string') return node.value;
   if (node.kind !== 'null' && errors.length < MAX_ERRORS)
-    errors.push(wrongType(where, 'string', 'a text', node));
+    errors.push(wrongType(where, 'string', 'a string', node));
   return '';
 }
 
-/** Named things: each a block of its own. */
+/** Decodes an object of named blocks, such as `handlers`. */
 export function* decodeBlocks(
   where: string,
   { noun, fields, check }: BlocksFacts,
@@ -177,10 +177,10 @@ export function* decodeBlocks(
 }
 
 function badName(where: string, noun: string): string {
-  return `'${where}': the name of a ${noun} has up to 64 letters, digits, '_', '-' and '.', and starts with none of the last two`;
+  return `'${where}': the name of a ${noun} must be 1 to 64 letters, digits, '_', '-' or '.', and must not start with '-' or '.'`;
 }
 
-/** The fields a block states; their names match in any case. */
+/** Decodes the fields of one block. Field names are case-insensitive. */
 function decodeBlock(
   where: string,
   fields: BlockFields,
@@ -206,11 +206,10 @@ function decodeBlock(
 
 function unknownField(where: string, name: string, known: readonly string[]): string {
   const guess = nearest(name.toLowerCase(), known);
-  const hint = guess === undefined ? `; it knows ${known.join(', ')}` : `, did you mean '${guess}'?`;
+  const hint = guess === undefined ? `; valid keys are ${known.join(', ')}` : `, did you mean '${guess}'?`;
   return `'${where}': unknown key '${name}'${hint}`;
 }
 
-/** The members of an object. */
 export function entriesOf(
   where: string,
   wanted: string,
@@ -228,7 +227,7 @@ export function entriesOf(
 const KIND_LABELS: Readonly<Record<JsonNode['kind'], string>> = {
   object: 'an object',
   array: 'a list',
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
   bool: 'a boolean',
   null: 'null',
@@ -241,13 +240,13 @@ function wrongType(where: string, goType: string, wanted: string, node: JsonNode
     code: 'ERR_CONFIG_DECODE',
     at: node.at,
     text: `'${where}' must be ${wanted}, not ${got}`,
-    ...(wanted === 'a text' &&
+    ...(wanted === 'a string' &&
       (node.kind === 'number' || node.kind === 'bool') && { hint: 'put it in quotes' }),
     go: `'${where}' expected type '${goType}', got unconvertible type '${goTypeOf(node)}', value: '${value}'`,
   };
 }
 
-/** What Go calls the kind of a value. */
+/** Go's name for the kind of a value. */
 export function goKind(node: JsonNode): string {
   switch (node.kind) {
     case 'object':
@@ -268,7 +267,7 @@ function goTypeOf(node: JsonNode): string {
   return node.kind === 'array' ? '[]interface {}' : goKind(node);
 }
 
-/** The value as Go prints it; a secret of the wrong type is still a secret. */
+/** The value as Go prints it. Secrets are masked even if they have the wrong type. */
 function goValue(where: string, node: JsonNode): string {
   if (isSecret(where)) return '***';
   switch (node.kind) {

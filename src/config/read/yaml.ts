@@ -21,27 +21,28 @@ const MAX_EXPANDED_CHARS = 4 << 20;
 /** The library needs seconds for a megabyte, and composes a document in one uninterruptible call. */
 const MAX_CHARS = 128 * 1024;
 
-/** What the library says in words that only its own users know, by how that begins. */
+/** Plainer replacements for the YAML library's error messages, by message prefix. */
 const ERROR_REWRITES: readonly (readonly [begins: string, text: string])[] = [
-  ['Nested mappings', "this stands too far to the right, or it is a text with ': ' and needs quotes"],
+  ['Nested mappings', "this is indented too far, or it is a string that contains ': ' and needs quotes"],
   ['Implicit keys', "a line has no ': ' between key and value"],
-  ['All mapping items', 'this does not begin below the lines that it belongs to'],
-  ['All sequence items', 'this does not begin below the lines that it belongs to'],
+  ['All mapping items', 'this line is not indented like the other items at its level'],
+  ['All sequence items', 'this line is not indented like the other items at its level'],
 ];
 
 /**
- * Reads YAML 1.2 into the tree that JSON gives, with the place of everything.
+ * Parses YAML 1.2 into the same tree as the JSON parser, with source offsets.
  *
- * @throws JsonError `ERR_JSON` for what is no YAML, and for what JSON could not say
+ * @throws JsonError `ERR_JSON` for invalid YAML, and for YAML that has no JSON equivalent
  */
 export function* parseYaml(text: string): Steps<JsonNode> {
   if (text.length > MAX_CHARS) {
-    throw yamlError('a YAML file may have 128 KiB; a larger one can be JSON', MAX_CHARS);
+    throw yamlError('a YAML file is limited to 128 KiB; use JSON for a larger configuration', MAX_CHARS);
   }
   const [first, second] = compose(yield* tokensOf(text), text.length);
-  if (second !== undefined) throw yamlError('a configuration is one document', second.range[0]);
+  if (second !== undefined)
+    throw yamlError('a configuration must be a single YAML document', second.range[0]);
   const { contents, errors, warnings } = first ?? { contents: null, errors: [], warnings: [] };
-  // A warning is a tag that nobody here knows, such as that of an encrypted value.
+  // A warning indicates an unknown tag, such as the tag of an encrypted value.
   const wrong = errors[0] ?? warnings[0];
   if (wrong !== undefined) throw yamlError(wrong.message, wrong.pos[0]);
   yield;
@@ -96,7 +97,7 @@ class YamlReader {
   #nodes = 0;
   #chars = 0;
 
-  /** `at` is where a value would stand that is not there. */
+  /** `at` is the offset to use if the value is missing. */
   node(node: ParsedNode | null, at: number, depth: number): JsonNode {
     if (node === null) return { kind: 'null', at };
     const start = node.range[0];
@@ -114,7 +115,7 @@ class YamlReader {
   }
 
   #alias(name: string, at: number): JsonNode {
-    if (!this.#anchors.has(name)) throw yamlError(`nothing before this is called &${name}`, at);
+    if (!this.#anchors.has(name)) throw yamlError(`the anchor &${name} is not defined before this alias`, at);
     const anchored = this.#anchors.get(name);
     if (anchored === undefined) throw yamlError(`*${name} refers to a value that contains it`, at);
     this.#nodes += anchored.nodes;
@@ -146,9 +147,9 @@ class YamlReader {
     let merged: readonly JsonEntry[] = [];
     for (const { key: name, value: node } of pairs) {
       const [at, end] = name.range;
-      if (!isScalar(name) || name.value === null) throw yamlError('a key is a text', at);
+      if (!isScalar(name) || name.value === null) throw yamlError('a key must be a string', at);
       const key = typeof name.value === 'string' ? name.value : (name.source ?? String(name.value));
-      if (seen.has(key)) throw yamlError(`'${key}' stands here twice`, at);
+      if (seen.has(key)) throw yamlError(`'${key}' is a duplicate key`, at);
       seen.add(key);
       this.#chars += key.length;
       const value = this.node(node, end, depth + 1);
@@ -169,7 +170,7 @@ function mergedEntries(value: JsonNode): readonly JsonEntry[] {
 function scalar(value: unknown, source: string | undefined, at: number): JsonNode {
   if (value === null) return { kind: 'null', at };
   if (typeof value === 'boolean') return { kind: 'bool', at, value };
-  // `.inf` and `.nan` are numbers to YAML alone.
+  // `.inf` and `.nan` are numbers in YAML but not in JSON.
   if (typeof value === 'number' && Number.isFinite(value)) return { kind: 'number', at, value };
   return { kind: 'string', at, value: typeof value === 'string' ? value : (source ?? String(value)) };
 }

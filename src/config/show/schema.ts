@@ -2,7 +2,7 @@ import type { BlockFields, KeySpec, ValueType } from '../../base/config-spec.ts'
 import { NAME } from '../../base/text.ts';
 import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
 
-/** A JSON Schema of configuration files, made from the same table as everything else about them. */
+/** Generates the JSON Schema for configuration files from the key table. */
 
 export type Schema = { readonly [name: string]: unknown };
 
@@ -14,10 +14,10 @@ const DURATION = {
 
 const AMOUNT = { type: ['string', 'integer', 'number'], pattern: '^\\d+(\\.\\d+)?%?$', minimum: 0 } as const;
 
-/** The whole schema (draft 2020-12). Keys stand in lower case, as the reference has them; an agent takes any case. */
+/** The schema (draft 2020-12). Keys are lowercase, as in the reference, although the agent accepts any case. */
 export function configSchema(): Schema {
   const properties: Record<string, unknown> = {
-    $schema: { type: 'string', description: 'Where the schema of this file is, for editors.' },
+    $schema: { type: 'string', description: 'Location of the schema for this file, used by editors.' },
   };
   const groups = new Map<string, Record<string, Schema>>();
   for (const key of CONFIG_KEYS) {
@@ -35,7 +35,7 @@ export function configSchema(): Schema {
   return {
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     title: 'Configuration of a cluster membership agent',
-    description: 'Also takes any configuration file of Serf.',
+    description: 'Also accepts any Serf configuration file.',
     type: 'object',
     properties,
     additionalProperties: false,
@@ -49,7 +49,7 @@ function keySchema(key: ConfigKey): Schema {
   return { description: spec.doc, ...type, ...defaultOf(spec) };
 }
 
-/** Where case does not matter, editors still offer the words as the reference has them. */
+/** For case-insensitive values, editors still suggest the spelling used in the reference. */
 function choiceSchema(choices: readonly string[], anyCase: boolean): Schema {
   if (!anyCase) return { enum: ['', ...choices] };
   const word = (text: string): string =>

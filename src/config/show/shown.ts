@@ -10,7 +10,7 @@ import { maskedUrl } from '../../checks/config-http.ts';
 import type { ConfigValue } from '../read/merge.ts';
 import { type ConfigKey, specOf } from '../table/table.ts';
 
-/** Values of a configuration as they would stand in a file; secrets as stars. */
+/** Formats configuration values as they would appear in a file, with secrets masked. */
 
 export type ShownValue =
   | string
@@ -19,7 +19,6 @@ export type ShownValue =
   | readonly string[]
   | { readonly [name: string]: ShownValue };
 
-/** Stands for a secret. */
 const MASK = '***';
 
 /** The value of `key`, as JSON. */

@@ -2,7 +2,7 @@ import { type KeySpec, LIST, SWITCH, TEXT } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { OTHERS_MAY } from '../../rpc/protocol.ts';
 
-/** Keys about the agent around the node: events, RPC, logs, files. */
+/** Keys for the agent's services: event handlers, RPC, logs and files. */
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -13,7 +13,7 @@ export const EVENT_KEYS = {
     flag: 'event-handler',
     reloadable: true,
     hint: '[filter=]script',
-    doc: 'Commands run on events; the flag may be repeated.',
+    doc: 'Commands to run on cluster events. The flag may be repeated.',
   },
   handler_timeout: {
     type: 'duration',
@@ -21,7 +21,7 @@ export const EVENT_KEYS = {
     merge: 'last',
     flag: 'handler-timeout',
     own: true,
-    doc: 'Longest run of an event handler before it is ended; 0 for no limit.',
+    doc: 'Maximum run time of an event handler before it is terminated; 0 disables the limit.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -31,7 +31,7 @@ export const RPC_KEYS = {
     default: '127.0.0.1:7373',
     flag: 'rpc-addr',
     hint: 'addr',
-    doc: "Address of the RPC listener; 'none' opens no port and leaves the unix socket.",
+    doc: "Address of the RPC listener. With 'none', the agent opens no RPC port and uses only the unix socket.",
   },
   rpc_others: {
     ...TEXT,
@@ -40,23 +40,22 @@ export const RPC_KEYS = {
     own: true,
     choices: OTHERS_MAY,
     hint: 'what',
-    doc: "What others than root and the agent's user may do over the port where there is no RPC key: nothing, read the state of the cluster, also send events and queries and join, or all that Serf allows.",
+    doc: "Permissions on the RPC port for users other than root and the agent's user, if no RPC key is set: 'none', 'read' (cluster state), 'use' (also events, queries and joins) or 'all' (everything that Serf allows).",
   },
   rpc_socket: {
     ...TEXT,
-    defaultText:
-      'in the state directory, the runtime directory of systemd, or the runtime directory of the user',
+    defaultText: "in the state directory, systemd's runtime directory, or the user's runtime directory",
     flag: 'rpc-socket',
     own: true,
     hint: 'path',
-    doc: 'Unix socket of the RPC listener, for clients on this machine.',
+    doc: 'Path of the unix socket for local RPC clients.',
   },
   rpc_socket_group: {
     ...TEXT,
     flag: 'rpc-socket-group',
     own: true,
     hint: 'group',
-    doc: "Group whose members may do everything through the unix socket, as the agent's user may.",
+    doc: "Group whose members get the same full access to the unix socket as the agent's user.",
   },
   rpc_auth: {
     ...TEXT,
@@ -70,7 +69,7 @@ export const RPC_KEYS = {
     flag: 'rpc-auth-file',
     own: true,
     hint: 'path',
-    doc: "File that holds the RPC key, instead of 'rpc_auth'.",
+    doc: "File that contains the RPC key; an alternative to 'rpc_auth'.",
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -80,21 +79,21 @@ export const HTTP_KEYS = {
     flag: 'http-addr',
     own: true,
     hint: 'addr',
-    doc: "Address of the HTTP server with health, metrics and the page, such as 127.0.0.1:7470; empty or 'none' for no server. See [http.md](http.md).",
+    doc: "Address of the HTTP server for health, metrics and the web UI, such as 127.0.0.1:7470. Empty or 'none' disables it. See [http.md](http.md).",
   },
   http_hosts: {
     ...LIST,
     flag: 'http-host',
     own: true,
     hint: 'name',
-    doc: "Names by which browsers may reach the HTTP server, besides 'localhost' and addresses; the flag may be repeated.",
+    doc: "Host names that the HTTP server accepts in addition to 'localhost' and IP addresses. The flag may be repeated.",
   },
   http_token_file: {
     ...TEXT,
     flag: 'http-token-file',
     own: true,
     hint: 'path',
-    doc: 'File that holds the token HTTP clients must show; needed where other hosts can reach the server.',
+    doc: 'File that contains the token that HTTP clients must present. Required if other hosts can reach the server.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -107,7 +106,7 @@ export const LOG_KEYS = {
     choices: TRACE_LEVELS,
     anyCase: true,
     hint: 'level',
-    doc: 'Least severe level shown: TRACE, DEBUG, INFO, WARN or ERR.',
+    doc: 'Minimum log level: TRACE, DEBUG, INFO, WARN or ERR.',
   },
   log_format: {
     ...TEXT,
@@ -117,18 +116,18 @@ export const LOG_KEYS = {
     choices: ['text', 'json'],
     anyCase: true,
     hint: 'text|json',
-    doc: 'Form of the log on standard output.',
+    doc: 'Format of the log on standard output.',
   },
   enable_syslog: {
     ...SWITCH,
     flag: 'syslog',
-    doc: 'Log to syslog as well, as `serf`; needs the `logger` command of util-linux.',
+    doc: 'Also log to syslog, with the tag `serf`. Requires the `logger` command from util-linux.',
   },
   syslog_facility: {
     ...TEXT,
     default: 'LOCAL0',
     hint: 'name',
-    doc: "Syslog facility; without effect unless 'enable_syslog' is on.",
+    doc: "Syslog facility. Ignored unless 'enable_syslog' is set.",
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -151,19 +150,19 @@ export const LIFE_KEYS = {
     flag: 'state-dir',
     own: true,
     hint: 'path',
-    doc: 'Directory for the lock, the RPC socket and the snapshot of this agent; empty keeps nothing on disk.',
+    doc: "Directory for the agent's lock file, RPC socket and snapshot. If empty, no state is stored on disk.",
   },
   snapshot_path: {
     ...TEXT,
-    defaultText: 'serf.snapshot in the state directory; without one, none',
+    defaultText: 'serf.snapshot in the state directory, if there is one',
     flag: 'snapshot',
     hint: 'path',
-    doc: 'File that lets a restarted agent rejoin its cluster.',
+    doc: 'Snapshot file, which lets a restarted agent rejoin its cluster.',
   },
   rejoin_after_leave: {
     ...SWITCH,
     flag: 'rejoin',
-    doc: 'Rejoin from the snapshot even after a leave; needs a snapshot.',
+    doc: 'Rejoin the cluster from the snapshot even after a graceful leave. Requires a snapshot.',
   },
   leave_on_terminate: {
     ...SWITCH,

@@ -1,6 +1,6 @@
 import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, TEXT } from '../../base/config-spec.ts';
 
-/** Keys about finding the other members, and about those that fail or leave. */
+/** Keys for joining a cluster, and for members that fail or leave. */
 
 const SECOND = 1_000;
 const HOUR = 3_600 * SECOND;
@@ -10,61 +10,61 @@ export const JOIN_KEYS = {
     ...LIST,
     flag: 'join',
     hint: 'addr',
-    doc: 'Agents to join at start, all failing is fatal; the flag may be repeated.',
+    doc: 'Agents to join at startup. The agent exits if it cannot join any of them. The flag may be repeated.',
   },
   retry_join: {
     ...LIST,
     flag: 'retry-join',
     hint: 'addr',
-    doc: 'Agents to join, tried until one answers; the flag may be repeated.',
+    doc: 'Agents to join, retrying until one responds. The flag may be repeated.',
   },
   anchors: {
     ...LIST,
     flag: 'anchor',
     own: true,
     hint: 'addr',
-    doc: 'Agents that should always be members: tried for ever whenever one is not; the flag may be repeated.',
+    doc: 'Agents that should always be members. Any that is missing is retried indefinitely. The flag may be repeated.',
   },
   retry_interval: {
     ...PERIOD,
     default: 30 * SECOND,
     flag: 'retry-interval',
-    doc: "Pause between attempts of 'retry_join'; at least 1s.",
+    doc: "Interval between 'retry_join' attempts; at least 1s.",
   },
   retry_max_attempts: {
     ...NUMBER,
     default: 0,
     flag: 'retry-max',
     hint: 'n',
-    doc: "Retries of 'retry_join' before the agent gives up and exits; 0 never gives up.",
+    doc: "Number of 'retry_join' retries before the agent exits; 0 retries indefinitely.",
   },
   replay_on_join: {
     ...SWITCH,
     flag: 'replay',
-    doc: 'Replay past user events when joining at start.',
+    doc: 'Replay past user events when joining at startup.',
   },
   discover: {
     ...TEXT,
     flag: 'discover',
     hint: 'cluster',
-    doc: 'Find agents of the cluster with this name by multicast DNS and join them, and be found by them.',
+    doc: 'Cluster name for multicast DNS (mDNS) discovery. The agent announces itself and joins the agents it finds.',
   },
   'mdns.interface': {
     ...TEXT,
     flag: 'mdns-iface',
-    defaultText: 'that of `interface`, or the one the system chooses',
+    defaultText: 'the value of `interface`, or the system default',
     hint: 'name',
-    doc: "Network interface for multicast DNS; needs 'discover'.",
+    doc: "Network interface for multicast DNS. Requires 'discover'.",
   },
   'mdns.disable_ipv4': {
     ...SWITCH,
     flag: 'mdns-disable-ipv4',
-    doc: 'No multicast DNS over IPv4.',
+    doc: 'Disable multicast DNS over IPv4.',
   },
   'mdns.disable_ipv6': {
     ...SWITCH,
     flag: 'mdns-disable-ipv6',
-    doc: 'No multicast DNS over IPv6.',
+    doc: 'Disable multicast DNS over IPv6.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -72,17 +72,17 @@ export const MEMBER_KEYS = {
   reconnect_interval: {
     ...PERIOD,
     default: 30 * SECOND,
-    doc: 'Pause between attempts to reach a failed member.',
+    doc: 'Interval between attempts to reconnect to a failed member.',
   },
   reconnect_timeout: {
     ...PERIOD,
     default: 24 * HOUR,
-    doc: 'How long a failed member is tried before it is forgotten.',
+    doc: 'How long to try reconnecting to a failed member before removing it from the member list.',
   },
   tombstone_timeout: {
     ...PERIOD,
     default: 24 * HOUR,
-    doc: 'How long a member that left is remembered.',
+    doc: 'How long a member that left stays in the member list.',
   },
   dead_node_reclaim_time: {
     type: 'duration',
@@ -90,11 +90,11 @@ export const MEMBER_KEYS = {
     merge: 'last',
     flag: 'dead-node-reclaim-time',
     own: true,
-    doc: 'How long a member must be dead before its name may come back at another address; 0 for never.',
+    doc: 'How long a member must be dead before a node at another address may reuse its name; 0 never allows this.',
   },
   disable_name_resolution: {
     ...SWITCH,
-    doc: 'Hold no vote when another node claims our name.',
+    doc: "Do not resolve name conflicts by a vote when another node claims this node's name.",
   },
   validate_node_names: {
     ...SWITCH,

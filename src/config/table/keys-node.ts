@@ -1,6 +1,6 @@
 import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, SWITCHED_ON, TEXT } from '../../base/config-spec.ts';
 
-/** Keys about this node and how it speaks to the others. */
+/** Keys for this node's identity and its gossip protocol. */
 
 const NO_MAP: ReadonlyMap<string, string> = new Map();
 const SECOND = 1_000;
@@ -27,13 +27,13 @@ export const NODE_KEYS = {
     flag: 'tag',
     reloadable: true,
     hint: 'key=value',
-    doc: 'Tags of this node, seen by every member; the flag may be repeated.',
+    doc: 'Tags of this node, visible to every member. The flag may be repeated.',
   },
   tags_file: {
     ...TEXT,
     flag: 'tags-file',
     hint: 'path',
-    doc: "File that keeps tags changed at run time; excludes 'tags'.",
+    doc: "File that stores tags changed at run time. Cannot be combined with 'tags'.",
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -43,13 +43,13 @@ export const NETWORK_KEYS = {
     default: '0.0.0.0',
     flag: 'bind',
     hint: 'addr',
-    doc: 'Address to gossip on; the port defaults to 7946. Write IPv6 as [::1] or [::1]:7946.',
+    doc: 'Address to listen on for gossip; the port defaults to 7946. Write IPv6 as [::1] or [::1]:7946.',
   },
   interface: {
     ...TEXT,
     flag: 'iface',
     hint: 'name',
-    doc: "Network interface to bind to, instead of 'bind' or checked against it.",
+    doc: "Network interface to bind to. If 'bind' is also set, its address must belong to this interface.",
   },
   advertise: {
     ...TEXT,
@@ -63,7 +63,7 @@ export const NETWORK_KEYS = {
     flag: 'profile',
     choices: ['lan', 'wan', 'local'],
     hint: 'lan|wan|local',
-    doc: 'Set of protocol timings.',
+    doc: 'Timing profile for gossip and failure detection.',
   },
   protocol: {
     type: 'int',
@@ -71,21 +71,21 @@ export const NETWORK_KEYS = {
     merge: 'positive',
     flag: 'protocol',
     hint: 'n',
-    doc: 'Serf protocol version to speak, 2 to 5.',
+    doc: 'Serf protocol version to use, 2 to 5.',
   },
   label: {
     ...TEXT,
     flag: 'label',
     own: true,
     hint: 'text',
-    doc: 'Cluster label: packets with another label are refused. At most 255 bytes.',
+    doc: 'Cluster label of at most 255 bytes. Packets with a different label are rejected.',
   },
   cidrs_allowed: {
     ...LIST,
     flag: 'cidrs-allowed',
     own: true,
     hint: 'cidr',
-    doc: 'Address ranges members may be in; none allows all. The flag may be repeated.',
+    doc: 'Address ranges (CIDR) that members must be in. By default, all addresses are allowed. The flag may be repeated.',
   },
   enable_compression: {
     ...SWITCHED_ON,
@@ -97,26 +97,26 @@ export const NETWORK_KEYS = {
     ...PERIOD,
     default: 5 * SECOND,
     flag: 'broadcast-timeout',
-    doc: 'Longest wait for a leave, removal or tag change to be sent; at least 1s.',
+    doc: 'Maximum time to wait for a leave, removal or tag change to be broadcast; at least 1s.',
   },
   user_event_size_limit: {
     ...NUMBER,
     default: 512,
-    doc: 'Largest user event in bytes, at most 9216.',
+    doc: 'Maximum size of a user event in bytes, up to 9216.',
   },
   query_size_limit: {
     ...NUMBER,
     default: 1024,
-    doc: 'Largest query in bytes.',
+    doc: 'Maximum size of a query in bytes.',
   },
   query_response_size_limit: {
     ...NUMBER,
     default: 1024,
-    doc: 'Largest query answer in bytes.',
+    doc: 'Maximum size of a query response in bytes.',
   },
   disable_coordinates: {
     ...SWITCH,
-    doc: 'Keep no network coordinates.',
+    doc: 'Disable network coordinates.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -127,31 +127,31 @@ export const ENCRYPTION_KEYS = {
     env: 'REEVE_ENCRYPT_KEY',
     masked: true,
     hint: 'key',
-    doc: 'Key that encrypts gossip: base64 of 16, 24 or 32 bytes.',
+    doc: 'Gossip encryption key: 16, 24 or 32 bytes in base64.',
   },
   encrypt_key_file: {
     ...TEXT,
     flag: 'encrypt-key-file',
     own: true,
     hint: 'path',
-    doc: "File that holds the key, instead of 'encrypt_key'.",
+    doc: "File that contains the encryption key; an alternative to 'encrypt_key'.",
   },
   keyring_file: {
     ...TEXT,
     flag: 'keyring-file',
     hint: 'path',
-    doc: "File of keys, kept up to date as keys change; must exist; excludes 'encrypt_key'.",
+    doc: "Keyring file, which the agent updates during key rotation. It must exist. Cannot be combined with 'encrypt_key'.",
   },
   gossip_verify_incoming: {
     ...SWITCHED_ON,
     flag: 'gossip-verify-incoming',
     own: true,
-    doc: 'Refuse unencrypted packets; switch off only while moving a cluster to encryption.',
+    doc: 'Reject unencrypted packets. Disable this only while migrating a cluster to encryption.',
   },
   gossip_verify_outgoing: {
     ...SWITCHED_ON,
     flag: 'gossip-verify-outgoing',
     own: true,
-    doc: 'Encrypt what is sent; switch off only while moving a cluster to encryption.',
+    doc: 'Encrypt outgoing packets. Disable this only while migrating a cluster to encryption.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

@@ -11,7 +11,7 @@ import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, METRICS_KEYS, RPC_KEYS } fr
 import { JOIN_KEYS, MEMBER_KEYS } from './keys-members.ts';
 import { ENCRYPTION_KEYS, NETWORK_KEYS, NODE_KEYS } from './keys-node.ts';
 
-/** Keys by what they are about, as help shows their flags. */
+/** Keys by topic. The help groups flags in the same way. */
 const GROUPS = {
   Node: NODE_KEYS,
   Network: NETWORK_KEYS,
@@ -26,8 +26,8 @@ const GROUPS = {
 } as const;
 
 /**
- * Every configuration key (agent.md 9.2): the one source of defaults, flags, the file format, merging, messages and
- * the reference page. Keys are spelled as in JSON files; a dot stands for a nested object.
+ * Every configuration key (agent.md 9.2). Defaults, flags, the file format, merging, messages and the reference page
+ * all derive from this table. Keys are spelled as in JSON files; a dot denotes a nested object.
  */
 const CONFIG_TABLE = {
   ...GROUPS.Node,
@@ -50,12 +50,12 @@ export type ConfigValues = { readonly [K in ConfigKey]: ConfigTypes[(typeof CONF
 /** Every key, in the order of the table. */
 export const CONFIG_KEYS = Object.keys(CONFIG_TABLE) as readonly ConfigKey[];
 
-/** The row of `key`, with its precise type widened so that rows can be handled alike. */
+/** The row for `key`, with its type widened so that all rows can be handled uniformly. */
 export function specOf(key: ConfigKey): KeySpec {
   return CONFIG_TABLE[key];
 }
 
-/** What the value of `key` may be. Bounds and choices are judged later, in Serf's order and words. */
+/** The type of `key`. Ranges and choices are validated later, in Serf's order and with Serf's messages. */
 export function valueTypeOf(key: ConfigKey): ValueType {
   const { type, blocks } = specOf(key);
   if (type === 'duration') return { type, min: -Infinity };
@@ -64,18 +64,18 @@ export function valueTypeOf(key: ConfigKey): ValueType {
   return { type, blocks };
 }
 
-/** The heading that `key` stands under. */
+/** The help heading for `key`. */
 export function groupOf(key: ConfigKey): string {
   return Object.entries(GROUPS).find(([, keys]) => Object.hasOwn(keys, key))?.[0] ?? '';
 }
 
-/** The key spelled `text` in any case, as JSON files may. */
+/** Finds a key, ignoring case as JSON files do. */
 export function findKey(text: string): ConfigKey | undefined {
   const lower = text.toLowerCase();
   return CONFIG_KEYS.find((key) => key === lower);
 }
 
-/** Environment variables that hold secrets of the agent. */
+/** Environment variables that contain the agent's secrets. */
 export const SECRET_NAMES: readonly string[] = [
   ...SECRET_VARIABLES,
   ...CONFIG_KEYS.flatMap((key) => (specOf(key).masked ? (specOf(key).env ?? []) : [])),

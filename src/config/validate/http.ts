@@ -11,7 +11,7 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * The HTTP server as configured; undefined where there is none.
+ * The HTTP server settings; undefined if the server is disabled.
  *
  * @throws CodedError `ERR_HTTP` or `ERR_SECRET_FILE`
  */
@@ -23,7 +23,7 @@ export async function httpSettings(values: ConfigValues): Promise<HttpSettings |
   if (token !== '' || isLoopback(host)) return { host, port, hosts, token };
   throw new CodedError(
     'ERR_HTTP',
-    `Invalid http_addr '${address}': other hosts can reach it, so clients need a token: write one into a file only the agent can read, and name that in http_token_file; or listen on 127.0.0.1:${port}`,
+    `Invalid http_addr '${address}': other hosts can reach it, so clients need a token: write one to a file that only the agent can read and set http_token_file to its path, or listen on 127.0.0.1:${port}`,
   );
 }
 

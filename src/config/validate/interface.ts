@@ -16,7 +16,7 @@ export function checkInterface(name: string, host: ConfigHost): void {
 }
 
 /**
- * Whether multicast DNS is asked for as it can be done.
+ * Validates the multicast DNS settings.
  *
  * @throws CodedError `ERR_MDNS` or `ERR_INTERFACE` with Serf's text
  */
@@ -29,15 +29,15 @@ export function checkMdns(values: ConfigValues, host: ConfigHost): void {
   if (name !== '' && host.interfaceAddresses(name) === undefined) {
     throw new CodedError('ERR_INTERFACE', `Invalid mDNS network interface: ${NO_SUCH_INTERFACE}`);
   }
-  // Serf checks this only when an interface is named, and otherwise fails later for want of a listener.
+  // Serf checks this only if an interface is named. Otherwise it fails later, because it has no listener.
   if (values['mdns.disable_ipv4'] && values['mdns.disable_ipv6']) {
     throw new CodedError('ERR_MDNS', 'Invalid mDNS configuration: both IPv4 and IPv6 are disabled');
   }
 }
 
 /**
- * The address to bind on interface `name`: its first that is not link-local where `bindIp` leaves the choice, else
- * `bindIp`, which must be one of its own.
+ * The address to bind on interface `name`. If `bindIp` is unspecified, this is the first address that is not
+ * link-local. Otherwise it is `bindIp`, which must belong to the interface.
  *
  * @throws CodedError `ERR_INTERFACE` with Serf's text
  */

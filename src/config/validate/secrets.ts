@@ -6,18 +6,18 @@ import { fileErrorText } from '../read/file.ts';
 import type { MergedConfig } from '../read/merge.ts';
 import { CONFIG_KEYS, specOf } from '../table/table.ts';
 
-/** A key is a line; more is some other file named by mistake. */
+/** A key is one line. A larger file was probably passed by accident. */
 const MAX_SECRET_BYTES = 4096;
 
 /** Read or write permission for users outside owner and group. */
 const OPEN_TO_ALL = 0o006;
 
 /**
- * Reads a secret that is the only line of a file. The file must be out of reach for everybody but its owner and
- * group; a pipe has no mode worth judging.
+ * Reads a secret from a one-line file. The file must be accessible only to its owner and group; the mode of a pipe is
+ * not checked.
  *
  * @param key the configuration key that names the file, for messages
- * @throws CodedError `ERR_SECRET_FILE`; the text never holds the content
+ * @throws CodedError `ERR_SECRET_FILE`; the message never includes the content
  */
 export async function readSecretFile(key: string, path: string): Promise<string> {
   const fail = (why: string, cause?: unknown): CodedError =>
@@ -38,17 +38,14 @@ export async function readSecretFile(key: string, path: string): Promise<string>
   return text;
 }
 
-/** What is wrong when users outside owner and group can read or write a file of secrets; undefined when they cannot. */
+/** An error message if users other than the owner and group can read or write a secret file; otherwise undefined. */
 export function openToAll(path: string, { mode }: Pick<Stats, 'mode'>): string | undefined {
   if ((mode & OPEN_TO_ALL) === 0) return undefined;
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
   return `${path} is open to every user (mode ${shown}); run: chmod 600 ${path}`;
 }
 
-/**
- * Warnings about secrets that stand in a configuration file every user can read. Serf takes such files, so they are
- * not refused.
- */
+/** Warnings about secrets in a world-readable configuration file. Serf accepts such files, so they are not rejected. */
 export function sharedSecretNotes({ origins }: Pick<MergedConfig, 'origins'>): readonly string[] {
   return CONFIG_KEYS.flatMap((key) => {
     const path = origins.get(key)?.at(-1)?.place?.path;
@@ -64,7 +61,7 @@ function isOpenToAll(path: string): boolean {
     const stats = statSync(path);
     return stats.isFile() && (stats.mode & OPEN_TO_ALL) !== 0;
   } catch {
-    // Gone since it was read.
+    // The file was removed after it was read.
     return false;
   }
 }

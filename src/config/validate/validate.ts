@@ -39,14 +39,14 @@ import {
   tagsOf,
 } from './values.ts';
 
-/** Settings, or everything that is wrong with them. */
+/** The settings, or all validation errors. */
 export type CheckResult = CheckedConfig | (Refusal & { readonly notes: readonly string[] });
 
 const UNBOUND: Address = { ip: '0.0.0.0', port: 0 };
 
 /**
- * Checks a merged configuration in Serf's order (agent.md 9.3) and turns its texts into values. Finds every mistake, each with
- * the source that states it.
+ * Validates a merged configuration in Serf's order (agent.md 9.3) and parses its values. Reports every error with its
+ * source.
  */
 export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promise<CheckResult> {
   const notes: string[] = [];
@@ -118,7 +118,7 @@ function cachedUsers(host: ConfigHost): SpecSources['host'] {
   };
 }
 
-/** Checks, with tags that nobody else sets. */
+/** Builds the health checks and verifies that their tags do not conflict with the configured tags. */
 function checkedChecks(
   values: ConfigValues,
   tags: ReadonlyMap<string, string>,
@@ -129,20 +129,20 @@ function checkedChecks(
   return found;
 }
 
-/** Duties, with room for what this node says of them. */
+/** Builds the duties and verifies that their tags fit. */
 function checkedDuties(
   values: ConfigValues,
   tags: ReadonlyMap<string, string>,
   sources: SpecSources,
 ): AgentSettings['duties'] {
-  // A profile that is none is a mistake of its own.
+  // An invalid profile is reported separately.
   const { probeIntervalMs } = PROFILES[values.profile as ProfileName] ?? PROFILES.lan;
   const duties = dutySpecs(values.duties, { ...sources, probeIntervalMs });
   checkDutyTagSize(duties, tags, values.protocol);
   return duties;
 }
 
-/** Runs checks one after another and keeps what each refuses. */
+/** Runs validation steps in sequence and collects their errors. */
 class Checks {
   readonly #merged: MergedConfig;
   readonly #diagnostics: Diagnostic[] = [];
@@ -152,7 +152,7 @@ class Checks {
     this.#merged = merged;
   }
 
-  /** What `work` returns, or `otherwise` when it refuses; `keys` are what it looks at. */
+  /** Returns the result of `work`, or `otherwise` if it throws. `keys` are the keys that it validates. */
   run<T>(keys: readonly ConfigKey[], otherwise: T, work: () => T): T {
     try {
       return work();

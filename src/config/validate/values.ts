@@ -17,20 +17,20 @@ import { isLoopback } from './http.ts';
 import { interfaceAddress } from './interface.ts';
 import { readSecretFile } from './secrets.ts';
 
-/** Texts of a configuration as what they stand for; each refuses what it cannot read in Serf's words. */
+/** Parsers for individual configuration values. They reject invalid input with Serf's messages. */
 
 const LOG_FORMATS = ['text', 'json'] as const satisfies readonly LogFormat[];
 
 /** Serf's floor for `retry_interval` and `broadcast_timeout`. */
 const MIN_INTERVAL_MS = 1_000;
 
-/** The snapshot in a state directory. */
+/** The file name of the snapshot in the state directory. */
 const SNAPSHOT_NAME = 'serf.snapshot';
 
-/** A label is announced with one length byte. */
+/** The wire format stores a label's length in one byte. */
 const MAX_LABEL_BYTES = 255;
 
-/** The one of `words` that a text is, or an error that says what is wrong with it. */
+/** Returns `text` if it is one of `words`, and otherwise throws with the message `wrong`. */
 function oneOf<T extends string>(words: readonly T[], text: string, code: string, wrong: string): T {
   const found = words.find((word) => word === text);
   if (found !== undefined) return found;
@@ -38,7 +38,7 @@ function oneOf<T extends string>(words: readonly T[], text: string, code: string
 }
 
 /**
- * A log level in any case.
+ * Parses a log level, ignoring case.
  *
  * @throws CodedError `ERR_LOG_LEVEL` with Serf's text
  */
@@ -63,7 +63,7 @@ const NOT_NEGATIVE: readonly ConfigKey[] = ['handler_timeout', 'dead_node_reclai
 const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000 };
 
 /**
- * Refuses a number that its key cannot have.
+ * Rejects a number that is out of range for its key.
  *
  * @throws CodedError `ERR_CONFIG_RANGE`
  */
@@ -129,7 +129,7 @@ async function explained<T>(prefix: string, work: Promise<T>): Promise<T> {
   }
 }
 
-/** The length of the key is judged where it is used. */
+/** The key length is validated where the key is used. */
 export async function encryptionKey(values: ConfigValues): Promise<Uint8Array | undefined> {
   const text = await secretOf('encrypt_key', values.encrypt_key, values.encrypt_key_file);
   if (text === '') return undefined;
@@ -145,13 +145,13 @@ export function rpcKey(values: ConfigValues): Promise<string> {
   return secretOf('rpc_auth', values.rpc_auth, values.rpc_auth_file);
 }
 
-/** What clients without a key may do who are neither root nor the agent's user. */
+/** Parses `rpc_others`: the permissions of unauthenticated clients other than root and the agent's user. */
 export function parseOthers({ rpc_others: text }: ConfigValues): OthersMay {
   const wrong = `Invalid rpc_others '${text}': give one of ${OTHERS_MAY.join(', ')}`;
   return oneOf(OTHERS_MAY, text, 'ERR_RPC_ACCESS', wrong);
 }
 
-/** The number of the group that may use the unix socket; undefined for none. */
+/** The ID of the group that may use the unix socket; undefined if none is set. */
 export function socketGroup({ rpc_socket_group: name }: ConfigValues, host: ConfigHost): number | undefined {
   if (name === '') return undefined;
   const gid = host.group(name);
@@ -162,7 +162,7 @@ export function socketGroup({ rpc_socket_group: name }: ConfigValues, host: Conf
   );
 }
 
-/** One warning where people on other hosts may use the RPC port and nothing asks them who they are. */
+/** Warns if other hosts can use the RPC port without authentication. */
 export function openPortNotes(
   { rpc_addr: address, rpc_others: others }: ConfigValues,
   key: string,
@@ -170,17 +170,17 @@ export function openPortNotes(
   const isLocal = isLoopback(address.slice(0, address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1'));
   if (key !== '' || isLocal || address === NO_PORT || others === 'none') return [];
   return [
-    `Warning: the RPC port ${address} is open to other hosts without a key: whoever reaches it may ${OPEN_TO[others] ?? ''}; set rpc_auth_file, or rpc_addr to 127.0.0.1:7373`,
+    `Warning: the RPC port ${address} is open to other hosts without a key: any host that can reach it can ${OPEN_TO[others] ?? ''}; set rpc_auth_file, or rpc_addr to 127.0.0.1:7373`,
   ];
 }
 
 const OPEN_TO: Readonly<Record<string, string>> = {
   read: 'see all members and their tags',
   use: 'send events and queries, which run handlers, and join clusters',
-  all: 'read keys, end this agent and do all else that Serf allows',
+  all: 'read keys, stop this agent and do everything else that Serf allows',
 };
 
-/** Warns who keeps others from handlers at the RPC port, and lets them in where the nodes talk to each other. */
+/** Warns if `rpc_others` protects the handlers on the RPC port, but unencrypted gossip still exposes them. */
 export function openGossipNotes({
   config: { values },
   encryptKey,
@@ -191,7 +191,7 @@ export function openGossipNotes({
   const hasKey = encryptKey !== undefined || values.keyring_file !== '';
   if (!isStrict || hasKey || handlers.length + supervised.length === 0) return [];
   return [
-    "Warning: without a gossip key whoever reaches this node can join it and start its handlers, every user of this host too; set keyring_file or encrypt_key_file, with a key from 'reeve keygen'",
+    "Warning: without a gossip key, any host that can reach this node, and any local user, can join it and trigger its handlers; set keyring_file or encrypt_key_file, with a key from 'reeve keygen'",
   ];
 }
 
@@ -200,11 +200,11 @@ async function secretOf(key: 'encrypt_key' | 'rpc_auth', text: string, file: str
   if (text === '') return await readSecretFile(`${key}_file`, file);
   throw new CodedError(
     'ERR_CONFIG_EXCLUSIVE',
-    `'${key}' and '${key}_file' exclude each other: give one of them`,
+    `'${key}' and '${key}_file' are mutually exclusive: set only one of them`,
   );
 }
 
-/** Whoever lets the agent keep state wants it to find its cluster again. */
+/** Defaults to a file in the state directory, because an agent that stores state should also rejoin its cluster. */
 export function snapshotPathOf(values: ConfigValues): string {
   if (values.snapshot_path !== '' || values.state_dir === '') return values.snapshot_path;
   return join(values.state_dir, SNAPSHOT_NAME);
@@ -229,13 +229,13 @@ export function parseLabel(text: string): string {
   );
 }
 
-/** Names of RFC 5424, as Serf's syslog library and `logger -p` know them. */
+/** The facility names of RFC 5424, as Serf's syslog library and `logger -p` spell them. */
 const FACILITIES = [
   ...['KERN', 'USER', 'MAIL', 'DAEMON', 'AUTH', 'SYSLOG', 'LPR', 'NEWS', 'UUCP', 'CRON', 'AUTHPRIV', 'FTP'],
   ...['LOCAL0', 'LOCAL1', 'LOCAL2', 'LOCAL3', 'LOCAL4', 'LOCAL5', 'LOCAL6', 'LOCAL7'],
 ];
 
-/** The facility to log to, in lower case; undefined where syslog is off. */
+/** The syslog facility in lowercase; undefined if syslog is disabled. */
 export function parseFacility({ enable_syslog, syslog_facility }: ConfigValues): string | undefined {
   if (!enable_syslog) return undefined;
   if (FACILITIES.includes(syslog_facility.toUpperCase())) return syslog_facility.toLowerCase();
@@ -245,7 +245,7 @@ export function parseFacility({ enable_syslog, syslog_facility }: ConfigValues):
   );
 }
 
-/** Where metrics go: host and port; undefined for an empty text. */
+/** Parses the host and port of a metrics server; undefined for an empty string. */
 export function parseMetricsAddress(sink: 'statsd' | 'statsite', text: string): MetricsTarget | undefined {
   if (text === '') return undefined;
   try {

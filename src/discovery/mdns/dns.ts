@@ -4,23 +4,22 @@ import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 
 /**
- * The part of DNS that finding agents needs (RFC 1035, 6762, 6763): messages of questions and five types of records, and
- * their bytes. Messages come from anybody in the network.
+ * Encodes and decodes the subset of DNS that discovery needs (RFC 1035, 6762, 6763): questions and five record types.
+ * Messages are untrusted, because any host on the network can send them.
  */
 
-/** Numbers of record types. */
 export const DnsType = { a: 1, ptr: 12, txt: 16, aaaa: 28, srv: 33, any: 255 } as const;
 
-/** The longest message of multicast DNS (RFC 6762, 17). */
+/** The maximum size of a multicast DNS message (RFC 6762, 17). */
 export const MAX_DNS_BYTES = 9_000;
-/** Questions and records of one message; an agent's own answer has four. */
+/** Maximum questions and records per message. An agent's own response has four. */
 export const MAX_DNS_ENTRIES = 256;
 /** Limits of DNS names (RFC 1035, 2.3.4). */
 export const MAX_LABEL_BYTES = 63;
 export const MAX_NAME_BYTES = 255;
-/** Pointers followed for one name; an honest name needs one. */
+/** Maximum compression pointers followed per name. A normal name needs one. */
 const MAX_POINTERS = 16;
-/** A text of a TXT record has one length byte. */
+/** A string in a TXT record has a one-byte length. */
 const MAX_TEXT_BYTES = 255;
 
 const HEADER_BYTES = 12;
@@ -28,16 +27,16 @@ const HEADER_BYTES = 12;
 const Flag = { response: 0x8000, authoritative: 0x0400, truncated: 0x0200 } as const;
 /** The Internet class. */
 const CLASS_IN = 1;
-/** Of a question's class: a direct answer is preferred. */
+/** In a question's class, requests a unicast response. */
 const CLASS_TOP_BIT = 0x8000;
 const POINTER = 0xc0;
 
-/** What Serf announces (agent.md 12). */
+/** The TTL that Serf announces (agent.md 12). */
 const TTL_SECONDS = 120;
 const SRV_PRIORITY = 10;
 const SRV_WEIGHT = 1;
 
-/** Names are texts of labels with dots between and none at the end; invalid UTF-8 survives as in `textOfBytes`. */
+/** Names are dot-separated labels without a trailing dot. Invalid UTF-8 is preserved as in `textOfBytes`. */
 export interface DnsQuestion {
   readonly name: string;
   readonly type: number;
@@ -57,11 +56,14 @@ export interface DnsMessage {
   readonly rcode: number;
   readonly truncated: boolean;
   readonly questions: readonly DnsQuestion[];
-  /** Of all three sections, in order; records of other types are left out. */
+  /** The records of all three sections, in order. Unsupported types are omitted. */
   readonly records: readonly DnsRecord[];
 }
 
-/** The message as bytes, its records in the answer section, authoritative if it is a response. Names must fit. */
+/**
+ * Encodes a message with all records in the answer section. Responses are authoritative. Names must be within the DNS
+ * limits.
+ */
 export function encodeDns(message: DnsMessage): Uint8Array {
   const flags =
     (message.response ? Flag.response | Flag.authoritative : 0) |
@@ -114,7 +116,7 @@ export function nameSize(name: string): number {
   return bytesOfText(name).length + 2;
 }
 
-/** A text with its length in front. */
+/** A length-prefixed string. */
 function counted(text: string, limit: number): Uint8Array {
   const bytes = bytesOfText(text);
   assert(bytes.length <= limit, 'a text of DNS fits its limit');
@@ -162,7 +164,7 @@ function readQuestion(reader: Reader): DnsQuestion {
 function readRecord(reader: Reader): DnsRecord | undefined {
   const name = reader.name();
   const type = reader.uint16();
-  // Class and lifetime: what is found is used at once and not kept.
+  // Skip the class and TTL, because results are used immediately and not cached.
   reader.take(6);
   const length = reader.uint16();
   const end = reader.at + length;
@@ -177,7 +179,7 @@ function readData(reader: Reader, name: string, type: number, end: number): DnsR
     case DnsType.ptr:
       return { type: 'ptr', name, target: reader.name() };
     case DnsType.srv: {
-      // Priority and weight do not matter: every agent found is as good as another.
+      // Skip the priority and weight, because any agent is equally good to join.
       reader.take(4);
       const port = reader.uint16();
       return { type: 'srv', name, port, target: reader.name() };
@@ -195,7 +197,7 @@ function readData(reader: Reader, name: string, type: number, end: number): DnsR
   }
 }
 
-/** Takes values from the front. */
+/** Reads values sequentially. */
 class Reader {
   readonly #bytes: Uint8Array;
   at = 0;
@@ -220,7 +222,7 @@ class Reader {
     return this.#bytes.subarray(start, this.at);
   }
 
-  /** A name, whose end may be a pointer to an earlier one; each pointer leads further back, so none can loop. */
+  /** Reads a name that may end in a compression pointer. Each pointer must point further back, which prevents loops. */
   name(): string {
     const labels: string[] = [];
     let size = 1;

@@ -5,23 +5,23 @@ import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 
-/** A batch is joined when nothing new came for this long. */
+/** A batch is joined once no new address has arrived for this long. */
 export const QUIET_MS = 100;
-/** Addresses of one batch; the next poll finds those that had no room. */
+/** Maximum addresses per batch. The next poll finds any that did not fit. */
 export const MAX_BATCH = 64;
-/** Addresses remembered; the one not seen for longest is forgotten, and at worst joined once more. */
+/** Maximum addresses remembered. The least recently seen is evicted, and at worst is joined again. */
 export const MAX_SEEN = 4_096;
 
 export interface JoinerParts {
-  /** Joins through the agent; resolves with how many answered, rejects when none did. */
+  /** Joins through the agent. Resolves with the number of agents that responded, and rejects if none did. */
   readonly join: (addresses: readonly string[]) => Promise<number>;
   readonly log: (level: TraceLevel, text: string) => void;
   readonly counters: Counters;
 }
 
 /**
- * Joins found addresses in batches, one batch at a time. As in Serf each address is tried once, whether that worked or
- * not; an agent that is alone later finds them in `tried` and looks there again.
+ * Joins discovered addresses, one batch at a time. As in Serf, each address is tried once, whatever the result. An
+ * agent that is alone later retries the addresses in `tried`.
  */
 export class Joiner {
   readonly #parts: JoinerParts;
@@ -36,13 +36,13 @@ export class Joiner {
     this.#parts = parts;
   }
 
-  /** Addresses that were tried, the one seen last at the end; none while a join is under way. */
+  /** The addresses tried so far, most recently seen last. Empty while a join is in progress. */
   get tried(): readonly string[] {
     if (this.#joining) return [];
     return [...this.#seen].filter((address) => !this.#batch.includes(address)).slice(-MAX_BATCH);
   }
 
-  /** Takes a found address. */
+  /** Adds a discovered address. */
   offer(address: Address): void {
     if (this.#closed) return;
     const text = hostPort(address);
@@ -60,14 +60,14 @@ export class Joiner {
     this.#quiet = startTimer(() => void this.#joinAll(), QUIET_MS);
   }
 
-  /** Starts no further join; the outcome of one under way is no longer logged. */
+  /** Stops starting joins. The result of a join in progress is not logged. */
   close(): void {
     this.#closed = true;
     this.#batch = [];
     clearTimeout(this.#quiet);
   }
 
-  /** What comes during a join is joined after it. */
+  /** Addresses that arrive during a join go into the next batch. */
   async #joinAll(): Promise<void> {
     if (this.#joining) return;
     this.#joining = true;

@@ -12,23 +12,22 @@ import { Joiner } from './joiner.ts';
 import { type Family, GROUPS, type MdnsNetwork, type MdnsSocket, systemNetwork } from './network.ts';
 import { type Announcement, agentsIn, createZone, pollQuery, responsesTo, type Zone } from './zone.ts';
 
-/** From one poll to the next. */
 export const POLL_INTERVAL_MS = 60_000;
 /** How long a poll listens for answers. */
 export const POLL_LISTEN_MS = 1_000;
-/** More than the polls of a large cluster ask for, less than what would serve to flood a forged sender. */
+/** High enough for the polls of a large cluster, but too low to flood a spoofed source address. */
 export const MAX_ANSWERS_PER_SECOND = 200;
 
 export interface MdnsOptions {
   readonly announcement: Announcement;
   readonly families: readonly Family[];
   readonly network: MdnsNetwork;
-  /** Joins through the agent; resolves with how many answered, rejects when none did. */
+  /** Joins through the agent. Resolves with the number of agents that responded, and rejects if none did. */
   readonly join: (addresses: readonly string[]) => Promise<number>;
   readonly log: (level: TraceLevel, text: string) => void;
 }
 
-/** Makes this agent known in its network, and joins others of its cluster that are found there (agent.md 12). */
+/** Announces this agent on the local network, and joins the agents of its cluster that it finds there (agent.md 12). */
 export class Mdns {
   readonly #options: MdnsOptions;
   readonly #zone: Zone;
@@ -42,9 +41,9 @@ export class Mdns {
   #answersThisSecond = 0;
 
   /**
-   * Listens, and begins to poll. A family that this machine cannot do is left out.
+   * Starts listening and polling. An address family that this host does not support is skipped.
    *
-   * @throws CodedError `ERR_START_MDNS` when there is no family left, `ERR_MDNS_NAME` when DNS has no room for a name
+   * @throws CodedError `ERR_START_MDNS` if no family works, or `ERR_MDNS_NAME` if a name is too long for DNS
    */
   static async start(options: MdnsOptions): Promise<Mdns> {
     const mdns = new Mdns(options);
@@ -59,17 +58,17 @@ export class Mdns {
     this.#joiner = new Joiner({ join: options.join, log: options.log, counters: this.#counters });
   }
 
-  /** Addresses of this cluster's agents that were heard and tried, for a later search. */
+  /** Addresses of this cluster's agents that were discovered and tried, for later rejoin attempts. */
   get discovered(): readonly string[] {
     return this.#joiner.tried;
   }
 
-  /** What was dropped, by reason. A live view. */
+  /** A live view of dropped messages, by reason. */
   get counters(): ReadonlyMap<string, number> {
     return this.#counters.values;
   }
 
-  /** Ends it, any number of times; resolves when every socket is closed. */
+  /** Idempotent. Resolves when every socket is closed. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#joiner.close();
@@ -94,7 +93,7 @@ export class Mdns {
     );
   }
 
-  /** Asks both groups, listens for a while, and arranges for the next time. */
+  /** Queries both multicast groups, listens for responses, and schedules the next poll. */
   async #poll(): Promise<void> {
     this.#timer = startTimer(() => void this.#poll(), POLL_INTERVAL_MS);
     const { families, log } = this.#options;
@@ -130,7 +129,7 @@ export class Mdns {
     }
   }
 
-  /** Does `work` for every family at once; resolves with a text for each that failed. */
+  /** Runs `work` for all address families concurrently. Resolves with an error message for each that failed. */
   async #forEach(
     families: readonly Family[],
     work: (family: Family) => Promise<void>,
@@ -156,7 +155,7 @@ export class Mdns {
     for (const address of agentsIn(message, this.#zone.service)) this.#joiner.offer(address);
   }
 
-  /** Serf hears an answer only at the address and port it asked from, whatever the question prefers. */
+  /** Always responds by unicast, because Serf receives responses only at the address and port that it queried from. */
   #answer(socket: MdnsSocket, from: Address, message: DnsMessage): void {
     for (const response of responsesTo(this.#zone, message)) {
       if (!this.#mayAnswer()) {
@@ -182,7 +181,7 @@ export class Mdns {
 }
 
 /**
- * Starts finding agents by multicast DNS, if the configuration asks for it.
+ * Starts multicast DNS discovery, if it is configured.
  *
  * @throws CodedError `ERR_START_MDNS` with Serf's text
  */

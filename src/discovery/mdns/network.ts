@@ -7,31 +7,31 @@ import type { Address } from '../../base/machine.ts';
 
 export type Family = 'IPv4' | 'IPv6';
 
-/** Where multicast DNS is spoken. */
+/** The multicast DNS group addresses. */
 export const GROUPS: Readonly<Record<Family, Address>> = {
   IPv4: { ip: '224.0.0.251', port: 5353 },
   IPv6: { ip: 'ff02::fb', port: 5353 },
 };
 
-/** Takes one datagram; the bytes are borrowed. */
+/** Receives one datagram. The bytes are valid only during the call. */
 export type Receive = (from: Address, bytes: Uint8Array) => void;
 
 export interface MdnsSocket {
   /** Rejects with the system's error. */
   send(to: Address, bytes: Uint8Array): Promise<void>;
-  /** Delivers nothing from now on; resolves when the port is free. */
+  /** Stops delivery immediately, and resolves when the port is free. */
   close(): Promise<void>;
 }
 
-/** What finding agents needs of the network; tests bring their own. Both reject with the system's error. */
+/** The network interface of discovery. Tests supply their own. Both methods reject with the system's error. */
 export interface MdnsNetwork {
-  /** Hears what is sent to the group of a family, beside other programs of this machine that do. */
+  /** Receives from the family's multicast group, sharing the port with other programs on this host. */
   listen(family: Family, receive: Receive): Promise<MdnsSocket>;
-  /** A socket on a port of its own that can send to the group. */
+  /** Opens a socket on a separate port for sending queries to the group. */
   ask(family: Family, receive: Receive): Promise<MdnsSocket>;
 }
 
-/** The network of this machine, by the interface of that name, or by the one the system chooses if it is empty. */
+/** Uses the named network interface, or the system default if the name is empty. */
 export function systemNetwork(interfaceName: string): MdnsNetwork {
   return {
     listen: (family, receive) =>
@@ -46,7 +46,7 @@ export function systemNetwork(interfaceName: string): MdnsNetwork {
   };
 }
 
-/** Node names interfaces by an IPv4 address of theirs, or by the zone of an IPv6 address. */
+/** Node.js identifies an interface by one of its IPv4 addresses, or by an IPv6 zone. */
 function interfaceHandle(name: string, family: Family): string {
   if (family === 'IPv6') return `::%${name}`;
   const found = networkInterfaces()[name]?.find((entry) => entry.family === 'IPv4');
@@ -64,7 +64,7 @@ function bind(
     type: family === 'IPv4' ? 'udp4' : 'udp6',
     reuseAddr: port !== 0,
     ipv6Only: family === 'IPv6',
-    // Only IP addresses are sent to; resolving them again could only go wrong.
+    // Destinations are always IP addresses, so no name resolution is needed.
     lookup: (host, _options, done) => done(null, host, family === 'IPv4' ? 4 : 6),
   });
   return new Promise((resolve, reject) => {
@@ -91,7 +91,7 @@ function bind(
 
 function send(socket: Socket, to: Address, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Throws where Node itself refuses: port 0, or a socket closed meanwhile.
+    // Throws synchronously for port 0, or if the socket has been closed.
     socket.send(bytes, to.port, to.ip, (error) => (error === null ? resolve() : reject(error)));
   });
 }

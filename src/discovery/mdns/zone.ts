@@ -12,40 +12,37 @@ import {
   nameSize,
 } from './dns.ts';
 
-/**
- * What one agent is known by to those who ask for its cluster, the answers to them, and what is learnt from answers (agent.md
- * 12).
- */
+/** The DNS records of one agent, its responses to queries, and the parsing of other agents' responses (agent.md 12). */
 
-/** Browsers of services ask for this name first (RFC 6763, 9). */
+/** Service browsers query this name first (RFC 6763, 9). */
 const ENUMERATION = '_services._dns-sd._udp.local';
 
-/** Who announces itself, and as a member of what. */
+/** The identity and cluster that an agent announces. */
 export interface Announcement {
-  /** The name of `-discover`. */
+  /** The value of `-discover`. */
   readonly cluster: string;
   readonly nodeName: string;
   readonly hostName: string;
-  /** What other members reach the node at. */
+  /** The address at which other members reach the node. */
   readonly address: Address;
 }
 
 /** Records, and the questions that they answer. */
 type Answer = readonly [name: string, types: readonly number[], records: readonly DnsRecord[]];
 
-/** What one agent answers. Names compare byte by byte: case matters. */
+/** The records that one agent serves. Names are compared byte by byte, so they are case-sensitive. */
 export interface Zone {
   readonly service: string;
   readonly answers: readonly Answer[];
 }
 
-/** What browsers of services ask for. */
+/** The record types that service browsers query. */
 const BROWSING = [DnsType.ptr, DnsType.any];
 
 /**
  * The service name of a cluster.
  *
- * @throws CodedError `ERR_MDNS_NAME` when DNS has no room for it
+ * @throws CodedError `ERR_MDNS_NAME` if it is too long for DNS
  */
 export function serviceName(cluster: string): string {
   const service = `_serf_${cluster}._tcp.local`;
@@ -58,9 +55,9 @@ export function serviceName(cluster: string): string {
 }
 
 /**
- * The records of an agent.
+ * Builds the records of an agent.
  *
- * @throws CodedError `ERR_MDNS_NAME` when DNS has no room for a name
+ * @throws CodedError `ERR_MDNS_NAME` if a name is too long for DNS
  */
 export function createZone({ cluster, nodeName, hostName, address }: Announcement): Zone {
   const service = serviceName(cluster);
@@ -78,7 +75,7 @@ export function createZone({ cluster, nodeName, hostName, address }: Announcemen
     service,
     answers: [
       [ENUMERATION, BROWSING, [{ type: 'ptr', name: ENUMERATION, target: service }]],
-      // Askers understand an agent only when one message holds everything.
+      // Clients recognize an agent only if one message contains all of its records.
       [service, BROWSING, [pointer, location, ip, description]],
       [instance, [DnsType.any], [location, ip, description]],
       [instance, [DnsType.srv], [location, ip]],
@@ -92,11 +89,11 @@ export function createZone({ cluster, nodeName, hostName, address }: Announcemen
 function tooLongError(what: string): CodedError {
   return new CodedError(
     'ERR_MDNS_NAME',
-    `${what} does not fit DNS: parts between dots have 1 to ${MAX_LABEL_BYTES} bytes, all together ${MAX_NAME_BYTES}`,
+    `${what} does not fit DNS: each part between dots must be 1 to ${MAX_LABEL_BYTES} bytes, and the whole name at most ${MAX_NAME_BYTES}`,
   );
 }
 
-/** A name of labels that DNS allows: longer ones are cut in pieces, which keeps different names different. */
+/** Splits labels that are too long for DNS. Splitting, unlike truncation, keeps different names distinct. */
 function labels(name: string): string {
   return name
     .split('.')
@@ -110,7 +107,6 @@ function labels(name: string): string {
     .join('.');
 }
 
-/** The question of a poll. */
 export function pollQuery(service: string): DnsMessage {
   return {
     id: 0,
@@ -124,14 +120,14 @@ export function pollQuery(service: string): DnsMessage {
 }
 
 /**
- * What the agent says to a message: nothing, or one response to its questions, or two where some of them prefer a
- * direct answer: those get the query's id, the others 0.
+ * The responses to a query: none, one, or two if only some questions prefer a unicast response. The response to those
+ * questions has the query's ID, and the other has ID 0.
  */
 export function responsesTo(zone: Zone, query: DnsMessage): readonly DnsMessage[] {
   if (query.response || query.opcode !== 0 || query.rcode !== 0 || query.truncated) return [];
   return [false, true].flatMap((direct) => {
     const asked = query.questions.filter((question) => question.directPreferred === direct);
-    // A record is said once, however often a message asks for it, so that no question makes a long answer.
+    // Each record is sent once, however often it is requested, so that a query cannot amplify the response.
     const records = [...new Set(asked.flatMap((question) => recordsFor(zone, question)))];
     if (records.length === 0) return [];
     return [{ ...query, id: direct ? query.id : 0, response: true, questions: [], records }];
@@ -145,8 +141,8 @@ function recordsFor({ answers }: Zone, question: DnsQuestion): readonly DnsRecor
 }
 
 /**
- * Where the agents that a response names can be joined. An agent counts when the message has all of it (agent.md 12):
- * port, address and description, under a name of this service. Other services answer in the same group.
+ * The join addresses of the agents in a response. An agent counts only if the message has its port, address and
+ * description under this service's name (agent.md 12), because other services use the same multicast group.
  */
 export function agentsIn(message: DnsMessage, service: string): readonly Address[] {
   const { response, opcode, rcode, records } = message;
@@ -163,7 +159,7 @@ export function agentsIn(message: DnsMessage, service: string): readonly Address
   });
 }
 
-/** False for the unspecified address and for groups: no agent can be joined there. */
+/** False for the unspecified address and for multicast addresses. */
 function isJoinable(ip: string): boolean {
   const bytes = ipBytes(ip);
   if (bytes === undefined || bytes.every((byte) => byte === 0)) return false;

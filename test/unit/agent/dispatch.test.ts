@@ -40,5 +40,7 @@ it('logs an answer that cannot be sent', async () => {
   const refuse = (): never => {
     throw new Error('too late');
   };
-  expect(await dispatch([query('reeve:test')], refuse)).toEqual(['No answer to web1: too late']);
+  expect(await dispatch([query('reeve:test')], refuse)).toEqual([
+    'Cannot respond to the query from web1: too late',
+  ]);
 });

@@ -41,7 +41,7 @@ it('a port that is taken stops nothing, is told once, and is used as soon as it 
     await new Promise((resolve) => other.close(resolve));
     vi.advanceTimersToNextTimer();
     await until(() => logged.length === 2);
-    expect(logged[1]).toBe(`INFO HTTP answers at http://127.0.0.1:${port}/`);
+    expect(logged[1]).toBe(`INFO HTTP server listening on http://127.0.0.1:${port}/`);
     expect(http.counters.size).toBe(0);
   } finally {
     vi.useRealTimers();

@@ -45,14 +45,14 @@ describe('checks in a configuration', () => {
     [{ tcp: 'a:1', ca_file: '/ca.pem' }, "'ca_file' is for checks with 'http'"],
     [{ tcp: '5432' }, 'write it like 127.0.0.1:5432'],
     [{ tcp: ':5432' }, 'write it like 127.0.0.1:5432'],
-    [{ unit: 'my unit' }, 'no name of a unit'],
+    [{ unit: 'my unit' }, 'not a valid systemd unit name'],
     [{ run: ' ' }, "'run' is empty"],
     [{ unit: 'a.service', user: 'www' }, "'user' is for checks with 'run' or 'command'"],
-    [{ tcp: 'a:1', warning: 1 }, "'tcp' and 'unit' have none"],
+    [{ tcp: 'a:1', warning: 1 }, "'tcp' and 'unit' checks do not have"],
     [{ tcp: 'a:1', tag: 'a b' }, 'write a name, or name=value'],
-    [{ tcp: 'a:1', tag: 'maint' }, 'keeps for something else'],
-    [{ tcp: 'a:1', tag: 'duty.x' }, 'keeps for something else'],
-    [{ tcp: 'a:1', tag: 'health=ok' }, 'take another name'],
+    [{ tcp: 'a:1', tag: 'maint' }, 'is reserved by the agent'],
+    [{ tcp: 'a:1', tag: 'duty.x' }, 'is reserved by the agent'],
+    [{ tcp: 'a:1', tag: 'health=ok' }, 'use a different tag name'],
     [{ tcp: 'a:1', interval: '10ms' }, 'must be at least 1s'],
     [{ tcp: 'a:1', intervall: '10s' }, "did you mean 'interval'?"],
   ])('%j is explained', (check, text) => {
@@ -68,7 +68,7 @@ describe('checks in a configuration', () => {
       "set by 'tags' and by check 'a'",
     );
     expect(() => checkTheirTags(checks, new Map([['big', 'x'.repeat(495)]]), 5)).toThrow(
-      'No room for the tags',
+      'The tags of the checks do not fit',
     );
     expect(() => checkTheirTags(checks, new Map([['role', 'web']]), 5)).not.toThrow();
   });

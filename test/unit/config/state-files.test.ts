@@ -46,8 +46,8 @@ describe('the tags file', () => {
   });
 
   it.each([
-    ['[]', 'Failed to decode tags file: not an object of texts'],
-    ['{"a":1}', "Failed to decode tags file: tag 'a' is not a text"],
+    ['[]', 'Failed to decode tags file: not an object of strings'],
+    ['{"a":1}', "Failed to decode tags file: tag 'a' is not a string"],
     ['{', 'Failed to decode tags file: unexpected EOF (line 1, column 2)'],
     ['', 'Failed to decode tags file: unexpected end of JSON input'],
     ['{"a":"b"} {', "Failed to decode tags file: invalid character '{' after top-level value"],
@@ -90,8 +90,8 @@ describe('the keyring file', () => {
     ['["AgICAgICAgICAgICAgICAg=="] x', "Failed to decode keyring file: DIR/k: invalid character 'x' after"],
     ['["!"]', 'Failed to decode key from keyring: illegal base64 data at input byte 0'],
     ['["AAAA"]', 'Failed to restore keyring: key size must be 16, 24 or 32 bytes'],
-    ['{"a":1}', 'not an array of base64 texts'],
-    ['[1]', 'not an array of base64 texts'],
+    ['{"a":1}', 'not an array of base64 strings'],
+    ['[1]', 'not an array of base64 strings'],
   ])('that holds %s is refused', (content, text) => {
     writeFileSync(path('k'), content, { mode: 0o600 });
     expect(() => readKeyringFile(path('k'))).toThrow(text.replace('DIR', directory));
@@ -203,7 +203,7 @@ describe('the lock of a state directory', () => {
     const held = await lockStateDirectory(path('disk/state'), (text) => told.push(text));
     expect(told).toEqual([
       expect.stringMatching(
-        /^State directory '.*state': .*; nothing is kept there until it can be, which is tried every 30s$/,
+        /^State directory '.*state': .*; no state is saved until the directory is usable, retrying every 30s$/,
       ),
     ]);
     rmSync(path('disk'));

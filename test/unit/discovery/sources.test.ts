@@ -74,8 +74,8 @@ describe('join sources', () => {
 
   it.each([
     ['file:', /nothing follows 'file:'/],
-    [`file:${folder}`, /is no regular file/],
-    [`file:${pipe}`, /is no regular file/],
+    [`file:${folder}`, /is not a regular file/],
+    [`file:${pipe}`, /is not a regular file/],
     ['exec:exit 3', /exit code 3/],
     ['exec:echo broken >&2; exit 1', /exit code 1: broken/],
     ['exec:echo file:/etc/seeds', /names another source, file:\/etc\/seeds/],
@@ -140,7 +140,7 @@ describe('a command source', () => {
     const controller = new AbortController();
     const run = runSource('sleep 30', { ...options, signal: controller.signal });
     controller.abort();
-    await expect(run).rejects.toThrow('the agent stops');
+    await expect(run).rejects.toThrow('the agent is stopping');
   });
 });
 

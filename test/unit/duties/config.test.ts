@@ -66,13 +66,13 @@ describe('duties in a configuration file', () => {
   });
 
   it('have names that fit into tags', () => {
-    expect(failureOf({}, 'a,b')).toContain('the name of a duty has up to 64 letters');
+    expect(failureOf({}, 'a,b')).toContain('the name of a duty must be 1 to 64 letters');
   });
 
   it('are refused when a node that owned them all could not say so', () => {
     const room = (tag: number) => () =>
       checkDutyTagSize(specs({ vip: {}, nightly: {} }), new Map([['big', 'x'.repeat(tag)]]), 5);
     expect(room(400)).not.toThrow();
-    expect(room(440)).toThrow(/^No room for the tags of the duties: .*512 bytes.*; take shorter names/);
+    expect(room(440)).toThrow(/^The tags of the duties do not fit: .*512 bytes.*; use shorter duty names/);
   });
 });

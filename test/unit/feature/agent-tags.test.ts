@@ -76,7 +76,7 @@ describe('tags that parts of the agent keep', () => {
     tags.keep(MAINT, map({ maint: 'theirs' }));
     tags.keep(MAINT, map({ maint: 'longer' }));
     expect(warnings).toEqual([
-      "Tag 'maint' is also set by hand; what counts is kept by the maintenance of this node: see 'reeve maint'",
+      "Tag 'maint' is also set manually; that value is ignored because the tag is kept by the maintenance of this node: see 'reeve maint'",
     ]);
     expect(tags.current.get('maint')).toBe('longer');
     tags.keep(MAINT, new Map());
@@ -98,6 +98,8 @@ describe('tags that parts of the agent keep', () => {
     tags.publishTo(() => Promise.reject(new Error('timeout waiting for update broadcast')));
     tags.keep(CHECKS, map({ health: 'failing' }));
     await vi.runAllTimersAsync();
-    expect(warnings).toEqual(['Others may hear late of changed tags: timeout waiting for update broadcast']);
+    expect(warnings).toEqual([
+      'Other members may receive the changed tags late: timeout waiting for update broadcast',
+    ]);
   });
 });

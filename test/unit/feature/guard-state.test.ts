@@ -60,7 +60,7 @@ describe('the memory of guards', () => {
       store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
       writeFileSync(join(folder, 'guards/renderer-lb.json'), text);
       expect(store().restore('lb')).toBeUndefined();
-      expect(warnings[0]).toContain('guards begin without what the run before saw');
+      expect(warnings[0]).toContain('guards start without the state of the previous run');
     },
   );
 

@@ -106,7 +106,7 @@ describe('handlers in a configuration file', () => {
     [{ command: [] }, "'run' or 'command' is empty"],
     [
       { run: 'x', kind: 'sate' },
-      "'handlers.h.kind' is 'sate', which is none of classic, persistent, state, did you mean 'state'?",
+      "'handlers.h.kind' is 'sate', which is not one of classic, persistent, state, did you mean 'state'?",
     ],
     [{ run: 'x', timeout: 5 }, "'handlers.h.timeout' must be a duration such as '30s', not the number 5"],
     [{ run: 'x', timeout: '-1s' }, "'handlers.h.timeout' is -1s, but must be at least 0s"],
@@ -116,18 +116,18 @@ describe('handlers in a configuration file', () => {
       "'handlers.h.queue.limit' must be a whole number, not the number 1.5",
     ],
     [{ run: 'x', queue: { lmit: 1 } }, "'handlers.h.queue': unknown key 'lmit', did you mean 'limit'?"],
-    [{ run: 'x', events: ['nope'] }, "'handlers.h': events holds 'nope', which is no event"],
-    [{ run: 'x', members: { name: '(' } }, "'handlers.h': 'members.name' is no regular expression"],
+    [{ run: 'x', events: ['nope'] }, "'handlers.h': events contains 'nope', which is not a valid event"],
+    [{ run: 'x', members: { name: '(' } }, "'handlers.h': 'members.name' is not a valid regular expression"],
     [
       { run: 'x', members: { tags: 'web' } },
-      "'handlers.h.members.tags' must be an object of texts, not a text",
+      "'handlers.h.members.tags' must be an object of strings, not a string",
     ],
     [
       { run: 'x', kind: 'state', events: ['user'] },
       "'events' is for kind classic or persistent, and this one is state",
     ],
     [{ run: 'x', members: { statuses: ['left'] } }, "'members.statuses' is for kind state"],
-    [{ run: 'x', kind: 'state', members: { statuses: ['dead'] } }, "'members.statuses' holds 'dead'"],
+    [{ run: 'x', kind: 'state', members: { statuses: ['dead'] } }, "'members.statuses' contains 'dead'"],
     [{ run: 'x', guards: { min_members: 1 } }, "'guards' is for kind state, and this one is classic"],
     [{ run: 'x', kind: 'state', guards: { max_removed: '200%' } }, "'guards.max_removed' is 200%"],
     [{ run: 'x', kind: 'state', wait: { min: '9s', max: '1s' } }, "'wait.max' is shorter than 'wait.min'"],
@@ -139,9 +139,9 @@ describe('handlers in a configuration file', () => {
 
   it('have names that need no quoting anywhere', () => {
     expect(failure('{"handlers":{"a b":{"run":"x"}}}')).toContain(
-      "'handlers.a b': the name of a handler has",
+      "'handlers.a b': the name of a handler must be",
     );
-    expect(failure('{"handlers":{"../x":{"run":"x"}}}')).toContain('the name of a handler has');
+    expect(failure('{"handlers":{"../x":{"run":"x"}}}')).toContain('the name of a handler must be');
   });
 
   it('all mistakes of a file are told at once', () => {
@@ -154,7 +154,7 @@ describe('handlers in a configuration file', () => {
       "Invalid handler 'h': user 'nobody-here' does not exist on this system",
     );
     expect(() => specs({ h: { run: 'x', environment: { inherit: ['SERF_ENCRYPT'] } } })).toThrow(
-      'environment.inherit names SERF_ENCRYPT, which holds a key of the agent and is never handed down',
+      'environment.inherit names SERF_ENCRYPT, which contains an agent secret and is never passed to handlers',
     );
   });
 

@@ -154,9 +154,9 @@ describe('the health of an agent', () => {
   });
 
   it.each([
-    ['no key here fits (the two nodes have different encrypt keys)', 'has another encryption key'],
-    ['(the peer has an encrypt key and this node has none)', 'encrypts, and this node has no key'],
-    ['(this node has an encrypt key and the peer has none)', 'does not encrypt, and this node does'],
+    ['no key here fits (the two nodes have different encrypt keys)', 'has a different encryption key'],
+    ['(the peer has an encrypt key and this node has none)', 'uses encryption, and this node has no key'],
+    ['(this node has an encrypt key and the peer has none)', 'has no encryption key, and this node has one'],
     ['EOF: its cluster label may differ from ours', 'not as a member of this cluster'],
   ])('says of a stranger what parts it from this node: %s', (failure, difference) => {
     const { given, health } = node();
@@ -164,7 +164,7 @@ describe('the health of an agent', () => {
     const [problem, ...more] = health().problems;
     expect(more).toEqual([]);
     expect(problem?.text).toBe(
-      `this node is alone: 10.0.0.1 answers, but ${difference} (and 1 more like it)`,
+      `this node is alone: 10.0.0.1 responds, but ${difference} (and 1 more like it)`,
     );
     given.members = [member('self'), member('other')];
     expect(health().status).toBe('ok');

@@ -30,8 +30,8 @@ it('says first what keeps this node alone', () => {
     parts,
     'web3',
   );
-  expect(sentences[0]).toBe('This node is alone: 10.0.0.1 answers, but has another encryption key.');
-  expect(next[0]).toMatch(/^A cluster has one key/);
+  expect(sentences[0]).toBe('This node is alone: 10.0.0.1 responds, but has a different encryption key.');
+  expect(next[0]).toMatch(/^All members need the same key/);
 });
 
 it('says of a member that is gone which files still have it, and how to let them follow', () => {

@@ -131,7 +131,7 @@ describe('the log', () => {
     out.full = false;
     log.write('INFO', 's', 'seen');
     expect(out.lines).toEqual([
-      `    ${TIME} [WARN] agent: 2 lines lost: this output took no more (a slow reader or a full disk)`,
+      `    ${TIME} [WARN] agent: 2 lines lost: the output could not be written (a slow reader or a full disk)`,
       `    ${TIME} [INFO] s: seen`,
     ]);
   });

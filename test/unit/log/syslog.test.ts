@@ -64,7 +64,7 @@ describe('syslog', () => {
       syslog.write('INFO', 'agent: early');
       await vi.waitFor(() => expect(told).toHaveLength(1), 5_000);
       expect(told[0]).toBe(
-        `syslog: 'logger' does not run (${why.replace('DIR', directory)}); up to 1024 lines are kept, next try in 0.01s`,
+        `syslog: 'logger' is not running (${why.replace('DIR', directory)}); up to 1024 lines are kept, next try in 0.01s`,
       );
       command('', name);
       writeFileSync(path('socket'), '');
@@ -88,7 +88,7 @@ describe('syslog', () => {
     await expect.poll(() => read('often')).toBe('\n'.repeat(4));
     await startup.expire();
     expect(told).toEqual([
-      "syslog: 'logger' does not run (no); up to 1024 lines are kept, next try in 0.01s",
+      "syslog: 'logger' is not running (no); up to 1024 lines are kept, next try in 0.01s",
       "syslog: 'logger' runs again",
     ]);
     syslog.write('INFO', 'agent: later');

@@ -147,10 +147,8 @@ describe('guards', () => {
         .map(({ text }) => text)
         .join();
     const second = { size: 1, appliedSize: 2, removedNow: 1, removedLately: [250_100] };
-    expect(textOf(second)).toMatch(
-      /^2 of 3 members would be gone, .* 50% may; this ends by itself in 4m11s$/,
-    );
-    expect(textOf({ ...second, size: 0, removedNow: 2 })).toMatch(/ may$/);
+    expect(textOf(second)).toMatch(/^2 of 3 members would be removed, .* 50%; the hold ends in 4m11s$/);
+    expect(textOf({ ...second, size: 0, removedNow: 2 })).toMatch(/ the limit is 50%$/);
   });
 
   it('say what they saw and what they need', () => {
@@ -164,14 +162,14 @@ describe('guards', () => {
     });
     expect(holds.map(({ text }) => text)).toEqual([
       '1 member in view, at least 2 are needed',
-      '3 of 4 members would be gone, 1 of them a little earlier, at most 25% may',
+      '3 of 4 members would be removed, 1 of them already removed, but the limit is 25%',
     ]);
     const cluster = size(9, 10, { suspected: 5 });
     const doubtful = { ...CALM, cluster, removedNow: 1, suspected: 2 };
     const more = holdsOf({ ...config, minMembers: 0, requireQuorum: 0.5 }, doubtful);
     expect(more.map(({ text }) => text)).toEqual([
-      '3 of 10 members would be gone, 2 of them only suspected so far, at most 25% may',
-      '4 of the 10 members lately seen are alive, 5 more are suspected, 5 are needed',
+      '3 of 10 members would be removed, 2 of them only suspected so far, but the limit is 25%',
+      '4 of the 10 recently seen members are alive, 5 more are suspected, 5 are needed',
     ]);
   });
 });

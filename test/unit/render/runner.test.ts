@@ -173,7 +173,7 @@ describe('a renderer in an agent', () => {
     const memory = { applied: ['a', 'b', 'c'], seen: [], agoMs: 10 };
     const { runner, cluster, logs, kept } = await rig({ policy }, HOSTS_TEMPLATE, memory);
     await runner.start();
-    expect(logs.join()).toContain('max_removed: 2 of 3 members would be gone');
+    expect(logs.join()).toContain('max_removed: 2 of 3 members would be removed');
     expect(kept).toEqual([]);
     cluster.members = [host('a', 2), host('b', 3)];
     runner.approve();

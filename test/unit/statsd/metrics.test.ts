@@ -132,7 +132,7 @@ describe('statsd', () => {
     await sink.close();
     expect(sink.dropped).toBe(100);
     expect(told).toEqual([
-      'metrics: cannot send to statsd at nowhere:8125: no such host; metrics are lost until it can',
+      'metrics: cannot send to statsd at nowhere:8125: no such host; metrics are dropped until it is reachable',
     ]);
   });
 });
@@ -162,7 +162,7 @@ describe('statsite', () => {
     await vi.waitFor(() => expect(received).toBe('a:1.000000|c\nb:1.000000|c\n'), 5_000);
     server.close();
     expect(told).toHaveLength(2);
-    expect(told[1]).toBe('metrics: statsite can be sent to again');
+    expect(told[1]).toBe('metrics: statsite is reachable again');
   });
 
   it('that is away costs a bounded memory, and what does not fit is counted', async () => {

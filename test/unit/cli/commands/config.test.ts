@@ -88,7 +88,7 @@ describe('config check', () => {
         '  3 |   "nodename": "a",',
         '    |   ^^^^^^^^^^',
         '',
-        `${path}:4:21: 'retry_interval' is no duration: missing unit in duration "5", write it like '300ms', '5s' or '1h30m'`,
+        `${path}:4:21: 'retry_interval' is not a duration: missing unit in duration "5", write it like '300ms', '5s' or '1h30m'`,
         '  2 |   "bind": "1.2.3.4:x",',
         '  3 |   "nodename": "a",',
         '  4 |   "retry_interval": "5",',
@@ -152,9 +152,9 @@ describe('config check', () => {
     expect(await run(['config', 'check', path, '-bind=127.0.0.1'])).toMatchObject({
       code: 0,
       stderr: [
-        `warning: ${path}:3: 'a' stands here again, and the last one counts`,
-        `warning: ${path}:4: 'node_name' stands here again, and the last one counts`,
-        `warning: ${path}:6: this and what follows is not read`,
+        `warning: ${path}:3: 'a' is a duplicate key; the last value is used`,
+        `warning: ${path}:4: 'node_name' is a duplicate key; the last value is used`,
+        `warning: ${path}:6: everything from here on is ignored`,
         '',
       ].join('\n'),
     });

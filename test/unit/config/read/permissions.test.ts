@@ -40,7 +40,7 @@ describe.runIf(process.getuid?.() === 0)("a configuration of root's agent", () =
     expect(ownerNotes([file])).toEqual([]);
     chownSync(join(folder, 'conf'), 4711, 4711);
     expect(ownerNotes([file])).toEqual([
-      `Warning: user 4711 can change '${file}' through '${join(folder, 'conf')}', and so run handlers as root`,
+      `Warning: user 4711 can change '${file}' through '${join(folder, 'conf')}', and can therefore run handlers as root`,
     ]);
     chownSync(join(folder, 'conf'), 0, 0);
     chmodSync(folder, 0o777);

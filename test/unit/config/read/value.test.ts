@@ -70,19 +70,19 @@ describe('an object of named blocks', () => {
     ).toEqual([
       "2: 'things.a': unknown key 'rum', did you mean 'run'?",
       "3: 'things.a.limit' is 10, but must be between 1 and 9",
-      "4: 'things.a.kind' is 'sate', which is none of classic, state, did you mean 'state'?",
-      `5: 'things.a.wait' is no duration: missing unit in duration "5"`,
-      "6: 'things.a.removed' must be a count or a percentage, such as 3 or '25%', not a text",
+      "4: 'things.a.kind' is 'sate', which is not one of classic, state, did you mean 'state'?",
+      `5: 'things.a.wait' is not a duration: missing unit in duration "5"`,
+      "6: 'things.a.removed' must be a count or a percentage, such as 3 or '25%', not a string",
       "7: 'things.a.on' must be true or false, not the number 1",
-      "9: 'things.a.names[0]' must be a text, not the number 7",
-      "11: 'things.a.set[K]' must be a text, not the number 1",
+      "9: 'things.a.names[0]' must be a string, not the number 7",
+      "11: 'things.a.set[K]' must be a string, not the number 1",
       "13: 'things.a.queue': unknown key 'dept', did you mean 'depth'?",
     ]);
   });
 
   it('is an object of objects', () => {
     expect(mistakes('["a"]')).toEqual(["1: 'things' must be an object, not a list"]);
-    expect(mistakes('{"a": "b"}')).toEqual(["1: 'things.a' must be an object, not a text"]);
+    expect(mistakes('{"a": "b"}')).toEqual(["1: 'things.a' must be an object, not a string"]);
     expect(mistakes('{"a": {"queue": 1}}')).toEqual([
       "1: 'things.a.queue' must be an object, not the number 1",
     ]);
@@ -90,7 +90,9 @@ describe('an object of named blocks', () => {
 
   it('has names that need no quoting in files, logs and commands', () => {
     for (const name of ['', '../x', 'a b', '-a', '.a', 'a/b', 'x'.repeat(65)]) {
-      expect(mistakes(JSON.stringify({ [name]: {} }))[0], name).toContain('the name of a thing has up to 64');
+      expect(mistakes(JSON.stringify({ [name]: {} }))[0], name).toContain(
+        'the name of a thing must be 1 to 64',
+      );
     }
     expect(mistakes('{"web-1.lb_2": {}}')).toEqual([]);
   });

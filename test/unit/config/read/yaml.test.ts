@@ -65,9 +65,9 @@ handlers:
         "    c.yaml:3: unknown key 'nodename', did you mean 'node_name'?",
     });
     expect(faults('tags:\n  port: 80\nretry_interval: 5\nprotocol: .inf')).toEqual([
-      "2:9 'tags[port]' must be a text, not the number 80, put it in quotes",
+      "2:9 'tags[port]' must be a string, not the number 80, put it in quotes",
       "3:17 'retry_interval' must be a duration such as '30s', not the number 5",
-      "4:11 'protocol' must be a whole number, not a text",
+      "4:11 'protocol' must be a whole number, not a string",
     ]);
   });
 
@@ -75,23 +75,23 @@ handlers:
     ['bind:x\nrole: y', "1:1 a line has no ': ' between key and value"],
     [
       'bind:x',
-      "1:1 a configuration is one object: its lines are like 'bind: 10.0.0.5', with a blank after the colon",
+      "1:1 a configuration must be one object: its lines are like 'bind: 10.0.0.5', with a space after the colon",
     ],
     [
       'bind: x\n  role: y',
-      "1:7 this stands too far to the right, or it is a text with ': ' and needs quotes",
+      "1:7 this is indented too far, or it is a string that contains ': ' and needs quotes",
     ],
-    ['tags:\n  - a\n role: y', '3:1 this does not begin below the lines that it belongs to'],
+    ['tags:\n  - a\n role: y', '3:1 this line is not indented like the other items at its level'],
     [
       'bind:\u00a0x\nrole: y',
       "1:1 a line has no ': ' between key and value, the line contains a no-break space (U+00A0); replace it with a space",
     ],
     ['\tbind: x', '1:1 tabs are not allowed as indentation'],
-    ['bind: a\nbind: b', "2:1 'bind' stands here twice"],
+    ['bind: a\nbind: b', "2:1 'bind' is a duplicate key"],
     ['rpc_auth: !vault abc', '1:11 unresolved tag: !vault'],
-    ['bind: a\n---\nbind: b', '2:1 a configuration is one document'],
-    ['bind: *b', '1:7 nothing before this is called &b'],
-    ['? [a]\n: b', '1:3 a key is a text'],
+    ['bind: a\n---\nbind: b', '2:1 a configuration must be a single YAML document'],
+    ['bind: *b', '1:7 the anchor &b is not defined before this alias'],
+    ['? [a]\n: b', '1:3 a key must be a string'],
   ])('%j is no configuration, and the mistake has its place', (text, expected) => {
     expect(faults(text)).toEqual([expected]);
   });
@@ -118,7 +118,7 @@ handlers:
       TOO_MANY_ALIASES,
       '*a refers to a value that contains it',
       ...Array(3).fill('exceeded max depth'),
-      'a YAML file may have 128 KiB; a larger one can be JSON',
+      'a YAML file is limited to 128 KiB; use JSON for a larger configuration',
     ]);
   });
 });

@@ -106,9 +106,7 @@ describe('settings', () => {
     const duties = { vip: {} };
     await load([json({ tags, checks })]);
     await load([json({ tags, duties })]);
-    await expect(load([json({ tags, checks, duties })])).rejects.toThrow(
-      'No room for the tags of the duties',
-    );
+    await expect(load([json({ tags, checks, duties })])).rejects.toThrow('The tags of the duties do not fit');
   });
 
   it('warn of tags that others take for duties', async () => {
@@ -244,7 +242,7 @@ describe('a wrong setting', () => {
   it('that gives a secret twice is refused', async () => {
     const path = file('key2', KEY);
     await expect(load([`-encrypt=${KEY}`, `-encrypt-key-file=${path}`])).rejects.toThrow(
-      "'encrypt_key' and 'encrypt_key_file' exclude each other",
+      "'encrypt_key' and 'encrypt_key_file' are mutually exclusive",
     );
   });
 

@@ -180,7 +180,7 @@ describe('recipe add', () => {
     files.put('conf/agent.json', JSON.stringify(other));
     const { code, stderr } = await add();
     expect(code).toBe(1);
-    expect(stderr).toContain("Renderers 'other' and 'hosts' both keep");
+    expect(stderr).toContain("Renderers 'other' and 'hosts' both write");
     expect(readdirSync(files.path('conf'))).toEqual(['agent.json']);
   });
 
