@@ -1,5 +1,5 @@
 import { processContext, rawArgs } from '../src/cli/context.ts';
 import { main } from '../src/cli/main.ts';
 
-// Everything written has been flushed then; nothing that a command left open may keep it alive.
+// main() has flushed all output. Exit explicitly so that handles left open by a command cannot keep the process alive.
 void main(rawArgs(), processContext()).then((code) => process.exit(code));

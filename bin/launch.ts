@@ -16,54 +16,54 @@ import { constants, Script } from 'node:vm';
 import { ownPages } from '../src/base/bytes.ts';
 import { lendImport, linker, tune, use } from './start.ts';
 
-/** The program's files. */
+/** File names of the program bundles. */
 declare const PROGRAM: readonly string[];
 
 /**
- * The command as npm installs it: runs the program, some files beside this one, from code that V8 has compiled before. To
- * compile it anew would be a third of every start. The build leaves compiled code for its own Node.js; for another one it
- * is written when a command ends, by the user who owns the installation and nobody else: it is as good as the program.
+ * Entry point of the npm package. Runs the bundles in this directory from a V8 code cache, because compiling them
+ * takes a third of the startup time. The build ships a cache for its own Node.js. For any other, the cache is written
+ * when a command exits, and only by the owner of the installation, because the cache is trusted like the program.
  */
 
 tune();
 lendImport((url) => import(url));
 
 /**
- * For this very Node.js. V8 checks its own version only, and takes code of another release, or of another build of the same,
- * that then crashes. Undefined where Node.js does not know its own file, as without `/proc`: nothing compiled is used then.
+ * Identifies this exact Node.js binary. V8 checks only its own version, so it accepts a cache from another release or
+ * build and then crashes. Undefined if Node.js does not know its path, as without `/proc`; no cache is used then.
  */
 const executable = process.execPath.startsWith('/')
   ? statSync(process.execPath, { throwIfNoEntry: false })
   : undefined;
 const runtime = executable && `${process.version}-${process.arch}-${executable.size}`;
-/** `pathToFileURL` says the same, and loading it takes longer than all of this file. */
+/** Equivalent to `pathToFileURL`, which takes longer to load than this whole file. */
 const programUrl = `file://${encodeURI(join(__dirname, 'program.js')).replace(/[?#]/g, encodeURIComponent)}`;
 
-/** A peer's query may need these at any time: also after an upgrade has removed the file, or when no descriptor is free. */
+/** Opened early: a peer's query may need these after an upgrade has removed them, or when descriptors have run out. */
 const opened = new Map(
   PROGRAM.filter((file) => use === 'agent' && file.startsWith('expressions-'))
     .map((file) => join(__dirname, file))
     .map((path) => [path, openSync(path, 'r')]),
 );
 
-/** One file after another is read into the same pages: to get new ones from the kernel takes longer than to fill them. */
+/** One buffer is reused for all files, because allocating new pages takes longer than filling them. */
 let pages: WeakRef<Buffer> | undefined;
 const PAGES_BYTES = 1024 * 1024;
 
 if (require.main === module) linker(compile, require, programUrl)();
 
-/** Parts that an agent, or else its clients, hardly ever load. */
+/** Bundles that the current mode (agent or client) rarely loads. */
 const RARE = use === 'agent' ? /^other-/ : /^(?:run\d+|http)-/;
 
 /**
- * Compiles the program for an agent, or else for its clients, and keeps that. The build does so: code that was left by a run
- * depends on how busy the host was.
+ * Writes the code cache for the agent or the client. The build calls this, because the content of a cache left by a
+ * normal run depends on the load of the host.
  */
 export function compileAhead(): void {
   for (const file of PROGRAM.filter((name) => !RARE.test(name))) {
     setFlagsFromString('--no-lazy');
     const script = scriptOf(file, textOf(file));
-    // V8 takes compiled code only under the flags it was made with.
+    // V8 accepts a code cache only under the flags that it was created with.
     setFlagsFromString('--lazy');
     keepCompiled(script, compiledPathOf(file));
   }
@@ -79,7 +79,7 @@ function textOf(file: string): string {
 
 function scriptOf(file: string, text: string, cachedData?: Buffer): Script {
   return new Script(text, {
-    // Compiled code keeps this name, wherever it is installed.
+    // The code cache stores this name, so it must not depend on the install location.
     filename: file,
     ...(cachedData && { cachedData }),
     // Handlers may be modules, which the program imports by their paths.
@@ -98,7 +98,7 @@ function compile(file: string): Script {
   return script;
 }
 
-/** The bytes of a file, until the next one is read. */
+/** Reads a file into the shared buffer. The result is valid until the next call. */
 function read(path: string): Buffer {
   const file = opened.get(path) ?? openSync(path, 'r');
   opened.delete(path);
@@ -124,9 +124,9 @@ function readCompiled(path: string): Buffer | undefined {
   }
 }
 
-/** Whole or not at all, for V8 trusts it. Whoever may not write here has a slower start and nothing else. */
+/** Writes the cache atomically, because V8 trusts it. Without write permission, startup is merely slower. */
 function keepCompiled(script: Script, path: string): void {
-  // Code that was compiled under other flags fits only those.
+  // A cache created under other flags is valid only for those flags.
   const hasFlags = process.execArgv.length > 0 || process.env['NODE_OPTIONS'] !== undefined;
   if (
     hasFlags ||

@@ -3,13 +3,13 @@ import { constants, Script } from 'node:vm';
 import { lendImport, linker, tune, use } from './start.ts';
 
 /**
- * The command as one file, with Node.js inside: the program and the code that V8 made of it before are parts of this very
- * executable, which the kernel maps into memory, and reads only where it is used.
+ * Entry point of the single executable, which includes Node.js. The program and its V8 code cache are embedded, so the
+ * kernel maps them into memory and reads only the pages that are used.
  */
 
 tune();
 
-/** The main script of such a file cannot import; a module of the older kind can. */
+/** The main script of a single executable cannot use `import()`, but a CommonJS module can. */
 lendImport((url) => {
   const { Module } = process.getBuiltinModule('node:module');
   const module = new Module(process.execPath) as NodeJS.Module & {
@@ -19,7 +19,7 @@ lendImport((url) => {
   return (module.exports as (url: string) => Promise<unknown>)(url);
 });
 
-/** Undefined for what the build has not put there. */
+/** Undefined if the build did not embed this asset. */
 function embedded(name: string): Buffer | undefined {
   try {
     return Buffer.from(getRawAsset(name) as ArrayBuffer);

@@ -2,9 +2,9 @@ import { stat } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import type { Script } from 'node:vm';
 
-/** Links the pieces of the program and starts it. Where they come from is up to who calls: files, or this very executable. */
+/** Links the program's chunks and starts it. The caller supplies them from files or from the single executable. */
 
-/** A piece of the program: loads other pieces by their names and gives what it exports. */
+/** A chunk of the program. It loads other chunks by name and returns its exports. */
 type Chunk = (
   load: (name: string) => unknown,
   give: (exported: unknown) => void,
@@ -15,29 +15,29 @@ type Chunk = (
 
 type Chunks = Readonly<Record<string, Chunk>>;
 
-/** The program's files. Their names change with their content: compiled code of another text would run unnoticed. */
+/** Bundle file names. They change with the content, because a stale code cache would otherwise run undetected. */
 declare const PROGRAM: readonly string[];
 
-/** An agent and its clients run different parts of the program, and unused code costs each of them a little. */
+/** The agent and its clients run different parts of the program, and loading unused code has a cost. */
 export const use = process.argv[2] === 'run' || process.argv[2] === 'agent' ? 'agent' : 'client';
 
-/** V8 of this release has flags that later ones lack. */
+/** The V8 of Node.js 20 has flags that later releases lack. */
 const IS_20 = process.version.startsWith('v20.');
 
 /**
- * An agent is idle most of its life, and its members should cost little memory. V8 keeps less for speed then, and does not let a
- * busy moment make the place for new objects 16 times as large. A quiet agent runs each function now and then; V8 would spend
- * more on optimizing it than that ever saves, so it is to wait fifteen times as long. Later releases count otherwise, and have a
- * cheaper compiler in between. It looks for garbage as soon as a start is over.
+ * An agent is mostly idle and should use little memory per member. These flags make V8 favour size over speed and stop
+ * a burst from growing the young generation 16-fold. On Node.js 20 they also make V8 wait 15 times longer before it
+ * optimizes a function, because in a quiet agent optimizing costs more than it saves; later releases count differently
+ * and have a cheaper intermediate compiler. Garbage is collected right after startup.
  *
- * `builtin` turns these flags off and on again, so each must be safe to change at any time. `--memory-reducer-single-gc` is not:
- * if a collection finishes while it is off, V8 aborts the process a second later.
+ * `builtin` toggles these flags, so each must be safe to change at any time. `--memory-reducer-single-gc` is not: if a
+ * collection finishes while it is off, V8 aborts the process a second later.
  */
 const LOW_MEMORY_FLAGS = `--optimize-for-size --semi-space-growth-factor=1 --no-parallel-scavenge --gc-memory-reducer-start-delay-ms=1000${IS_20 ? ' --interrupt-budget=1000000' : ''}`;
-/** What V8 has without them; the size follows from the first. */
+/** V8's defaults for those flags. The semi-space size is reset because `--optimize-for-size` implies one. */
 const USUAL = `--parallel-scavenge --no-optimize-for-size --max-semi-space-size=0 --semi-space-growth-factor=2 --gc-memory-reducer-start-delay-ms=8000${IS_20 ? ' --interrupt-budget=67584' : ''}`;
 
-/** Modules of Node.js that an agent has by now; at first those that `tune` brings. To change flags for them would be wasted. */
+/** Node.js modules that are already loaded, initially those from `tune`. Loading them again needs no flag change. */
 const builtins = new Set(
   ['buffer', 'child_process', 'dgram', 'fs', 'net', 'path', 'url', 'util', 'v8', 'vm'].map(
     (name) => `node:${name}`,
@@ -45,8 +45,8 @@ const builtins = new Set(
 );
 
 /**
- * Loads a module of Node.js. V8 takes compiled code only under the flags it was made with, and Node's own modules come with code
- * made under the usual ones: to compile them anew would be a tenth of an agent's start.
+ * Loads a Node.js module under V8's default flags. Its built-in code cache is valid only under those, and recompiling
+ * these modules would take a tenth of the agent's startup time.
  */
 function builtin(require: NodeJS.Require, name: string): unknown {
   if (use !== 'agent' || builtins.has(name)) return require(name);
@@ -59,32 +59,32 @@ function builtin(require: NodeJS.Require, name: string): unknown {
   }
 }
 
-/** Sets Node.js up for what the program is to do, before any of it is compiled. */
+/** Configures Node.js for the agent or the client. Must run before any of the program is compiled. */
 export function tune(): void {
   if (use !== 'agent') return;
   /**
-   * A look-up of a name takes a thread until it is answered or given up, and Node.js lets only half of its four wait so: two silent
-   * name servers would keep an agent from finding a host whose name is known. The threads start with the first work.
+   * A DNS lookup blocks a pool thread, and Node.js allows lookups on only two of its four. Two silent name servers
+   * would therefore block all other lookups. The size must be set before the pool starts, on its first task.
    */
   if (process.env['UV_THREADPOOL_SIZE'] === undefined) {
     process.env['UV_THREADPOOL_SIZE'] = '32';
     stat('/', () => undefined);
-    // Handlers have the environment that the agent was given.
+    // Handlers must inherit the agent's original environment.
     delete process.env['UV_THREADPOOL_SIZE'];
   }
-  // Sockets load these by themselves, when it is too late for what comes next.
+  // Sockets would load these lazily, after the V8 flags have changed.
   for (const name of ['cluster', 'dns', 'perf_hooks']) require(name);
   setFlagsFromString(LOW_MEMORY_FLAGS);
 }
 
-/** Handlers may be modules. Code that was compiled before cannot import by itself: it has lost where it belongs. */
+/** Provides `import()` for module handlers. Code restored from a cache has lost its referrer and cannot import. */
 export function lendImport(load: (url: string) => Promise<unknown>): void {
   Reflect.set(globalThis, Symbol.for('reeve.import'), load);
 }
 
 /**
- * Gives a function that runs the program with the arguments of this process. `compile` makes a script of one of its files;
- * `programUrl` is what `import.meta.url` is there.
+ * Returns a function that runs the program with this process's arguments. `compile` turns a bundle into a script, and
+ * `programUrl` is the value of `import.meta.url` inside it.
  */
 export function linker(
   compile: (file: string) => Script,
@@ -92,13 +92,14 @@ export function linker(
   programUrl: string,
 ): () => void {
   const parts: Record<string, Chunks> = {};
-  /** A name is `PART/CHUNK`, and the name of a file begins with its part. */
+  /** Chunk names have the form `PART/CHUNK`, and each bundle's file name starts with its part. */
   const chunk = (name: string): Chunk => {
     const [part = ''] = name.split('/');
     const file = PROGRAM.find((each) => each.startsWith(`${part}-`));
     if (file !== undefined) parts[part] ??= compile(file).runInThisContext() as Chunks;
     const found = parts[part]?.[name];
-    if (found === undefined) throw new Error(`The installation is damaged: it has no ${name}`);
+    if (found === undefined)
+      throw new Error(`The installation is damaged: ${name} is missing. Reinstall reeve.`);
     return found;
   };
   const loaded = new Map<string, unknown>();
@@ -111,7 +112,7 @@ export function linker(
   };
   const injectedRequire = (name: string): unknown =>
     name === 're2js' ? load('expressions/re2js') : builtin(require, name);
-  /** Node's own modules and re2js are loaded when they are first used: they are about a third of a start. */
+  /** Node.js modules and re2js are loaded lazily, because they account for about a third of the startup time. */
   const late = (name: string): (() => unknown) => {
     let module: unknown;
     return () => {

@@ -3,13 +3,13 @@ import { COMMANDS } from '../../src/cli/commands/index.ts';
 import type { Flag } from '../../src/cli/flags.ts';
 import { usageOf } from '../../src/cli/program.ts';
 
-/** The reference of every command, in docs/cli.md, made from what the commands say of themselves. */
+/** Generates the command reference in docs/cli.md from the command definitions. */
 
-/** Where the reference stands in its page. */
+/** Markers around the generated part of the page. */
 const START = '<!-- Made from the source by npm run docs; edit the commands, not these lines. -->';
 const END = '<!-- End of what is made from the source. -->';
 
-/** `page` with the reference in its place made anew. */
+/** Returns `page` with its reference regenerated. */
 export async function withReference(page: string): Promise<string> {
   const [before, rest] = [page.indexOf(START), page.indexOf(END)];
   if (before < 0 || rest < before) throw new Error(`the page lacks the lines "${START}" and "${END}"`);
@@ -45,7 +45,7 @@ function section(name: string, summary: string, command: Command, run: Command):
   ].join('\n');
 }
 
-/** The table of options; those of `run` only once, for other commands take all of them. */
+/** The options table. Commands that accept every option of `run` link to it instead of repeating them. */
 function options(command: Command, run: Command): string[] {
   const shown = Object.entries(command.builder);
   const inherits =
@@ -61,7 +61,7 @@ function valueWord({ type, value = 'value' }: Flag): string {
   return type === 'boolean' ? '' : ` ${value.replaceAll('|', '\\|')}`;
 }
 
-/** Markdown shows these as they are; within a table a bar would end the cell. */
+/** Escapes Markdown syntax, including `|`, which would end a table cell. */
 function escaped(text: string): string {
   return text.replaceAll('|', '\\|').replaceAll('*', '\\*').replaceAll('<', '\\<').replaceAll('_', '\\_');
 }

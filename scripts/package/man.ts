@@ -2,9 +2,9 @@ import type { Command } from '../../src/cli/command.ts';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
 import { usageOf } from '../../src/cli/program.ts';
 
-/** Manual pages of the program and of each command, made from what the commands say of themselves. */
+/** Generates man pages for the program and each command from the command definitions. */
 
-/** Their texts by file name, such as `reeve-members.1`. */
+/** Returns the pages by file name, such as `reeve-members.1`. */
 export async function manualPages(version: string, date: string): Promise<ReadonlyMap<string, string>> {
   const pages = new Map<string, string>();
   const entries = Object.entries(COMMANDS);
@@ -21,19 +21,19 @@ export async function manualPages(version: string, date: string): Promise<Readon
   const overview = [
     title('reeve'),
     '.SH NAME',
-    'reeve \\- cluster membership agent that speaks Serf\\(aqs protocols',
+    'reeve \\- Serf\\-compatible cluster membership agent',
     '.SH SYNOPSIS',
     '.B reeve',
     '.I command',
     '[\\fIoption\\fR ...] [\\fIargument\\fR ...]',
     '.SH DESCRIPTION',
-    'Knows who is in a cluster, who left and who failed, runs scripts when that changes, and keeps files in step with it.',
-    'The program also answers to the names \\fBagent\\fR and \\fBserf\\fR.',
+    'Tracks cluster membership and detects failures using gossip. When membership changes, it runs scripts and updates files.',
+    'The program can also be invoked as \\fBagent\\fR or \\fBserf\\fR.',
     '.SH COMMANDS',
     ...list,
     '.SH FILES',
-    '.TP\n.I /etc/reeve/*.json\nThe configuration of the service, in lexical order.',
-    '.TP\n.I /var/lib/reeve\nWhat the service remembers, and its socket.',
+    '.TP\n.I /etc/reeve/*.json\nConfiguration files of the service, read in lexical order.',
+    '.TP\n.I /var/lib/reeve\nState directory of the service, which also contains its socket.',
     '',
   ];
   pages.set('reeve.1', overview.join('\n'));
@@ -70,7 +70,7 @@ function body(page: string, name: string, describe: string, command: Command): r
   ];
 }
 
-/** Words as they are: a backslash, a leading dot or quote and a hyphen mean something to troff. */
+/** Escapes the characters that are special in troff: backslash, hyphen, and a leading dot or quote. */
 function text(words: string): string {
   return words
     .replaceAll('\\', '\\e')

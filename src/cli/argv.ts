@@ -4,13 +4,13 @@ import { type Arguments, failure, usageError } from './command.ts';
 import type { Flag, FlagTable, GivenFlag } from './flags.ts';
 
 /**
- * Turns Serf's command lines into what yargs reads. To Go's `flag` package `-name x`, `-name=x` and `--name x` are the
- * same. yargs would read the first as four single letters and an argument.
+ * Translates Serf-style command lines for yargs. Go's `flag` package treats `-name x`, `-name=x` and `--name x` alike,
+ * whereas yargs would read the first as four single-letter flags and an argument.
  */
 
 /** A command line, split into flags and arguments. Their values are not checked yet. */
 export interface SplitLine {
-  /** In order. Of a flag that was given twice only the last one counts, unless it is an array. */
+  /** In command-line order. If a flag is repeated, the last value wins, unless the flag is an array. */
   readonly given: readonly GivenFlag[];
   readonly args: readonly string[];
   /** The flag at the end whose value is missing. */
@@ -46,7 +46,7 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
     } else {
       const { name, value } = flagOf(word);
       const flag = Object.hasOwn(table, name) ? table[name] : undefined;
-      // An impossible name keeps its dashes; `valueFor` refuses it.
+      // An invalid name keeps its dashes, so that `valueFor` rejects it.
       if (name === '' || name.startsWith('-')) give(word, '');
       else if (value === undefined && flag !== undefined && flag.type !== 'boolean') pending = name;
       else give(name, value ?? 'true');
@@ -66,9 +66,9 @@ export function flagOf(word: string): {
 }
 
 /**
- * The line as yargs reads it: every value follows an equals sign.
+ * Returns the arguments for yargs, with every flag in the form `--name=value`.
  *
- * @throws CodedError `ERR_USAGE` in Go's words for a value that Go would refuse
+ * @throws CodedError `ERR_USAGE` with Go's message for a value that Go would reject
  */
 export function yargsArgs({ given, args, pending }: SplitLine, table: FlagTable): string[] {
   const flags = given.map(({ name, value }) => {
@@ -89,11 +89,11 @@ function valueFor(name: string, value: string, flag: Flag | undefined): string {
       const flag = parseBool(value);
       if (flag !== undefined) return String(flag);
       const what = `invalid boolean value ${JSON.stringify(value)} for -${name}: parse error`;
-      throw usageError(`${what}; give true or false after an equals sign, or nothing`);
+      throw usageError(`${what}; use =true, =false, or the flag alone`);
     }
     case 'number': {
       const number = parseInteger(value) ?? refuse('parse error', 'give a whole number');
-      if (Number.isNaN(number)) refuse('value out of range', 'give a smaller one');
+      if (Number.isNaN(number)) refuse('value out of range', 'give a smaller number');
       const [min, max] = flag.range ?? [-Infinity, Infinity];
       if (number < min) refuse('value out of range', `give ${min} or more`);
       if (number > max) refuse('value out of range', `give ${max} or less`);
@@ -105,7 +105,7 @@ function valueFor(name: string, value: string, flag: Flag | undefined): string {
   }
 }
 
-/** Makes yargs keep values as they are typed, and invent no second names for flags. */
+/** Stops yargs from converting values and from creating aliases for flags. */
 export const PARSER_CONFIGURATION = {
   'boolean-negation': false,
   'camel-case-expansion': false,
@@ -118,11 +118,11 @@ export const PARSER_CONFIGURATION = {
 
 const ZERO = { string: '', boolean: false, number: 0, array: [] } as const;
 
-/** Reads a command's flags with yargs' own parser. Undefined when something is wrong; yargs itself then says what. */
+/** Parses flags with yargs-parser alone. Returns undefined on an error, which the full yargs then reports. */
 export function parseFlags<F extends FlagTable>(tokens: string[], table: F): Arguments<F> | undefined {
   const all = Object.entries(table);
   const defaults = (of: typeof all) => of.map(([name, flag]) => [name, flag.default ?? ZERO[flag.type]]);
-  // The parser takes its time for each flag that it is told of, and an agent has a hundred.
+  // Declare only the flags in use: the parser's cost grows with each one, and the agent has about a hundred.
   const named = new Set(tokens.map((word) => flagOf(word).name));
   const flags = all.filter(([name, flag]) => named.has(name) || flag.coerce !== undefined);
   const ofType = (type: Flag['type']) => flags.filter(([, flag]) => flag.type === type).map(([name]) => name);

@@ -6,31 +6,31 @@ import type { FlagTable, FlagValues, GivenFlag, Offer, RPC_FLAGS } from './flags
 import type { Output } from './output.ts';
 import type { Screen } from './screen.ts';
 
-/** What a command is, and what all commands share. */
+/** The `Command` interface and helpers shared by all commands. */
 
-/** What commands use of a connection to an agent; tests pass a fake. */
+/** The part of the RPC client that commands use; tests pass a fake. */
 export type AgentClient = Pick<RpcClient, Exclude<keyof RpcClient, symbol>>;
 
 /** A yargs command module with examples. Its handler also gets a `CommandContext`. */
 export interface Command<F extends FlagTable = FlagTable> {
-  /** The name and the arguments, as yargs has them: `event <name> [payload]`. */
+  /** The name and arguments in yargs syntax: `event <name> [payload]`. */
   readonly command: string;
-  /** Paragraphs for its help. Its line in the list of commands is in `commands/index.ts`. */
+  /** Help text. The one-line summary is in `commands/index.ts`. */
   readonly describe: string;
   readonly builder: F;
-  /** What to type after the command, and what that does. */
+  /** Pairs of example arguments and their description. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   /** True lets flags follow arguments. In Serf's commands the first argument ends them. */
   readonly flagsAnywhere?: boolean;
   /**
-   * For a command that takes no arguments: what to type instead when there are some. `ignored` accepts them, as Serf
-   * does, because its scripts may rely on that; only a terminal shows a warning.
+   * For a command without arguments: builds the hint shown if some are given. `ignored` accepts them as Serf does,
+   * because scripts may rely on that, and warns only on a terminal.
    */
   readonly stray?: 'ignored' | ((args: readonly string[], program: string) => string);
-  /** What a shell offers for each argument. The last one repeats where `command` ends in dots. */
+  /** Shell completions for each argument. The last entry repeats if `command` ends in dots. */
   readonly offers?: readonly Offer[];
   /**
-   * Returns the exit code. Throws what `usageError`, `failure` or `explained` make; main prints it.
+   * Returns the exit code. Throws errors from `usageError`, `failure` or `explained`, which `main` prints.
    *
    * @param given the flags as they were typed, for commands where their order matters
    */
@@ -40,17 +40,16 @@ export interface Command<F extends FlagTable = FlagTable> {
 /** What yargs calls argv: the value of each flag, and the arguments. */
 export type Arguments<F extends FlagTable> = FlagValues<F> & { readonly _: readonly string[] };
 
-/** What a command gets from the process; tests pass a fake. */
+/** A command's access to the process; tests pass a fake. */
 export interface CommandContext {
   /** The name this program was called by. */
   readonly program: string;
   readonly env: Environment;
   readonly out: Output;
-  /** What stdout is. */
   readonly screen: Screen;
   /** Connects to the agent that the RPC flags, the environment or the defaults name. */
   connect(flags: FlagValues<typeof RPC_FLAGS>): Promise<AgentClient>;
-  /** What a shell may offer for the last of `args`, one a line (`completion`). */
+  /** Shell completions for the last of `args`, one per line. */
   complete(shell: Shell, args: readonly string[]): Promise<readonly string[]>;
   /** Aborts on the first INT or TERM after this call. Before it, these signals end the process. */
   interrupted(): AbortSignal;
@@ -75,20 +74,20 @@ export async function withAgent<T>(
   }
 }
 
-/** The arguments do not fit: the message on stderr, help on stdout, exit 1. */
+/** Invalid arguments: prints the message on stderr and help on stdout, and exits 1. */
 export function usageError(message: string): CodedError {
   return new CodedError('ERR_USAGE', message);
 }
 
-/** The command could not do its work: the message on stderr, exit 1. */
+/** The command failed: prints the message on stderr and exits 1. */
 export function failure(message: string, cause?: unknown): CodedError {
   return new CodedError('ERR_COMMAND', message, { cause });
 }
 
 /**
- * Awaits `work`. An error gets Serf's words for this command in front, and the next step at its end.
+ * Awaits `work`. On an error, adds Serf's prefix for this command and appends a suggested fix.
  *
- * @param steps next steps by the text of the error
+ * @param steps suggested fixes, keyed by error message
  */
 export async function explained<T>(
   prefix: string,
@@ -104,11 +103,11 @@ export async function explained<T>(
   }
 }
 
-/** Next steps for errors that any command may meet. */
+/** Suggested fixes for errors that any command can get. */
 const STEPS: Readonly<Record<string, string>> = {
   'Authentication required': 'this agent has an RPC auth key: give it with -rpc-auth or SERF_RPC_AUTH',
-  'client closed': 'the agent hung up: look at its log',
-  'Unsupported command': 'this needs a reeve agent, and this is Serf or an older one',
+  'client closed': 'the agent closed the connection: check its log',
+  'Unsupported command': 'this command needs a newer reeve agent; this agent is Serf or an older reeve',
 };
 
 /** Reads `key=value` words into a map, as Serf does. */
@@ -116,7 +115,7 @@ export function readTags(args: readonly string[]): Map<string, string> {
   return readPairs(args, (word) => failure(`Error: Invalid tag: '${word}'`));
 }
 
-/** Reads `key=value` words: the first `=` splits, and the key must not be empty. `wrong` makes the error for a bad word. */
+/** Parses `key=value` words, splitting at the first `=`. The key must not be empty. `wrong` builds the error. */
 export function readPairs(args: readonly string[], wrong: (word: string) => Error): Map<string, string> {
   return new Map(
     args.map((word) => {
@@ -133,9 +132,9 @@ export const EXIT = {
   error: 1,
   /** `query --strict`: an answer reports failure. */
   failureReported: 3,
-  /** `query --strict`: somebody who was asked did not answer. */
+  /** `query --strict`: a targeted member did not respond. */
   answerMissing: 4,
-  /** `run-if-owner`: nobody can say who owns the duty (EX_TEMPFAIL). */
+  /** `run-if-owner`: the owner of the duty is unknown (EX_TEMPFAIL). */
   noOwnerKnown: 75,
   /** The command is missing or unknown. */
   noCommand: 127,

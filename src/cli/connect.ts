@@ -13,10 +13,10 @@ const CONNECT_TIMEOUT_MS = 10_000;
 
 const PREFIX = 'Error connecting to Serf agent';
 
-/** Who is asking. The defaults depend on it. */
+/** The calling user and environment, which determine the default address. */
 export interface Caller {
   readonly env: Environment;
-  /** Numeric user id; -1 where there is none. */
+  /** Numeric user ID, or -1 if the platform has none. */
   readonly uid: number;
 }
 
@@ -28,7 +28,7 @@ export interface Caller {
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
   const { env } = caller;
-  // Our own variables win: Serf may run on the same host.
+  // REEVE_ variables take precedence, because Serf may run on the same host.
   const named = firstText(address, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
   const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];
@@ -59,8 +59,8 @@ async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
 }
 
 /**
- * While an agent is down, any user can listen on its port and pose as it. So a key goes to the default port only if root or
- * this user listens there.
+ * While the agent is down, any user can listen on its port and impersonate it. The key is therefore sent to the default
+ * port only if the listener belongs to root or the current user.
  */
 async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise<void> {
   if (process.platform !== 'linux') return;
@@ -75,7 +75,7 @@ async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise
   );
 }
 
-/** The error where the service's agent runs and answers only others, undefined where it does not. */
+/** Returns an error if the service's agent is running but this user cannot access it. */
 async function closedAgent(env: Environment): Promise<CodedError | undefined> {
   const { closedToThisUser } = await import('../rpc/socket-path.ts');
   const group = closedToThisUser();
@@ -85,21 +85,23 @@ async function closedAgent(env: Environment): Promise<CodedError | undefined> {
     group === ''
       ? ['root', '']
       : [`root and the group ${group}`, `, or run 'sudo usermod -aG ${group} ${user}' and log in again`];
-  return failure(`${PREFIX}: one runs here, but only ${who} may ask it; put sudo before the command${join}`);
+  return failure(
+    `${PREFIX}: an agent is running, but only ${who} may connect to it; run the command with sudo${join}`,
+  );
 }
 
-/** What to try when nobody answered. */
+/** The suggested fix when no agent is reachable. */
 function nextStep(address: string, env: Environment): string {
   if (address !== '') return '; is an agent running there?';
   const variable = ['REEVE_RPC_ADDR', 'SERF_RPC_ADDR'].find((name) => firstText(env[name]) !== '');
   if (variable !== undefined) return `; the address comes from the environment variable ${variable}`;
   const start = hasServiceUnit()
-    ? "'systemctl start reeve' ('journalctl -u reeve' says why one ended)"
+    ? "'systemctl start reeve' ('journalctl -u reeve' shows why it stopped)"
     : "'reeve run'";
-  return `; start an agent with ${start}, or say where it is with -rpc-addr`;
+  return `; start an agent with ${start}, or give its address with -rpc-addr`;
 }
 
-/** What to do about an agent that answered and refused. */
+/** The suggested fix when the agent rejects the connection. */
 async function refusalStep(error: unknown): Promise<string> {
   // A static import would build the API's schemas at the start of every command, including those that need no agent.
   const { RPC_ERRORS } = await import('../rpc/protocol.ts');

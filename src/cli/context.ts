@@ -8,8 +8,8 @@ import { streamOutput } from './output.ts';
 import { processScreen } from './screen.ts';
 
 /**
- * The context of the real process: its streams, environment, signals and user. Also names the process as it was called, and
- * hides its secrets.
+ * Builds the context from the real process: streams, environment, signals and user. Also sets the process title to the
+ * invoked name, and hides secrets in the command line.
  */
 export function processContext(): CommandContext {
   const caller = { env: process.env, uid: process.getuid?.() ?? -1 };
@@ -29,7 +29,7 @@ export function processContext(): CommandContext {
     interrupted: () => {
       const controller = new AbortController();
       const abort = (): void => controller.abort();
-      // Once: a second signal ends the process even if this one cannot.
+      // Handle only the first signal, so that a second one kills a process that fails to stop.
       process.once('SIGINT', abort);
       process.once('SIGTERM', abort);
       return controller.signal;
@@ -39,8 +39,8 @@ export function processContext(): CommandContext {
 }
 
 /**
- * The words after the program's name, with every byte as it was given. Node.js decodes arguments as UTF-8 and loses other
- * bytes, such as those of a payload in Latin-1. The kernel still has them until the process changes its name.
+ * Returns the arguments with their original bytes. Node.js decodes them as UTF-8 and loses invalid bytes, such as those
+ * of a Latin-1 payload. The kernel keeps the originals until the process title changes.
  */
 export function rawArgs(
   args: readonly string[] = process.argv.slice(2),

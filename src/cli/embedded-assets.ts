@@ -5,13 +5,12 @@ import { dirname, join } from 'node:path';
 import { getRawAsset, isSea } from 'node:sea';
 import { gunzipSync } from 'node:zlib';
 
-/** Files by their paths below a folder. */
+/** File contents by relative path. */
 export type Files = ReadonlyMap<string, Uint8Array>;
 
-/** True in the program that is one file, with Node.js and all else inside. */
 export const isSingleExecutable: () => boolean = isSea;
 
-/** A folder that the program carries in itself. */
+/** Reads a directory that is embedded in the single executable. */
 export function embeddedFiles(name: 'page' | 'recipes'): Files {
   const packed = Buffer.from(getRawAsset(name) as ArrayBuffer);
   const texts = JSON.parse(gunzipSync(packed).toString('latin1')) as Readonly<Record<string, string>>;
@@ -19,8 +18,8 @@ export function embeddedFiles(name: 'page' | 'recipes'): Files {
 }
 
 /**
- * The recipes as a folder, for checkers and people read them there. They are unpacked once for each release, into the user's
- * cache, or for this command alone where no cache can be written.
+ * Unpacks the recipes to a directory, where checkers and users can read them. They are unpacked once per release into
+ * the user's cache, or for this command only if the cache is not writable.
  */
 export function unpackedRecipes(): string {
   const cache =
@@ -38,7 +37,7 @@ export function unpackedRecipes(): string {
     renameSync(stage, folder);
     if (isOurs(folder)) return folder;
   } catch {
-    // Another command may have been first; else there is the way below.
+    // A concurrent command may have unpacked them first. Otherwise use the fallback below.
     if (isOurs(folder)) return folder;
   }
   const temporary = mkdtempSync(join(tmpdir(), 'reeve-recipes-'));
@@ -47,7 +46,7 @@ export function unpackedRecipes(): string {
   return temporary;
 }
 
-/** Recipes become configuration: nobody else may have written them. */
+/** Recipes become configuration, so a directory that another user could have written is not trusted. */
 function isOurs(folder: string): boolean {
   const found = [dirname(folder), folder].map((path) => lstatSync(path, { throwIfNoEntry: false }));
   return found.every(

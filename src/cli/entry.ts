@@ -4,19 +4,18 @@ import { fileURLToPath } from 'node:url';
 import { embeddedFiles, type Files, isSingleExecutable, unpackedRecipes } from './embedded-assets.ts';
 
 /**
- * Finds what belongs to the program: in the folders of the package, or in the program itself where that is one file. This file
- * lies two folders deep in the sources, and so does every bundle. Bundling moves code, so nothing else may use `import.meta.url`.
+ * Locates assets in the package directories or in the single executable. This file and every bundle are two directories
+ * below the package root. Bundling moves code, so no other file may use `import.meta.url`.
  */
 function packageDirectory(path: string): string {
   return fileURLToPath(new URL(`../../${path}`, import.meta.url));
 }
 
-/** Where the recipes of the package are. */
 export function recipeDirectory(): string {
   return isSingleExecutable() ? unpackedRecipes() : packageDirectory('handlers-examples/');
 }
 
-/** The page that the HTTP server shows, as the build has written it; an installation may have none. */
+/** The built files of the web UI. An installation may have none. */
 export function pageFiles(): Files {
   if (isSingleExecutable()) return embeddedFiles('page');
   const folder = packageDirectory('dist/page/');

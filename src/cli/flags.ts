@@ -1,28 +1,28 @@
 import type { Options } from 'yargs';
 import { CodedError } from '../base/errors.ts';
 
-/** The options of a command, as yargs takes them, and what a command receives for them. */
+/** A command option, in the form that yargs accepts. */
 export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
   /** An `array` collects every occurrence. */
   readonly type: 'string' | 'boolean' | 'number' | 'array';
   readonly describe: string;
-  /** Stands for the value in help, such as `key=value`. */
+  /** Placeholder for the value in help, such as `key=value`. */
   readonly value?: string;
-  /** The least and the most that a number may be. */
+  /** Minimum and maximum of a number. */
   readonly range?: readonly [least: number, most: number];
-  /** What an empty value is refused with; absent, it may be empty. */
+  /** The error message for an empty value. If absent, empty values are allowed. */
   readonly ifEmpty?: string;
-  /** What a shell offers for the value; the command itself may take more. */
+  /** Shell completions for the value. The command may accept other values too. */
   readonly offer?: Offer;
 }
 
-/** For a number that counts something. */
+/** The range of a count. */
 export const COUNT = [0, Number.MAX_SAFE_INTEGER] as const;
 
-/** Words, or where to look them up. */
+/** Completion candidates, or the source to get them from. */
 export type Offer = readonly string[] | 'files' | 'directories' | SourceName;
 
-/** Names that a shell can only offer after asking somebody. */
+/** Kinds of names that are looked up at completion time. */
 export type SourceName = 'interfaces' | 'installed' | 'members' | 'recipes' | 'renderers';
 
 export type FlagTable = Readonly<Record<string, Flag>>;
@@ -34,7 +34,7 @@ interface ValueOfType {
   array: readonly string[];
 }
 
-/** What a command receives: an absent flag has its default or the zero of its type, as in Go. */
+/** Parsed flag values. An absent flag has its default or, as in Go, its type's zero value. */
 export type FlagValues<F extends FlagTable> = {
   readonly [K in keyof F]: F[K] extends { coerce: (text: string) => infer T } ? T : ValueOfType[F[K]['type']];
 };
@@ -50,11 +50,11 @@ export const RPC_FLAGS = {
   'rpc-addr': {
     type: 'string',
     group: 'Agent:',
-    // With a variable that is not set, a command such as `leave` would go to the agent of this host.
+    // Otherwise an unset shell variable would send a command such as `leave` to the local agent.
     ifEmpty: 'Error connecting to Serf agent: dial tcp: missing address; -rpc-addr was given, and is empty',
     value: 'address',
     describe:
-      'RPC address of the agent: host:port, or unix:path. Default: SERF_RPC_ADDR, else its local socket, else 127.0.0.1:7373.',
+      'RPC address of the agent: host:port or unix:path. Default: SERF_RPC_ADDR, then the local socket, then 127.0.0.1:7373.',
   },
   'rpc-auth': {
     type: 'string',
@@ -66,14 +66,14 @@ export const RPC_FLAGS = {
 
 export type OutputFormat = 'text' | 'json';
 
-/** The flags of commands that people and programs read. */
+/** The flags of commands that have both text and JSON output. */
 export const FORMAT_FLAGS = {
   format: {
     type: 'string',
     default: 'text',
     value: 'text|json',
     offer: ['text', 'json'],
-    describe: 'Format of the output. Default: text.',
+    describe: 'Output format. Default: text.',
   },
   json: { type: 'boolean', describe: 'Short for -format=json.' },
 } as const satisfies FlagTable;

@@ -15,7 +15,7 @@ export type Json =
 
 const GAP = '  ';
 
-/** Serf's columns: cells trimmed, padded to the widest by characters, two blanks between, the last one not padded. */
+/** Serf's column layout: cells are trimmed, padded by character count (except the last) and two spaces apart. */
 export function columns(rows: readonly (readonly string[])[]): string {
   const cells = rows.map((row) => row.map((cell) => cell.trim()));
   const widths: number[] = [];
@@ -31,7 +31,7 @@ export function columns(rows: readonly (readonly string[])[]): string {
     .join('\n');
 }
 
-/** How many characters (not UTF-16 units) a text has. */
+/** Counts characters, not UTF-16 code units. */
 export function characters(text: string): number {
   return [...text].length;
 }
@@ -45,12 +45,12 @@ export function sortedByBytes<T>(entries: Iterable<readonly [string, T]>): (read
   return [...entries].sort((a, b) => Buffer.compare(bytesOfText(a[0]), bytesOfText(b[0])));
 }
 
-/** Go's `json.MarshalIndent` with two blanks: HTML characters escaped, invalid UTF-8 as U+FFFD. */
+/** Go's `json.MarshalIndent` with two spaces: HTML characters escaped, invalid UTF-8 as U+FFFD. */
 export function goJson(value: Json): string {
   return written(value, '\n');
 }
 
-/** The same on one line, for streams. */
+/** Like `goJson`, but on one line, for streams. */
 export function compactJson(value: Json): string {
   return written(value, '');
 }

@@ -5,15 +5,15 @@ import { type Command, type CommandContext, EXIT, usageError } from './command.t
 import { loadCommand, nameOf } from './commands/index.ts';
 import type { Output } from './output.ts';
 
-/** The program: finds the command, reads its flags, runs it, and says what went wrong. */
+/** Finds the command, parses its flags, runs it and reports errors. */
 
 const HELP_ARGS = ['-h', '-help', '--help'];
 const VERSION_ARGS = ['-v', '--version'];
 
-/** Names this program is installed under. Called by any other, as in a test, it uses the first. */
+/** Names that the program is installed under. The first is the fallback, for example in tests. */
 const PROGRAM_NAMES = ['reeve', 'agent', 'serf'];
 
-/** The name to show for the path this program was started by; a file with an ending is no name that somebody gave it. */
+/** Derives the display name from the invoked path. A file name with an extension is not used as a command name. */
 export function programName(path: string | undefined): string {
   const name = basename(path ?? '');
   return PROGRAM_NAMES.includes(name) ? name : (PROGRAM_NAMES[0] as string);
@@ -31,7 +31,7 @@ export async function main(argv: readonly string[], context: CommandContext): Pr
   }
   await out.flush();
   if (out.writeError === undefined) return code;
-  out.error(`Cannot write the output, it is not complete: ${messageOf(out.writeError)}`);
+  out.error(`Cannot write the output, so it is incomplete: ${messageOf(out.writeError)}`);
   await out.flush();
   return code === EXIT.ok ? EXIT.error : code;
 }
@@ -82,7 +82,7 @@ async function runCommand(
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(error.message);
-    // A person would have to scroll back for the message; a script gets what Serf prints.
+    // On a terminal, the help would scroll the error out of view. Scripts get the help, as from Serf.
     if (context.screen.interactive)
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);
     else await showHelp();
@@ -90,15 +90,15 @@ async function runCommand(
   }
 }
 
-/** Commands of Serf whose output scripts read. The others change something, and may have to warn. */
+/** Serf commands whose output scripts parse. The other commands make changes and may need to print warnings. */
 const READ_BY_SCRIPTS = ['info', 'members', 'monitor', 'query', 'reachability', 'rtt'];
 
 type Handler = Command['handler'];
 
 /**
- * Runs a command. One that scripts read prints, when it is called `serf`, what Serf prints and no more, on a terminal too: a
- * script that reaches a host by `docker exec -t`, `ssh -t` or `vagrant ssh -c` reads what a terminal is shown, and many read
- * stderr together with stdout. So notes on stderr come only with a failure. A list that is watched is for people for certain.
+ * Runs a command. When invoked as `serf`, commands that scripts parse print only what Serf prints, even on a terminal:
+ * scripts get a terminal through `docker exec -t`, `ssh -t` or `vagrant ssh -c`, and many merge stderr into stdout.
+ * Notes on stderr are therefore printed only on failure. Watch mode is exempt, because it is meant for people.
  */
 async function runLikeCalled(
   name: string,
@@ -123,7 +123,7 @@ async function runLikeCalled(
   return code;
 }
 
-/** Refuses arguments for a command that takes none: whoever gives some expects them to do something. */
+/** Rejects arguments to a command that takes none, because the user expects them to have an effect. */
 function refuseStray(
   name: string,
   { command, stray }: Command,
@@ -141,7 +141,7 @@ function refuseStray(
   if (screen.showsErrors) out.error(`${what}: ignored ${args.join(' ')}`);
 }
 
-/** A bug in this program, on one line: what happened, and where in the code. */
+/** Formats an internal error as one line with its source location. */
 function unexpected(error: unknown): string {
   const what = error instanceof Error ? `${error.name}: ${error.message}` : messageOf(error);
   const stack = error instanceof Error ? (error.stack ?? '') : '';

@@ -2,8 +2,8 @@ import { bytesOfText } from '../base/bytes.ts';
 import { shownText } from './style.ts';
 
 /**
- * Where a command writes. Data and errors never mix, and a reader that has gone away is not an error. Text cannot control a
- * terminal: only `raw` and our own colours can.
+ * A command's output streams. Data and errors are kept separate, and a closed pipe is not an error. Only `raw` and
+ * reeve's own colours can send control sequences to a terminal.
  */
 export interface Output {
   /** Text and a newline, on stdout. */
@@ -16,13 +16,12 @@ export interface Output {
   ready(): Promise<void>;
   /** Resolves when everything written so far has been handed to the operating system or cannot be. */
   flush(): Promise<void>;
-  /** Aborts when nobody reads stdout any more. */
+  /** Aborts when the reader closes stdout. */
   readonly broken: AbortSignal;
-  /** Why stdout could not be written, unless its reader just left early. */
+  /** The error from writing to stdout, unless the reader merely closed it early. */
   readonly writeError?: Error | undefined;
 }
 
-/** A stream of the process knows whether it is a terminal. */
 type OutputStream = NodeJS.WritableStream & { readonly isTTY?: boolean | undefined };
 
 /** An `Output` over two streams, usually the process's own. */
@@ -61,11 +60,11 @@ interface Sink {
 function sink(stream: NodeJS.WritableStream): Sink {
   let isBroken = false;
   let writeError: Error | undefined;
-  // Made when first asked for: few commands need it, and loading the class makes a start slower.
+  // Created lazily: few commands need it, and loading the class slows startup.
   let broken: AbortController | undefined;
   let pending: Promise<void> = Promise.resolve();
   let full = false;
-  // Not a `writeError`: a running agent writes its log to the same stream, and losing that does not change its exit code.
+  // Not a `writeError`: the agent logs to the same stream, and losing its log must not change its exit code.
   stream.on('error', () => {
     isBroken = true;
     broken?.abort();

@@ -8,8 +8,8 @@ import type { Flag, FlagTable } from './flags.ts';
 import { palette } from './style.ts';
 
 /**
- * The command line as a yargs program: help, completion, and what is wrong with a line. It is loaded only for these, because
- * it costs more than everything else in a short command. `argv.ts` reads correct lines.
+ * Uses yargs for help, completion and usage errors. This module is loaded only for those, because loading yargs takes
+ * longer than the rest of a short command. `argv.ts` parses valid command lines.
  */
 
 /** Longer lines are tiring to read. */
@@ -17,13 +17,13 @@ const MAX_WIDTH = 100;
 
 const EXAMPLES: [string, string][] = [
   ['$0 run', 'Run an agent on this host'],
-  ['$0 run -join=10.0.0.1', 'Run one that joins a cluster'],
-  ['$0 members', 'See who is there'],
-  ['$0 event deploy v42', 'Tell every node'],
-  ['$0 query uptime', 'Ask every node'],
+  ['$0 run -join=10.0.0.1', 'Run an agent and join a cluster'],
+  ['$0 members', 'List the members'],
+  ['$0 event deploy v42', 'Send an event to every node'],
+  ['$0 query uptime', 'Query every node'],
 ];
 
-/** What yargs says, in the words that scripts know from Go. */
+/** Replaces yargs messages with Go's, which scripts expect. */
 const YARGS_MESSAGES = {
   'Unknown argument: %s': {
     one: 'flag provided but not defined: -%s',
@@ -35,18 +35,18 @@ const YARGS_MESSAGES = {
 /** What a help text depends on. */
 type HelpContext = Pick<CommandContext, 'program' | 'screen'>;
 
-/** All commands by name; the one called `name` with its flags, if it is given. */
+/** Registers all commands by name. If `command` is given, also registers its flags. */
 function program(name: string, { program: called, screen }: HelpContext, command?: Command): Argv {
   const [first = '', second] = name.split(' ');
   const width = Math.min(screen.size().columns, MAX_WIDTH);
-  // The types of yargs do not know this setting yet.
+  // The yargs types do not declare this setting yet.
   const bare = yargs([]) as Argv & { usageConfiguration(settings: { 'hide-types': boolean }): Argv };
   const cli = bare
     .usageConfiguration({ 'hide-types': true })
     .scriptName(called)
     .usage('Usage: $0 <command>')
     .detectLocale(false)
-    // Nor do they know that a text may have a plural.
+    // The yargs types do not allow plural forms.
     .updateStrings(YARGS_MESSAGES as unknown as Record<string, string>)
     .parserConfiguration(PARSER_CONFIGURATION)
     .wrap(width)
@@ -83,7 +83,7 @@ function describeCommand(
   const [name = ''] = /^[a-z- ]*[a-z]/.exec(command.command) ?? [];
   const lines = examples.flatMap(([line, meaning]): [string, string][] => {
     const args = `${called} ${name} ${line}`.trim();
-    // yargs breaks an example that is longer than half a line. In one piece it can be copied.
+    // yargs wraps examples longer than half a line. Keep them on one line so that they can be copied.
     return args.length > width / 2
       ? [
           [args, ''],
@@ -97,7 +97,7 @@ function describeCommand(
     .example(lines);
 }
 
-/** `event [options] <name> [payload]`: where options go, before what else there is. */
+/** The usage line, with options before the arguments: `event [options] <name> [payload]`. */
 export function usageOf({ command, builder }: Command): string {
   return Object.keys(builder).length === 0 ? command : command.replace(/(?= [<[]|$)/, ' [options]');
 }
@@ -133,7 +133,7 @@ function printed(cli: Argv, args: readonly string[]): string {
   return text;
 }
 
-/** The help of a command, of a group, or for an empty name of the program. */
+/** Returns the help for a command or group, or for the whole program if `name` is empty. */
 export function helpText(name: string, context: HelpContext, command?: Command): string {
   const text = printed(program(name, context, command), [...name.split(' ').filter(Boolean), '--help']);
   const paint = palette(context.screen.colours);
@@ -141,7 +141,7 @@ export function helpText(name: string, context: HelpContext, command?: Command):
   return text.replace(/^ {2}--([\w-]+)/gm, '  -$1 ').replace(/^\S.*:$/gm, paint.bold);
 }
 
-/** What is wrong with a command's flags; `args` are spelled for yargs. */
+/** Returns the error message for invalid flags. `args` must be in yargs syntax. */
 export function usageErrorIn(
   name: string,
   context: HelpContext,
@@ -159,7 +159,7 @@ export function usageErrorIn(
   throw new Error(`yargs and its parser do not agree on: ${args.join(' ')}`);
 }
 
-/** What to say about a word that is not a command of `group`. */
+/** The error message for a word that is not a command of `group`. */
 export function unknownCommand(group: string, word: string, context: HelpContext): string {
   const path = group === '' ? [] : [group];
   const known = commandsBelow(group).map(([name]) => name);
@@ -169,7 +169,7 @@ export function unknownCommand(group: string, word: string, context: HelpContext
   return `Unknown command '${[...path, word].join(' ')}'. ${near}Run '${list}' for the list of commands.`;
 }
 
-/** The words that yargs offers after others: commands, flags not given yet, choices. */
+/** Completions from yargs: commands, flags not yet given, and choices. */
 export function completions(
   args: readonly string[],
   name: string,

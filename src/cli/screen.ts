@@ -1,6 +1,6 @@
 import type { Environment } from '../system/programs.ts';
 
-/** What stdout is: a terminal that shows colours, or a file or pipe that a program reads. */
+/** Describes stdout: a terminal, or a file or pipe that a program reads. */
 export interface Screen {
   /** True when a person reads stdout: a terminal that understands control sequences. */
   readonly interactive: boolean;
@@ -8,11 +8,11 @@ export interface Screen {
   readonly showsErrors: boolean;
   /** True when text may be coloured. */
   readonly colours: boolean;
-  /** Columns and rows of the terminal now; 80 and 24 where there is none. */
+  /** The current terminal size, or 80 by 24 if there is no terminal. */
   size(): { readonly columns: number; readonly rows: number };
   /** Calls `listener` when the size has changed, until `signal` aborts. */
   onResize(listener: () => void, signal: AbortSignal): void;
-  /** Calls `listener` with what is typed, unechoed and at once, until `signal` aborts; never where stdin is no terminal. */
+  /** Passes raw, unechoed keystrokes to `listener` until `signal` aborts. Does nothing if stdin is not a terminal. */
   onKeys(listener: (keys: string) => void, signal: AbortSignal): void;
   /** Calls `restore`, which must write synchronously, when the process ends before `signal` aborts. */
   onExit(restore: () => void, signal: AbortSignal): void;
@@ -21,14 +21,13 @@ export interface Screen {
 const COLUMNS = 80;
 const ROWS = 24;
 
-/** What tells whether a stream is a terminal. */
 export interface TerminalStream {
   readonly isTTY?: boolean | undefined;
 }
 
 /**
- * Whether to use colours. `FORCE_COLOR` decides if it is set: 0 or false forbids them, anything else asks for them even in
- * a pipe. `NO_COLOR` with any text forbids them (no-color.org). Otherwise every terminal gets them that is not dumb.
+ * Whether to use colours. `FORCE_COLOR` takes precedence: 0 or false disables them, and any other value enables them
+ * even in a pipe. A non-empty `NO_COLOR` disables them (no-color.org). Otherwise all but dumb terminals get colours.
  */
 export function wantsColours(env: Environment, stream: TerminalStream): boolean {
   const forced = env['FORCE_COLOR'];
@@ -38,12 +37,11 @@ export function wantsColours(env: Environment, stream: TerminalStream): boolean 
   return isInteractive(env, stream);
 }
 
-/** Whether a person sees the stream; a dumb terminal is a printer. */
+/** Whether the stream is a terminal, and not a dumb one. */
 export function isInteractive(env: Environment, stream: TerminalStream): boolean {
   return stream.isTTY === true && env['TERM'] !== 'dumb';
 }
 
-/** The screen of the process. */
 export function processScreen(env: Environment): Screen {
   const { stdout } = process;
   return {
@@ -56,7 +54,7 @@ export function processScreen(env: Environment): Screen {
       signal.addEventListener('abort', () => stdout.off('resize', listener), { once: true });
     },
     onKeys: (listener, signal) => {
-      // Opened only here: most commands read nothing, and opening it makes a start slower.
+      // Open stdin lazily: most commands do not read it, and opening it slows startup.
       const { stdin } = process;
       if (!stdin.isTTY) return;
       const onData = (data: Buffer): void => listener(data.toString('latin1'));

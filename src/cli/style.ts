@@ -1,11 +1,11 @@
 import { escapeForTerminal, escapeLineForTerminal } from '../base/terminal-escape.ts';
 
-/** Colours and what a terminal shows of a text. */
+/** Colours, escaping and text width for terminals. */
 
-/** Stands for the escape character in our own colours. No text of a peer can contain it: no bytes decode to it (base/bytes.ts). */
+/** Placeholder for ESC in colour codes. A peer cannot inject it, because no bytes decode to it (base/bytes.ts). */
 const PAINT = '\ud9ff';
 
-/** Paints a text, or leaves it as it is where there are no colours. */
+/** Colours a string, or returns it unchanged if colours are off. */
 export type Paint = (text: string) => string;
 
 const CODES = {
@@ -20,7 +20,6 @@ const CODES = {
 
 export type Palette = { readonly [K in keyof typeof CODES]: Paint };
 
-/** The paints of a screen with or without colours. */
 export function palette(colours: boolean): Palette {
   const paints = Object.entries(CODES).map(([name, [on, off]]) => {
     const paint: Paint = (text) => (colours && text !== '' ? `${PAINT}[${on}m${text}${PAINT}[${off}m` : text);
@@ -29,20 +28,20 @@ export function palette(colours: boolean): Palette {
   return Object.fromEntries(paints) as Palette;
 }
 
-// Regular expressions with Unicode classes are made in the functions that use them, so that not every start pays for them.
+// Regular expressions with Unicode classes are built inside functions, so that they do not slow every startup.
 
-/** A text as it is written. A terminal gets no control characters except those of our own colours. */
+/** Prepares a string for output. A terminal receives no control characters except reeve's own colour codes. */
 export function shownText(text: string, isTerminal: boolean): string {
   const shown = isTerminal ? escapeForTerminal(text.replace(/(?!\ud9ff)\p{Surrogate}/gu, '\ufffd')) : text;
   return shown.replaceAll(PAINT, '\u001b');
 }
 
-/** A peer's text as one line, for tables, which need to know its width. */
+/** Converts a peer's string to one printable line, so that tables can measure its width. */
 export function printable(text: string): string {
   return escapeLineForTerminal(text.replace(/\p{Surrogate}/gu, '\ufffd'));
 }
 
-/** A peer's name. Scripts get it as it is. For a person it is always one line. */
+/** Formats a peer's name: unchanged for scripts, and as one printable line on a terminal. */
 export function nameText(name: string, { interactive }: { readonly interactive: boolean }): string {
   return interactive ? printable(name) : name;
 }
@@ -64,12 +63,12 @@ function cellsOf(character: string): number {
   return WIDE.test(character) ? 2 : 1;
 }
 
-/** `text` filled up with blanks to `width` cells. */
+/** Pads `text` with spaces to `width` cells. */
 export function fill(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - cells(text)));
 }
 
-/** `text` in at most `width` cells, the end cut off with an ellipsis. */
+/** Truncates `text` to `width` cells, ending with an ellipsis. */
 export function clip(text: string, width: number): string {
   if (cells(text) <= width) return text;
   let out = '';

@@ -83,7 +83,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
   it('answers the group reeve, also after reloads, and tells others how to ask', () => {
     const others = host.run('USER=eve reeve members', 65_534);
     expect(others.code).not.toBe(0);
-    expect(others.text).toContain('one runs here, but only root and the group reeve may ask it');
+    expect(others.text).toContain('an agent is running, but only root and the group reeve may connect to it');
     expect(others.text).toContain("'sudo usermod -aG reeve eve'");
     succeed('useradd --groups reeve ops');
     const ask = 'setpriv --reuid=ops --regid=ops --init-groups reeve members';

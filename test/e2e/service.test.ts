@@ -197,9 +197,9 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     );
     const later = succeed('reeve recipe add hosts -now');
     expect(later).toContain('nothing was written');
-    expect(later).toContain('This was run: systemctl daemon-reload && systemctl restart reeve');
+    expect(later).toContain('Ran: systemctl daemon-reload && systemctl restart reeve');
     await until(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
-    expect(succeed('reeve recipe add hosts -now')).toContain('This was run: systemctl reload reeve');
+    expect(succeed('reeve recipe add hosts -now')).toContain('Ran: systemctl reload reeve');
     // This replaces the file, and the sandbox had opened the one that was there before.
     succeed('sed -i /10.88.0.3/d /etc/hosts');
     expect(succeed('reeve recipe add hosts -now')).toContain('&& systemctl restart reeve');

@@ -6,26 +6,25 @@ import { goJson, type Json } from '../format.ts';
 import { fill, type Palette, palette, printable } from '../style.ts';
 import { ageText } from './handlers/text.ts';
 
-/** Lines of output below a check that does not pass. */
+/** Number of output lines shown for a check that is not passing. */
 const OUTPUT_LINES = 3;
 
-/** `checks`: what the agent looks at, and what came of it. */
 export const command = defineCommand({
   command: 'checks [name]',
   examples: [
-    ['', 'All checks of this host, and what those printed that do not pass'],
-    ['web', 'One, with all of its last output'],
+    ['', 'List all checks, with the output of those that are not passing'],
+    ['web', 'Show one check with its full last output'],
   ],
   describe:
-    "Shows the checks of the agent: what each says, since when, and the last result. 'reeve history -type=check' has what changed, and 'reeve handlers log NAME' what was printed then.",
+    "Shows the agent's health checks: the status of each, when it last changed, and the last result. Use 'reeve history -type=check' for past status changes and 'reeve handlers log NAME' for the output at each change.",
   flagsAnywhere: true,
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {
     const [name, ...more] = args;
-    if (more.length > 0) throw usageError('Give the name of one check, or none');
+    if (more.length > 0) throw usageError('Give at most one check name');
     const format = outputFormat(flags);
     return withAgent(context, flags, async (client) => {
-      const all = await explained('Error asking for checks', client.call('checks'));
+      const all = await explained('Error listing checks', client.call('checks'));
       const checks = name === undefined ? all : all.filter((check) => check.name === name);
       if (name !== undefined && checks.length === 0) {
         const known = all.map((check) => `'${check.name}'`).join(', ');
@@ -44,14 +43,15 @@ const PAINTS = { passing: 'green', warning: 'yellow', failing: 'red' } as const 
   keyof Palette
 >;
 
-/** A line for each check; below it what it looks at and, where something is to be seen, the end of its output. */
+/** One line per check, followed by its target and the last lines of its output, if any. */
 function checksText(
   checks: readonly CheckRecord[],
   outputLines: number,
   paint: Palette,
   now: number,
 ): string {
-  if (checks.length === 0) return "This agent has no checks: 'checks' in its configuration makes some.";
+  if (checks.length === 0)
+    return "This agent has no checks. Define them under 'checks' in its configuration.";
   const width = Math.max(...checks.map(({ name }) => name.length));
   return checks
     .flatMap((check) => {

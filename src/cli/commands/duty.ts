@@ -16,22 +16,21 @@ import { goJson, type Json } from '../format.ts';
 import { type Palette, palette, printable } from '../style.ts';
 import { askMember } from './query/outcome.ts';
 
-/** How long `move` watches, and how often it looks. The old owner's program may take a while. */
+/** Timeout and poll interval of `move`. The previous owner's program may be slow to stop. */
 const MOVE_MS = 60_000;
 const POLL_INTERVAL_MS = 250;
 
-/** `duty`: who does what only one of many should do. */
 export const command = defineCommand({
   command: 'duty [action] [name] [member]',
   offers: [['list', 'move']],
   examples: [
-    ['', 'Every duty, who owns it, and who could'],
-    ['move vip', 'Take it over here'],
-    ['move vip web2', 'Let web2 take it over'],
+    ['', 'List duties with their owners and candidates'],
+    ['move vip', 'Move the duty vip to this member'],
+    ['move vip web2', 'Move the duty vip to web2'],
   ],
   describe: [
-    'Shows and moves duties: what one of many members does, such as a nightly job or a shared address. The members agree on the owner without a server.',
-    'move waits until the old owner has let go. Two members may act for a while in a partition: what must never run twice needs a lock service.',
+    'Lists duties or moves one to another member. A duty assigns a singleton job or a virtual IP to one member. The members agree on the owner without a central server.',
+    'move waits until the previous owner has released the duty. During a network partition, two members may own a duty at once (split brain). Use a lock service for work that must never run twice.',
   ].join('\n\n'),
   flagsAnywhere: true,
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
@@ -52,18 +51,18 @@ export const command = defineCommand({
   },
 });
 
-/** The duties as the agent sees them now. */
+/** Returns the agent's current view of the duties. */
 export function askDuties(client: Pick<AgentClient, 'call'>): Promise<DutyList> {
-  return explained('Error asking the agent', client.call('duties'));
+  return explained('Error querying agent', client.call('duties'));
 }
 
 interface Move {
   readonly name: string;
-  /** Absent: the agent's own node. */
+  /** Undefined for the agent's own node. */
   readonly member: string | undefined;
 }
 
-/** Has a member take a duty over; resolves to the duty when nobody else owns it any more. */
+/** Moves a duty to a member. Resolves to the duty once no other member owns it. */
 async function move(
   client: AgentClient,
   { node, duties }: DutyList,
@@ -82,7 +81,7 @@ async function move(
     const answer = await askMember(client, member, { name: DUTY_QUERY, text: name }, context.interrupted());
     if (answer === undefined) throw failure(`${prefix}: no answer; see 'reeve why ${member}'`);
     const { error } = (jsonIn(answer) ?? {}) as { readonly error?: unknown };
-    if (error !== '') throw failure(`${prefix}: ${String(error ?? 'its answer makes no sense')}`);
+    if (error !== '') throw failure(`${prefix}: ${String(error ?? 'its response is invalid')}`);
   }
   const signal = context.interrupted();
   let owners: DutyRecord['owners'] = [];
@@ -99,22 +98,23 @@ async function move(
   }
   const others = owners.map((one) => one.node).filter((one) => one !== member);
   throw failure(
-    `${prefix}: ${others.join(', ') || 'nobody'} owns it still; see 'reeve handlers log duty.${name}' there`,
+    `${prefix}: ${others.join(', ') || 'no member'} still owns it; run 'reeve handlers log duty.${name}' on that host`,
   );
 }
 
-/** Says which duties there are instead. */
+/** The error message for an unknown duty, which lists the known ones. */
 export function unknownDuty(name: string, duties: readonly DutyRecord[]): string {
   const known = duties.map((one) => `'${one.name}'`).join(', ');
-  return `no live member offers '${name}'; ${known === '' ? "no one offers any: see 'duties' in the configuration" : `there are ${known}`}`;
+  return `no live member offers '${name}'; ${known === '' ? "no duties are offered: see 'duties' in the configuration" : `available duties: ${known}`}`;
 }
 
 function dutiesText({ duties }: DutyList, paint: Palette): string {
-  if (duties.length === 0) return "No live member offers a duty; 'duties' in the configuration does.";
+  if (duties.length === 0)
+    return "No live member offers a duty. Define one under 'duties' in the configuration.";
   return duties.map((duty) => dutyText(duty, paint)).join('\n');
 }
 
-/** One line for the duty, and one below it for this agent's part. */
+/** One line for the duty, and a second for this agent's role in it. */
 function dutyText({ name, owners, offered, here }: DutyRecord, paint: Palette): string {
   const owning = owners.map(({ node, epoch }) => `${paint.green(printable(node))} (epoch ${epoch})`);
   const rest = offered.filter(({ node }) => !owners.some((one) => one.node === node));

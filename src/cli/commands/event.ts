@@ -6,19 +6,19 @@ import { RPC_FLAGS } from '../flags.ts';
 export const command = defineCommand({
   command: 'event <name> [payload]',
   examples: [
-    ['restart', 'Tell every node to restart'],
-    ['deploy v42', 'With a payload'],
-    ['-coalesce=false deploy v42', 'Deliver each one, even in a burst'],
-    ['-- deploy -x', 'A payload that starts with a dash'],
+    ['restart', 'Send an event named restart'],
+    ['deploy v42', 'Send an event with a payload'],
+    ['-coalesce=false deploy v42', 'Deliver every event, even in a burst'],
+    ['-- deploy -x', 'Send a payload that starts with a dash'],
   ],
   describe:
-    'Sends a custom event to every node of the cluster. Handlers for user events of that name run there, with the payload on their standard input.',
+    'Sends a user event to every node in the cluster. Each node runs its handlers for that event name, with the payload on standard input.',
   builder: {
     coalesce: {
       type: 'boolean',
       default: true,
       describe:
-        'Whether events of the same name within a short time may be merged into the last one. Default: true.',
+        'Coalesce events of the same name sent within a short time, so that only the last is delivered. Default: true.',
     },
     ...RPC_FLAGS,
   },

@@ -4,18 +4,18 @@ import { type CommandContext, defineCommand, EXIT, explained, usageError, withAg
 import { RPC_FLAGS } from '../flags.ts';
 import { nameText } from '../style.ts';
 
-/** `force-leave`: like Serf it prints nothing on success. It warns on standard error if the member is unknown or alive. */
+/** Like Serf, prints nothing on success. Warns on stderr if the member is unknown or alive. */
 export const command = defineCommand({
   command: 'force-leave <name>',
   offers: ['members'],
   examples: [
-    ['db3', 'Stop trying to reach the failed db3'],
-    ['-prune db3', 'And forget it at once'],
+    ['db3', 'Stop reconnecting to the failed member db3'],
+    ['-prune db3', 'Also remove it from the member list immediately'],
   ],
   describe:
-    'Forces a member into the "left" state. Meant for failed members that will never come back; the cluster would otherwise try to reach them for a day. A member that is in fact alive rejoins by itself.',
+    'Forces a member into the "left" state. Use it for failed members that will not return; otherwise the cluster tries to reconnect to them for a day. A member that is still alive rejoins automatically.',
   builder: {
-    prune: { type: 'boolean', describe: 'Remove the member from the list of members.' },
+    prune: { type: 'boolean', describe: 'Remove the member from the member list.' },
     ...RPC_FLAGS,
   },
   handler: async ({ _: args, ...flags }, context) => {
@@ -25,7 +25,7 @@ export const command = defineCommand({
     }
     return withAgent(context, flags, async (client) => {
       const members = await explained('Error force leaving', client.members());
-      // Sent even for an unknown name: another member may know it, and to Serf's scripts this is not an error.
+      // Send it even for an unknown name: another member may know the name, and Serf scripts expect success.
       await explained('Error force leaving', client.forceLeave(name, flags.prune));
       warnIfIneffective(name, members, context);
       return EXIT.ok;

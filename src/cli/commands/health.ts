@@ -16,21 +16,23 @@ const PAINTS = { ok: 'green', warning: 'yellow', critical: 'red' } as const sati
   keyof Palette
 >;
 
-/** `health`: for people, monitoring plugins and container probes. */
 export const command = defineCommand({
   command: 'health',
   examples: [
-    ['', 'What is wrong with this agent, and what to do'],
-    ['-live', 'For a container: exit 0 unless only a restart helps'],
-    ['-ready', 'For a container: exit 0 while others can rely on the node'],
+    ['', 'Show problems with this agent and how to fix them'],
+    ['-live', 'Liveness probe: exit 0 unless the agent needs a restart'],
+    ['-ready', 'Readiness probe: exit 0 while other members can rely on this node'],
   ],
   describe: [
-    'Says how the agent is. The first line is for monitoring systems. Exit 0: well, 1: a warning, 2: critical, or no agent answers.',
-    'With -live or -ready only that counts, and warnings do not: exit 0 or 2.',
+    "Reports the agent's health. The first line is a summary for monitoring systems. Exit codes: 0 healthy, 1 warning, 2 critical or agent unreachable.",
+    'With -live or -ready, only that condition is checked and warnings are ignored. The exit code is then 0 or 2.',
   ].join('\n\n'),
   builder: {
-    live: { type: 'boolean', describe: 'Only whether the agent works.' },
-    ready: { type: 'boolean', describe: 'Only whether the node is a member that others can rely on.' },
+    live: { type: 'boolean', describe: 'Check only liveness: whether the agent is working.' },
+    ready: {
+      type: 'boolean',
+      describe: 'Check only readiness: whether other members can rely on this node.',
+    },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
@@ -39,14 +41,14 @@ export const command = defineCommand({
     const { out, screen } = context;
     try {
       return await withAgent(context, flags, async (client) => {
-        const health = await explained('Error asking the agent', client.call('health'));
+        const health = await explained('Error querying agent', client.call('health'));
         const status = statusAsked(health, flags);
         if (format === 'json') out.line(goJson(health as unknown as Json));
         else out.line(healthText({ ...health, status }, palette(screen.colours)));
         return EXITS[status];
       });
     } catch (error) {
-      // Monitoring systems read standard output, and take exit code 1 for a warning.
+      // Monitoring systems read stdout and treat exit code 1 as a warning.
       if (format === 'json') out.error(messageOf(error));
       else out.line(`CRITICAL: ${messageOf(error)}`);
       return EXITS.critical;
@@ -54,7 +56,7 @@ export const command = defineCommand({
   },
 });
 
-/** With `-live` or `-ready` nothing else counts. */
+/** With `-live` or `-ready`, only that condition determines the status. */
 function statusAsked(
   health: HealthRecord,
   asked: { readonly live: boolean; readonly ready: boolean },
@@ -63,7 +65,7 @@ function statusAsked(
   return (health.live || !asked.live) && (health.ready || !asked.ready) ? 'ok' : 'critical';
 }
 
-/** The worst problem on the first line; all of them below, each with its next step. */
+/** The first line has the worst problem. All problems follow, each with its suggested fix. */
 function healthText({ node, status, ready, problems }: HealthRecord, paint: Palette): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
   const [worst] = [...problems].sort((a, b) => rank(a) - rank(b));

@@ -7,12 +7,12 @@ import { RPC_FLAGS } from '../flags.ts';
 export const command = defineCommand({
   command: 'join <address..>',
   examples: [
-    ['10.0.0.1', 'Join the cluster that host is in'],
-    ['10.0.0.1:7950 db.example', 'Try several, one is enough'],
+    ['10.0.0.1', 'Join the cluster that this address belongs to'],
+    ['10.0.0.1:7950 db.example', 'Try several addresses; one must respond'],
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
   describe:
-    'Tells the running agent to join a cluster by at least one existing member. Addresses are host names or IPs, with the gossip port if it is not 7946.',
+    'Joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
   builder: { replay: { type: 'boolean', describe: 'Replay past user events.' }, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {
     if (args.length === 0) throw usageError('At least one address to join must be specified.');
@@ -28,7 +28,7 @@ export const command = defineCommand({
   },
 });
 
-/** Puts the next steps under the reasons. */
+/** Appends suggested fixes below the reasons for a failed join. */
 function advised(error: unknown): never {
   const text = messageOf(error);
   const advice = joinAdvice(text);

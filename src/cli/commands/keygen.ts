@@ -7,7 +7,7 @@ const KEY_BYTES = 32;
 /** `keygen`: a key for `-encrypt`, the keyring file or `keys -install`; works without an agent. */
 export const command = defineCommand({
   command: 'keygen',
-  examples: [['', 'Print a new key, base64 of 32 random bytes']],
+  examples: [['', 'Print a new key: 32 random bytes in base64']],
   describe:
     'Generates a new encryption key. Give the same key to every agent of the cluster: as encrypt_key in a configuration file, or in a keyring file.',
   stray: 'ignored',

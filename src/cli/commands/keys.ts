@@ -45,32 +45,37 @@ const MESSAGES = {
 export const command = defineCommand({
   command: 'keys',
   examples: [
-    ['-list', 'Which keys exist, and on how many members'],
-    ['-list --json', 'The same for programs'],
-    ['-install="$(cat new.key)"', 'Step 1 of a rotation: all learn the key'],
-    ['-use="$(cat new.key)"', 'Step 2: all encrypt with it'],
-    ['-remove="$(cat old.key)"', 'Step 3: all forget the old one'],
+    ['-list', 'List keys and how many members have each'],
+    ['-list --json', 'Print the list as JSON'],
+    ['-install="$(cat new.key)"', 'Key rotation, step 1: install the new key'],
+    ['-use="$(cat new.key)"', 'Step 2: make it the primary key'],
+    ['-remove="$(cat old.key)"', 'Step 3: remove the old key'],
   ],
   describe: [
-    'Manages the encryption keys of the whole cluster. Each change is sent to every member and may be repeated safely. Fails if any member does not answer or reports a failure.',
-    'Our agents refuse to remove a key while a member they know, failed ones included, has not shown that it holds the key in use and encrypts with it.',
-    'Several keys at once are meant for the time of a rotation only.',
+    'Manages encryption keys across the cluster. Each change is sent to every member and is idempotent. The command fails if any member does not respond or reports an error.',
+    'A reeve agent refuses to remove a key until every known member, including failed members, has confirmed that it has the primary key and encrypts with it.',
+    'Keep multiple keys installed only during a key rotation.',
   ].join('\n\n'),
   builder: {
-    install: { type: 'string', value: 'key', describe: 'Install a new key, for decryption only so far.' },
+    install: {
+      type: 'string',
+      value: 'key',
+      describe: 'Install a new key. It is used only for decryption until you run -use.',
+    },
     use: {
       type: 'string',
       value: 'key',
-      describe: 'Encrypt with this key from now on; all members must have it.',
+      describe: 'Make this the primary key, used for encryption. All members must have it.',
     },
-    remove: { type: 'string', value: 'key', describe: 'Remove a key that is not the one in use.' },
+    remove: { type: 'string', value: 'key', describe: 'Remove a key. The primary key cannot be removed.' },
     force: {
       type: 'boolean',
-      describe: 'With -remove: even if members that have not confirmed the key in use may be locked out.',
+      describe:
+        'With -remove: proceed even if this may lock out members that have not confirmed the primary key.',
     },
     list: { type: 'boolean', describe: 'List the keys, each with the number of members that have it.' },
     ...FORMAT_FLAGS,
-    format: { ...FORMAT_FLAGS.format, describe: 'Format of what -list prints. Default: text.' },
+    format: { ...FORMAT_FLAGS.format, describe: 'Output format of -list. Default: text.' },
     ...RPC_FLAGS,
   },
   handler: async (flags, context) => {
@@ -81,10 +86,10 @@ export const command = defineCommand({
     const [request] = requests;
     if (request === undefined)
       throw usageError('One of -install, -use, -remove, or -list must be specified.');
-    if (flags.force && flags.remove === '') throw usageError('-force goes with -remove only.');
+    if (flags.force && flags.remove === '') throw usageError('-force requires -remove.');
     if (requests.length > 1) throw failure('Only one of -install, -use, -remove, or -list allowed');
     const json = outputFormat(flags) === 'json';
-    if (json && request.action !== 'list') throw usageError('-format=json goes with -list only.');
+    if (json && request.action !== 'list') throw usageError('-format=json requires -list.');
     return withAgent(context, flags, async (client) => {
       const messages = MESSAGES[request.action];
       if (!json) context.out.line(`==> ${messages.start}`);
@@ -120,16 +125,16 @@ function succeed(
   out.line(columns(sortedByBytes(report.keys).map(([key, count]) => [key, `[${count}/${report.numNodes}]`])));
 }
 
-/** What each member of a cluster without encryption answers, in Serf's words. */
+/** Serf's response from a member that has encryption disabled. */
 const NO_KEYRING = 'No keyring to modify';
 
 function reportFailure({ messages }: KeyReport, error: string, { screen }: CommandContext): Error {
   const rows = sortedByBytes(messages).map(([node, text]) => ['failed:', nameText(node, screen), text]);
   const table = rows.length === 0 ? '' : `${columns(rows)}\n`;
-  // For people only: scripts know Serf's text.
+  // Show the hint only on a terminal, because scripts expect Serf's exact text.
   const isPlain = screen.showsErrors && [...messages.values()].some((text) => text.startsWith(NO_KEYRING));
   const step = isPlain
-    ? "\nThese members do not encrypt. Make one key, copy it to every host, set 'keyring_file', and restart them: docs/encryption.md"
+    ? "\nThese members do not encrypt. Generate one key, copy it to every host, set 'keyring_file', and restart the agents. See docs/encryption.md"
     : '';
   return failure(`${table}\n${error}${step}`);
 }

@@ -1,12 +1,12 @@
 import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 
-/** `leave`: answered once the whole leave is over. */
+/** The agent responds only after the leave has completed. */
 export const command = defineCommand({
   command: 'leave',
   examples: [['', 'Leave the cluster and stop the agent']],
   describe:
-    'Makes the agent leave the cluster gracefully and stop: the others see it as left, not as failed, and do not try to reach it again.',
+    'Makes the agent leave the cluster gracefully and stop. Other members mark it as left rather than failed, and do not try to reconnect to it.',
   stray: ([name = ''], program) =>
     `it makes the agent itself leave. To remove the failed member ${name}, use '${program} force-leave ${name}'`,
   builder: { ...RPC_FLAGS },

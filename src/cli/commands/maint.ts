@@ -28,24 +28,32 @@ import { goJson, type Json } from '../format.ts';
 import { type Palette, palette, printable } from '../style.ts';
 import { askMember } from './query/outcome.ts';
 
-/** `maint`: takes a host out of service and back, without taking it out of the cluster. */
 export const command = defineCommand({
   command: 'maint [on|off] [reason..]',
   offers: [['on', 'off']],
   examples: [
-    ['', 'Who is in maintenance, since when, and why'],
+    ['', 'List members in maintenance, with start time and reason'],
     ['on new disk -for=2h', 'Take this host out of service for two hours'],
-    ['off', 'And back'],
-    ['on -node=web3 kernel', 'Another host, where its configuration has remote_maint'],
+    ['off', 'Return this host to service'],
+    ['on -node=web3 kernel', 'Take web3 out of service (needs remote_maint there)'],
   ],
   describe: [
-    'Takes a host out of service and back. It stays a member: load balancers that follow the cluster send it nothing new, and everybody sees who did it and why. A restart of the agent or the host changes nothing; after -for it ends by itself.',
-    'Give balancers a few seconds before you stop a service.',
+    'Turns maintenance mode on or off. A host in maintenance remains a member, but load balancers managed by reeve send it no new traffic. All members can see who started the maintenance and why. Maintenance persists across restarts of the agent or the host. With -for, it ends automatically.',
+    'Allow load balancers a few seconds to drain the host before you stop a service.',
   ].join('\n\n'),
   flagsAnywhere: true,
   builder: {
-    for: { type: 'string', value: 'duration', describe: 'End by itself after this time, such as 2h or 30m.' },
-    node: { type: 'string', value: 'name', offer: 'members', describe: 'Another member, if that allows it.' },
+    for: {
+      type: 'string',
+      value: 'duration',
+      describe: 'End maintenance automatically after this duration, such as 2h or 30m.',
+    },
+    node: {
+      type: 'string',
+      value: 'name',
+      offer: 'members',
+      describe: 'Act on another member, which must allow remote maintenance.',
+    },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
@@ -54,14 +62,14 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     const paint = palette(context.screen.colours);
     if (action === undefined) {
-      if (flags.for !== '') throw usageError("-for goes with 'on'");
+      if (flags.for !== '') throw usageError("-for requires 'on'");
       return withAgent(context, flags, async (client) => {
-        const all = await explained('Error asking who is in maintenance', client.members());
+        const all = await explained('Error retrieving members', client.members());
         if (flags.node !== '') refuseUnknown(flags.node, all);
         const members = all.filter(
           (member) => outOfService(member) === 'maintenance' && (flags.node || member.name) === member.name,
         );
-        const own = await explained('Error asking the agent', client.call('maint'));
+        const own = await explained('Error querying agent', client.call('maint'));
         const isOwn = flags.node === '' || flags.node === own.node;
         const records = [...(isOwn ? [own] : []), ...others(members, own.node)];
         if (format === 'json') context.out.line(goJson({ maintenance: records } as unknown as Json));
@@ -101,7 +109,7 @@ function requestOf(
   };
 }
 
-/** A user that the system has no name for is known by its number. */
+/** Falls back to the numeric ID if the user has no name. */
 function userName(): string {
   try {
     return userInfo().username;
@@ -118,7 +126,7 @@ function durationOf(text: string): number {
     throw usageError(`-for takes a duration such as 2h or 30m: ${messageOf(error)}`);
   }
   if (ms > 0) return ms;
-  throw usageError('-for takes a time above 0');
+  throw usageError('-for must be greater than 0');
 }
 
 async function execute(
@@ -127,7 +135,7 @@ async function execute(
   node: string,
   context: CommandContext,
 ): Promise<MaintRecord> {
-  const prefix = request.on ? 'Error beginning the maintenance' : 'Error ending the maintenance';
+  const prefix = request.on ? 'Error starting maintenance' : 'Error ending maintenance';
   const own = node === '' ? '' : await ownName(client, node, prefix);
   if (node === own) return explained(prefix, client.call('maint-set', request));
   const query = { name: MAINT_QUERY, text: JSON.stringify(request) };
@@ -135,13 +143,13 @@ async function execute(
   if (answer !== undefined) {
     const found = jsonIn(answer) as MaintAnswer | undefined;
     if (found !== undefined && 'record' in found) return found.record;
-    throw failure(`${prefix}: ${node} refuses: ${found?.error ?? 'its answer makes no sense'}`);
+    throw failure(`${prefix}: ${node} refused: ${found?.error ?? 'its response is invalid'}`);
   }
-  const next = `see 'reeve why ${node}'; members that run Serf or an older agent know no maintenance`;
+  const next = `see 'reeve why ${node}'; Serf and older reeve agents do not support maintenance`;
   throw failure(`${prefix}: no answer from ${node}; ${next}`);
 }
 
-/** The name of the agent's own node; fails where no member has the one that is asked for. */
+/** Returns the agent's own node name. Throws if no member is named `wanted`. */
 async function ownName(client: AgentClient, wanted: string, prefix: string): Promise<string> {
   refuseUnknown(wanted, await explained(prefix, client.members()));
   return (await explained(prefix, client.call('maint'))).node;
@@ -155,7 +163,7 @@ function refuseUnknown(node: string, members: readonly MemberInfo[]): void {
   throw failure(`No member is called '${node}'${meant}: 'reeve members' lists them all`);
 }
 
-/** Of other members only the tag is known. */
+/** Builds records for other members from their maintenance tag, the only information available. */
 function others(members: readonly MemberInfo[], own: string): readonly MaintRecord[] {
   return members
     .filter(({ name }) => name !== own)
@@ -175,7 +183,7 @@ function recordText({ node, on, reason = '', by, since, until, notes }: MaintRec
     ...(since === undefined ? [] : [` since ${clock(since, new Date())}`]),
     ...(by === undefined ? [] : [`, by ${printable(by)}`]),
     ...(reason === '' ? [] : [`: ${printable(reason)}`]),
-    ...(until === undefined ? [] : [`; it ends by itself at ${clock(until, new Date())}`]),
+    ...(until === undefined ? [] : [`; it ends automatically at ${clock(until, new Date())}`]),
   ];
   const head = on ? `${name} is ${paint.yellow('in maintenance')}${parts.join('')}` : `${name} is in service`;
   return [head, ...notes.map((note) => paint.yellow(`  ${printable(note)}`))].join('\n');

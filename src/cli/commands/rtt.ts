@@ -16,12 +16,12 @@ export const command = defineCommand({
   command: 'rtt <node1> [node2]',
   offers: ['members', 'members'],
   examples: [
-    ['db1', 'From this agent to db1'],
-    ['db1 db2', 'Between two others'],
-    ['--json db1', 'The same for programs'],
+    ['db1', 'Estimate from this agent to db1'],
+    ['db1 db2', 'Estimate between two other nodes'],
+    ['--json db1', 'Print the estimate as JSON'],
   ],
   describe:
-    'Estimates the network round trip time between two nodes, from coordinates that the cluster maintains; nothing is sent to them. Nodes are named as in the list of members.',
+    'Estimates the round trip time between two nodes from their network coordinates. No packets are sent to the nodes. Use the node names from the member list.',
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {
     const [first, second] = args;

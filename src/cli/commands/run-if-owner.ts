@@ -7,20 +7,20 @@ import { type CommandContext, defineCommand, EXIT, failure, usageError, withAgen
 import { RPC_FLAGS } from '../flags.ts';
 import { askDuties, unknownDuty } from './duty.ts';
 
-/** As shells have it. */
+/** Shell convention: a process killed by signal N has exit code 128 + N. */
 const SIGNALLED = 128;
 const NOT_STARTED = 127;
 
-/** `run-if-owner`: for lines of cron that every member has and one should carry out. */
+/** Intended for cron jobs that are installed on every member but should run on only one. */
 export const command = defineCommand({
   command: 'run-if-owner <duty> -- <command..>',
   examples: [
-    ['nightly -- /usr/local/bin/report --all', 'In the crontab of every host that offers it'],
-    ['-else=3 nightly -- ./report', 'Exit 3 where another host does it'],
+    ['nightly -- /usr/local/bin/report --all', 'Use in the crontab of every candidate host'],
+    ['-else=3 nightly -- ./report', 'Exit 3 if another member owns the duty'],
   ],
   describe: [
-    'Runs a command if this node owns a duty, and does nothing otherwise. The command gets REEVE_DUTY and REEVE_DUTY_EPOCH.',
-    'Exit code: that of the command, or 128 and the number of the signal that ended it. 0 and no output where another member owns the duty, or the code that -else gives. 75 when nobody can say who owns it: no agent answers, or no member offers it. 127 when the command cannot be started.',
+    'Runs a command if this node owns a duty, and does nothing otherwise. REEVE_DUTY and REEVE_DUTY_EPOCH are set in its environment.',
+    "Exits with the command's exit code, or 128 plus the number of the signal that killed it. If another member owns the duty, it prints nothing and exits 0, or with the -else code. Exits 75 if the owner is unknown because the agent is unreachable or no member offers the duty. Exits 127 if the command cannot be started.",
   ].join('\n\n'),
   builder: {
     else: {
@@ -28,7 +28,7 @@ export const command = defineCommand({
       range: [0, 255],
       value: 'code',
       default: EXIT.ok,
-      describe: 'Exit code where this node does not own the duty.',
+      describe: 'Exit code to use if this node does not own the duty.',
     },
     ...RPC_FLAGS,
   },
@@ -45,7 +45,9 @@ export const command = defineCommand({
         return duty.here?.phase === 'owning' ? duty.here.epoch : undefined;
       });
     } catch (error) {
-      context.out.error(`Nobody can say who owns '${name}', so nothing is run: ${messageOf(error)}`);
+      context.out.error(
+        `Cannot determine the owner of '${name}', so the command was not run: ${messageOf(error)}`,
+      );
       return EXIT.noOwnerKnown;
     }
     return epoch === undefined ? flags.else : await execute(argv, { name, epoch }, context);
@@ -63,7 +65,7 @@ async function execute(
     stdio: 'inherit',
     env: { ...env, REEVE_DUTY: name, REEVE_DUTY_EPOCH: String(epoch) },
   });
-  // A signal for this program is meant for the command.
+  // Forward interrupts to the command.
   signal.addEventListener('abort', () => signalChild(child, 'SIGTERM'), { once: true });
   const exit = await exitOf(child, (error) => `cannot start '${program}': ${messageOf(error)}`);
   if (exit.type === 'code') return exit.code;

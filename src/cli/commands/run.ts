@@ -7,7 +7,7 @@ import { defineCommand } from '../command.ts';
 import { pageFiles } from '../entry.ts';
 import type { Flag, FlagTable, Offer } from '../flags.ts';
 
-/** Texts stay as they are typed: the configuration reads durations itself, with Serf's own text for a bad one. */
+/** Other types stay strings. The configuration parses durations itself, to report errors with Serf's text. */
 const TYPES = { bool: 'boolean', int: 'number', map: 'array', strings: 'array' } as const;
 const VALUES: Partial<Record<string, string>> = { map: 'key=value', duration: 'duration' };
 
@@ -15,15 +15,15 @@ const VALUES: Partial<Record<string, string>> = { map: 'key=value', duration: 'd
 export const command = defineCommand({
   command: 'run',
   examples: [
-    ['', 'An agent with the defaults'],
+    ['', 'Run an agent with the defaults'],
     ['-join=10.0.0.1 -tag role=web', 'Join a cluster, as a web server'],
     ['-event-handler=./notify.sh', 'Run a script on every event'],
-    ['-event-handler=user:deploy=./deploy.sh', 'Only on user events named deploy'],
-    ['-config-file=/etc/reeve.json', 'Settings from a file; flags override them'],
+    ['-event-handler=user:deploy=./deploy.sh', 'Run a script on deploy events only'],
+    ['-config-file=/etc/reeve.json', 'Read settings from a file; flags override them'],
   ],
   describe: [
-    'Runs an agent, one node of a cluster, until it is interrupted: the first interrupt leaves the cluster gracefully. Reloads handlers, tags and log level on SIGHUP.',
-    'An event handler is a shell command, for all events or for those before its first =, such as member-join,member-leave=SCRIPT, user:NAME=SCRIPT or query:NAME=SCRIPT.',
+    'Runs an agent, one node of a cluster, until interrupted. On the first interrupt, the agent leaves the cluster gracefully. On SIGHUP, it reloads handlers, tags and the log level.',
+    'An event handler is a shell command. It runs for all events unless it has a filter before the first =, such as member-join,member-leave=SCRIPT, user:NAME=SCRIPT or query:NAME=SCRIPT.',
   ].join('\n\n'),
   builder: runFlags(),
   handler: async ({ _: args }, { out }, given) => {
@@ -61,7 +61,7 @@ function flagOf(
   };
 }
 
-/** What a shell offers for the value of a flag; its placeholder tells most. */
+/** Chooses shell completions for a flag's value, mostly from its placeholder. */
 function offerOf(name: string, hint = ''): Offer | undefined {
   if (name === 'log-level') return TRACE_LEVELS;
   if (name.endsWith('iface')) return 'interfaces';

@@ -7,10 +7,10 @@ export const command = defineCommand({
   command: 'tags',
   examples: [
     ['-set role=web', 'Set a tag'],
-    ['-set role=web -set rack=7', 'Several at once'],
-    ['-delete rack', 'Remove one'],
+    ['-set role=web -set rack=7', 'Set several tags'],
+    ['-delete rack', 'Remove a tag'],
   ],
-  describe: 'Changes the tags of a running agent; the whole cluster sees the change.',
+  describe: 'Changes the tags of a running agent. The change propagates to the whole cluster.',
   stray: () => 'write -set or -delete before each tag',
   builder: {
     set: { type: 'array', value: 'key=value', describe: 'Create or change a tag; may be repeated.' },

@@ -3,7 +3,7 @@ import { defineCommand, EXIT } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat } from '../flags.ts';
 import { goJson } from '../format.ts';
 
-/** The release of Serf that this program stands for: what scripts see that call it `serf`. */
+/** The Serf version reported when the program is invoked as `serf`. */
 const SERF_VERSION = '0.9.4';
 
 /** Serf's agent protocol: the newest version this program speaks, and the oldest it understands. */
@@ -14,10 +14,10 @@ const MIN_AGENT_PROTOCOL = 2;
 export const command = defineCommand({
   command: 'version',
   examples: [
-    ['', 'Print the version of this program'],
-    ['--json', 'The same for programs'],
+    ['', 'Print the version'],
+    ['--json', 'Print the version as JSON'],
   ],
-  describe: 'Prints the version of this program and of the agent protocol it speaks.',
+  describe: 'Prints the reeve version and the supported agent protocol versions.',
   stray: 'ignored',
   builder: { ...FORMAT_FLAGS },
   handler: async (flags, { out, program, screen }) => {

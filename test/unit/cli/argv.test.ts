@@ -58,18 +58,18 @@ describe('Go-style arguments', () => {
     [['--=x'], 'bad flag syntax: --=x'],
     [
       ['-detailed=maybe'],
-      'invalid boolean value "maybe" for -detailed: parse error; give true or false after an equals sign, or nothing',
+      'invalid boolean value "maybe" for -detailed: parse error; use =true, =false, or the flag alone',
     ],
     [
       ['-detailed='],
-      'invalid boolean value "" for -detailed: parse error; give true or false after an equals sign, or nothing',
+      'invalid boolean value "" for -detailed: parse error; use =true, =false, or the flag alone',
     ],
     [['-relay-factor', 'x'], 'invalid value "x" for flag -relay-factor: parse error; give a whole number'],
     [['-relay-factor=1e3'], 'invalid value "1e3" for flag -relay-factor: parse error; give a whole number'],
     [['-relay-factor='], 'invalid value "" for flag -relay-factor: parse error; give a whole number'],
     [
       ['-relay-factor=99999999999999999999'],
-      'invalid value "99999999999999999999" for flag -relay-factor: value out of range; give a smaller one',
+      'invalid value "99999999999999999999" for flag -relay-factor: value out of range; give a smaller number',
     ],
   ])("%j is refused in Go's words", (words, message) => {
     expect(values(words)).toBe(message);

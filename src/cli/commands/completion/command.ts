@@ -1,20 +1,19 @@
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { completionScript, SHELLS } from './scripts.ts';
 
-/** `completion`: what a shell needs to complete command lines of this program. */
 export const command = defineCommand({
   command: 'completion <shell>',
   offers: [SHELLS],
   examples: [
-    ['bash > /etc/bash_completion.d/reeve', 'For every user of bash'],
-    ['zsh > /usr/local/share/zsh/site-functions/_reeve', 'For every user of zsh'],
-    ['fish > /etc/fish/completions/reeve.fish', 'For every user of fish'],
-    ['bash -- keys -', 'What could be typed there'],
+    ['bash > /etc/bash_completion.d/reeve', 'Install for all bash users'],
+    ['zsh > /usr/local/share/zsh/site-functions/_reeve', 'Install for all zsh users'],
+    ['fish > /etc/fish/completions/reeve.fish', 'Install for all fish users'],
+    ['bash -- keys -', "List the completions of 'keys -'"],
   ],
   describe: [
-    'Prints a script that teaches a shell to complete commands, options, their values, files and recipes; and names of members and renderers, where an agent answers within half a second.',
-    'bash needs nothing but itself; bash-completion reads /etc/bash_completion.d.',
-    'With -- and the words of a command line it prints the candidates for the last one, one a line, for zsh and fish with an explanation behind a tab; ":files" or ":directories" leaves it to the shell. The scripts call that. Names that a shell could take for more than a name are left out.',
+    'Prints a shell completion script for commands, options, option values, files and recipes. Member and renderer names are also completed if an agent responds within half a second.',
+    'The bash script has no dependencies. If bash-completion is installed, it loads the script from /etc/bash_completion.d.',
+    'The scripts call this command with -- followed by the words of a command line. It then prints the candidates for the last word, one per line; for zsh and fish, each is followed by a tab and a description. The output ":files" or ":directories" asks the shell to complete paths itself. Names that contain shell metacharacters are omitted.',
   ].join('\n\n'),
   builder: {},
   handler: async ({ _: args }, context) => {

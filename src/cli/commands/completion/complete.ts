@@ -10,15 +10,15 @@ import { commandsBelow, loadCommand, nameOf } from '../index.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import type { Shell } from './scripts.ts';
 
-/** What could be typed at the end of a command line. */
+/** Completions for the last word of a command line. */
 export type Completion =
   | { readonly type: 'words'; readonly candidates: readonly Candidate[] }
-  /** The shell does this itself, and better. */
+  /** Paths are left to the shell's own completion. */
   | { readonly type: 'files' | 'directories' };
 
 const NOTHING: Completion = { type: 'words', candidates: [] };
 
-/** The lines that answer a shell: candidates for the last word, or `:files` and `:directories`. */
+/** The output for the shell: candidates for the last word, or `:files` or `:directories`. */
 export async function answerShell(
   shell: Shell,
   words: readonly string[],
@@ -32,7 +32,7 @@ function linesOf(completion: Completion, shell: Shell): string[] {
   if (completion.type !== 'words') return [`:${completion.type}`];
   return completion.candidates.map(({ word, doc }) => {
     if (shell === 'bash' || doc === '') return word;
-    // A menu has one line for each: the first sentence is what fits.
+    // A completion menu has one line per candidate, so use only the first sentence.
     const [sentence = ''] = printable(doc).split('. ');
     return `${word}\t${sentence.replace(/\.$/, '')}`;
   });
@@ -60,8 +60,8 @@ export function unquoted(word: string): string {
 }
 
 /**
- * Completes the last word after the program's name. yargs knows which commands and flags can follow. Dashes, values after
- * an equals sign, and names are handled here.
+ * Completes the last word after the program name. yargs supplies the commands and flags; this function handles dashes,
+ * values after an equals sign, and names.
  */
 async function complete(
   words: readonly string[],
@@ -80,7 +80,7 @@ async function complete(
   if (rest.length > 0) return NOTHING;
   const known = new Map(commandsBelow(name));
   const path = name === '' ? [] : [name];
-  // Without the typed word: yargs would not offer a name that is complete already.
+  // Omit the current word, because yargs does not offer a name that is already complete.
   const found = completions([...path, current.startsWith('-') ? '-' : ''], name, context);
   if (name === '' && !isHelp && !current.startsWith('-')) found.push('help');
   return beginningWith(
@@ -109,7 +109,7 @@ async function afterCommand(
   const isRepeated = /\.\.[>\]]$/.test(command.command);
   const argument = offers[args.length] ?? (isRepeated ? offers.at(-1) : undefined);
   if (dashes === '' && argument !== undefined) return offered(argument, current);
-  // Where no argument can be offered, flags are, even before a dash is typed.
+  // If there are no argument candidates, offer flags even before a dash is typed.
   if (isPastFlags || (dashes === '' && current !== '')) return NOTHING;
   const used = given.filter((one) => builder[one.name]?.type !== 'array').map((one) => `--${one.name}`);
   const found = completions([...name.split(' '), ...used, '--'], name, context, command);
@@ -144,13 +144,13 @@ async function valuesOf(
   return beginningWith(typed, await lookUp(offer), start);
 }
 
-/** The candidates that begin with what was typed, each with `start` in front. */
+/** The candidates that start with `typed`, each prefixed with `start`. */
 function beginningWith(typed: string, candidates: readonly Candidate[], start = ''): Completion {
   const fitting = candidates.filter(({ word }) => word.startsWith(typed));
   return { type: 'words', candidates: fitting.map(({ word, doc }) => ({ word: start + word, doc })) };
 }
 
-/** A word that could be typed, and what it means. */
+/** A completion and its description. */
 export interface Candidate {
   readonly word: string;
   readonly doc: string;
@@ -160,12 +160,12 @@ export type Sources = Readonly<
   Record<SourceName, (given: readonly GivenFlag[]) => Promise<readonly Candidate[]>>
 >;
 
-/** How long a shell waits for an agent. */
+/** How long completion waits for the agent. */
 const ANSWER_MS = 500;
-/** Peers choose their own names. One that could be more than a name to a shell is not offered. */
+/** Peers choose their own names, so names with shell metacharacters are not offered. */
 const SAFE = /^[A-Za-z0-9_.@+][A-Za-z0-9_.@+-]*$/;
 
-/** Looks names up: in the configuration directory, the package, or the agent that the flags typed so far name. */
+/** Looks up names in the configuration directory, the package, or the agent selected by the flags typed so far. */
 function sourcesOf(context: CommandContext): Sources {
   return {
     interfaces: async () => Object.keys(networkInterfaces()).map((word) => ({ word, doc: '' })),
@@ -190,7 +190,7 @@ function sourcesOf(context: CommandContext): Sources {
   };
 }
 
-/** The agent's answer, or nothing if none comes in time. */
+/** Returns the agent's response, or nothing on a timeout. */
 async function asked(
   given: readonly GivenFlag[],
   context: CommandContext,

@@ -1,12 +1,12 @@
 /**
- * The scripts that make a shell ask the program. They never evaluate any part of an answer, because others choose the
- * names of members. A line that begins with a colon asks the shell for files or directories.
+ * Shell completion scripts, which call back into the program. They never evaluate its output, because member names are
+ * untrusted. An output line that starts with a colon asks the shell to complete files or directories.
  */
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
 
-/** The script of a shell for the programs of these names. */
+/** Returns the script that registers completion for the given program names. */
 export function completionScript(shell: Shell, names: readonly string[]): string {
   switch (shell) {
     case 'bash':

@@ -7,18 +7,17 @@ import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
 import { configArguments, configFlags, diagnosticRecord, JSON_FLAG, showDiagnostics } from './report.ts';
 
-/** `config check`: whether an agent would start with this configuration, and everything that is wrong if not. */
 export const command = defineCommand({
   command: 'config check [file..]',
   offers: ['files'],
   examples: [
-    ['/etc/reeve.json', 'Would an agent start with this file?'],
-    ['/etc/reeve.d -bind=10.0.0.5', 'A directory of files, and a flag over them'],
-    ['-json /etc/reeve.json', 'The same for a program'],
+    ['/etc/reeve.json', 'Validate one file'],
+    ['/etc/reeve.d -bind=10.0.0.5', 'Validate a directory, overridden by a flag'],
+    ['-json /etc/reeve.json', 'Print the result as JSON'],
   ],
   describe: [
-    'Reads the configuration as run would and says everything that is wrong with it, each mistake with file, line and column. It opens no socket and changes nothing, so it is safe beside a running agent.',
-    'Takes every option of run. Without any, and without a file, it reads the configuration of the installed service. Exits 0 if an agent would start, 1 if not.',
+    'Validates the configuration as run would read it, and reports every error with its file, line and column. It opens no sockets and changes nothing, so it is safe to use while an agent is running.',
+    "Accepts every option of run. With no options and no files, it reads the installed service's configuration. Exits 0 if an agent would start and 1 otherwise.",
   ].join('\n\n'),
   builder: configFlags(JSON_FLAG),
   flagsAnywhere: true,
@@ -54,7 +53,7 @@ function show(inspection: Inspection, context: CommandContext): void {
     out.line(`${paint.green('ok')}: an agent would start with ${sourcesText(merged, files.length)}`);
     return;
   }
-  out.error(`${plural(diagnostics.length, 'mistake')}: an agent would not start with this configuration.`);
+  out.error(`${plural(diagnostics.length, 'error')}: an agent would not start with this configuration.`);
 }
 
 function sourcesText({ origins }: MergedConfig, files: number): string {

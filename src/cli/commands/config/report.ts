@@ -10,22 +10,21 @@ import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { runFlags } from '../run.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 
-/** How the `config` commands show mistakes and values to people. */
+/** Formats errors and values for the `config` commands. */
 
 interface Terminal {
   readonly columns?: number;
 }
 
 const NARROW_COLUMNS = 80;
-/** Lines of a file are shown at most this wide, however wide the terminal. */
+/** Maximum width of a quoted source line, even on a wider terminal. */
 const MAX_COLUMNS = 160;
 
-/** How many columns there are for a report. */
 function columnsOf(stream: Terminal): number {
   return Math.min(Math.max(stream.columns ?? NARROW_COLUMNS, NARROW_COLUMNS / 2), MAX_COLUMNS);
 }
 
-/** Prints every mistake on stderr. */
+/** Prints every diagnostic on stderr. */
 export function showDiagnostics(
   { faults: diagnostics, files }: Pick<Inspection, 'faults' | 'files'>,
   { out, env }: CommandContext,
@@ -36,7 +35,7 @@ export function showDiagnostics(
     out.error(`${diagnosticLines(diagnostic, files, paint, width).join('\n')}\n`);
 }
 
-/** One mistake: where, what, and the lines of the file with a pointer. */
+/** Formats one diagnostic: location, message, and the source lines with a pointer. */
 function diagnosticLines(
   diagnostic: Diagnostic,
   files: readonly SourceFile[],
@@ -58,7 +57,7 @@ function diagnosticLines(
   return [...lines, ...source, `  ${caret}`];
 }
 
-/** A fault for programs. */
+/** A diagnostic as JSON. */
 export function diagnosticRecord({
   code,
   text,
@@ -75,21 +74,21 @@ export function diagnosticRecord({
   };
 }
 
-/** What `config check` and `config show` have in common: every flag of `run`, and files as arguments. */
+/** `config check` and `config show` both accept every flag of `run`, and files as arguments. */
 
 /** A flag that these commands have and `run` does not. */
 export const JSON_FLAG = {
   json: { type: 'boolean', describe: 'Print JSON.' },
 } as const satisfies FlagTable;
 
-/** The flags of `run` beside those of the command itself. */
+/** The flags of `run` plus the command's own. */
 export function configFlags<F extends FlagTable>(own: F): F & FlagTable {
   return { ...runFlags(), ...own };
 }
 
 /**
- * What `run` would be told: files named as arguments are read like `-config-file`, after those of the flags. Who names nothing
- * at all means the installed service.
+ * Builds the equivalent arguments for `run`. File arguments are read like `-config-file`, after the files from flags.
+ * With no flags and no files, the installed service's configuration is used.
  */
 export function configArguments(
   given: readonly GivenFlag[],

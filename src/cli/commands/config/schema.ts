@@ -1,12 +1,12 @@
 import { configSchema } from '../../../config/show/schema.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 
-/** `config schema`: the JSON Schema of configuration files, made from the configuration table. */
+/** The schema is generated from the configuration table. */
 export const command = defineCommand({
   command: 'config schema',
-  examples: [['> reeve.schema.json', 'Keep it where an editor finds it']],
+  examples: [['> reeve.schema.json', 'Save the schema for your editor']],
   describe:
-    'Prints the JSON Schema of configuration files. An editor that knows it completes keys and marks mistakes; name it in a file with the key $schema, which an agent ignores.',
+    'Prints the JSON Schema for configuration files. Editors use it to complete keys and highlight errors. Reference it from a configuration file with the $schema key, which the agent ignores.',
   builder: {},
   handler: async (_input, { out }) => {
     out.line(JSON.stringify(configSchema(), null, 2));

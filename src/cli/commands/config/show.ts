@@ -14,9 +14,9 @@ const FLAGS = {
   ...JSON_FLAG,
   origin: {
     type: 'boolean',
-    describe: 'Say where each value came from: default, file and line, environment or flag.',
+    describe: 'Show the source of each value: default, file and line, environment or flag.',
   },
-  changed: { type: 'boolean', describe: 'Only keys that some source states.' },
+  changed: { type: 'boolean', describe: 'Show only keys that are set explicitly.' },
 } as const satisfies FlagTable;
 
 /** One key of the effective configuration. */
@@ -27,18 +27,17 @@ interface Row {
   readonly stated: boolean;
 }
 
-/** `config show`: what an agent would run with, and where each value came from. */
 export const command = defineCommand({
   command: 'config show [file..]',
   offers: ['files'],
   examples: [
-    ['/etc/reeve.json', 'Every key with its effective value'],
-    ['-origin -changed /etc/reeve.d', 'What the files state, and where'],
-    ['-json -origin /etc/reeve.json', 'The same for a program'],
+    ['/etc/reeve.json', 'Show every key with its effective value'],
+    ['-origin -changed /etc/reeve.d', 'Show which keys the files set, and where'],
+    ['-json -origin /etc/reeve.json', 'Print values and sources as JSON'],
   ],
   describe: [
-    'Reads the configuration as run would and shows what comes out of defaults, files, environment and flags. Secrets are shown as ***. Of a list or an object every source that adds to it is named.',
-    'Takes every option of run. Without any, and without a file, it reads the configuration of the installed service. Exits 1 if an agent would not start, and says why.',
+    'Shows the effective configuration: defaults, files, environment and flags, merged as run would merge them. Secrets are shown as ***. For a list or an object, every contributing source is named.',
+    "Accepts every option of run. With no options and no files, it reads the installed service's configuration. If an agent would not start, it prints the errors and exits 1.",
   ].join('\n\n'),
   builder: configFlags(FLAGS),
   flagsAnywhere: true,

@@ -19,11 +19,11 @@ import { handlersText, outputLines, runsText, type TextOptions, testText } from 
 const DEFAULT_RUNS = 10;
 const POLL_MS = 200;
 /**
- * `wait` needs this many polls in a row without activity. That outlasts the second for which an agent holds an event to
- * coalesce it, and the half second that older releases take to write an event to the snapshot.
+ * `wait` needs this many consecutive idle polls. That covers the second for which an agent holds an event to coalesce
+ * it, and the half second that older releases take to write an event to the snapshot.
  */
 const QUIET_POLLS = 6;
-/** A busy cluster is never quiet. This many polls after the handlers were first idle, any idle moment will do. */
+/** A busy cluster is never quiet, so this many polls after the first idle one, a single idle poll is enough. */
 const MAX_SETTLE_POLLS = 20;
 
 const FLAGS = {
@@ -31,14 +31,14 @@ const FLAGS = {
     type: 'string',
     value: 'event',
     describe:
-      'For test: user:NAME=PAYLOAD, query:NAME=PAYLOAD, member-join=NODE,NODE, run:ID for a recorded one, or the event as JSON.',
+      'For test: user:NAME=PAYLOAD, query:NAME=PAYLOAD, member-join=NODE,NODE, run:ID for the event of a recorded run, or the event as JSON.',
   },
-  run: { type: 'boolean', describe: 'For test: really run it. Nobody gets an answer.' },
+  run: { type: 'boolean', describe: 'For test: execute the handler. No query response is sent.' },
   id: {
     type: 'number',
     range: COUNT,
     value: 'run',
-    describe: 'For rerun: the number of the recorded run, else the last one.',
+    describe: 'For rerun: the ID of the recorded run. Default: the last run.',
   },
   limit: {
     type: 'number',
@@ -51,7 +51,7 @@ const FLAGS = {
   ...RPC_FLAGS,
 } as const;
 
-/** What an action works with. */
+/** The inputs of an action. */
 interface Work {
   readonly client: AgentClient;
   readonly context: CommandContext;
@@ -70,13 +70,13 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     const handlers = await explained('Error listing handlers', client.call('handlers'));
     const files = format === 'json' ? [] : (await knownRenderers(client)).map(({ name: file }) => file);
     const beside =
-      files.length === 0 ? '' : `\n\nFiles are kept by ${listed(files)}: ${context.program} render`;
+      files.length === 0 ? '' : `\n\nRenderers: ${listed(files)}. See '${context.program} render'.`;
     show(context, format, { handlers }, (options) => handlersText(handlers, options) + beside);
     return EXIT.ok;
   },
   log: async ({ client, context, format, name, flags }) => {
     const runs = await explained(
-      'Error reading the record',
+      'Error reading the run history',
       client.call('handler-log', { name, limit: flags.limit }),
     );
     show(context, format, { runs }, (options) => runsText(runs, options));
@@ -128,27 +128,26 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
   },
   approve: async ({ client, context, name }) => {
     await explained('Error approving', client.call('approve', { name }));
-    context.out.line(`Approved: '${name}' goes ahead once with what was held back`);
+    context.out.line(`Approved: '${name}' will proceed once with the held change`);
     return EXIT.ok;
   },
 };
 
-/** `handlers`: what the agent runs on events, how that went, and how to run or approve it by hand. */
 export const command = defineCommand({
   command: 'handlers [action] [name]',
   offers: [['list', 'log', 'rerun', 'test', 'wait', 'approve']],
   examples: [
-    ['', 'Every handler: state, counts, last run'],
-    ['log hosts', 'The last runs of a handler or renderer, with their output'],
-    ['test hosts -event user:deploy=v42', 'What it would do'],
-    ['test hosts -event run:17 -run', 'Try it on a recorded event'],
+    ['', 'List handlers with their state, counts and last run'],
+    ['log hosts', 'Show recent runs of a handler or renderer, with output'],
+    ['test hosts -event user:deploy=v42', 'Show what the handler would do'],
+    ['test hosts -event run:17 -run', 'Run it on a recorded event'],
     ['rerun hosts', 'Run it again on its last event'],
-    ['approve hosts', 'Let what a guard holds back go ahead'],
-    ['wait', 'Return when none runs: a moment to replace the agent'],
+    ['approve hosts', 'Approve a change that a guard is holding'],
+    ['wait', 'Wait until no handler is running, such as before an upgrade'],
   ],
   describe: [
-    'Shows the handlers of the agent and the record of their runs, and runs them by hand. log and approve take a renderer as well. A handler of event_handlers is named by its configured text.',
-    "Commands that run handlers need the agent's unix socket or its RPC key. The agent has to be one of ours: Serf keeps no record.",
+    "Lists the agent's event handlers, shows their run history, and runs them manually. log and approve also accept a renderer. The name of a handler defined in event_handlers is its configured string.",
+    "Actions that run handlers require the agent's unix socket or its RPC key. This command needs a reeve agent, because Serf keeps no run history.",
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,
@@ -156,7 +155,7 @@ export const command = defineCommand({
     const [action = 'list', name, ...more] = args;
     const act = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
     if (act === undefined) {
-      throw usageError(`'${action}' is none of ${Object.keys(ACTIONS).join(', ')}`);
+      throw usageError(`unknown action '${action}'; use one of ${Object.keys(ACTIONS).join(', ')}`);
     }
     const takesName = action !== 'list' && action !== 'wait';
     if (takesName && name === undefined) throw usageError(`'${action}' needs the name of a handler`);
@@ -186,8 +185,8 @@ function show(
 export type WrittenEvent = { readonly run: number } | { readonly event: string };
 
 /**
- * Reads `user:NAME[=PAYLOAD]`, `query:NAME[=PAYLOAD]`, `member-join[=NODE,…]`, `run:ID` for a recorded one, or the event
- * as JSON.
+ * Parses `user:NAME[=PAYLOAD]`, `query:NAME[=PAYLOAD]`, `member-join[=NODE,…]`, `run:ID` for a recorded event, or an
+ * event as JSON.
  */
 export function writtenEvent(text: string): WrittenEvent {
   if (text.startsWith('{')) return { event: text };
@@ -206,6 +205,6 @@ export function writtenEvent(text: string): WrittenEvent {
     return { event: JSON.stringify({ event: head, names }) };
   }
   throw usageError(
-    `'${text}' is no event: write user:NAME=PAYLOAD, query:NAME=PAYLOAD, member-join=NODE, run:ID, or JSON`,
+    `'${text}' is not a valid event: use user:NAME=PAYLOAD, query:NAME=PAYLOAD, member-join=NODE, run:ID, or JSON`,
   );
 }

@@ -3,23 +3,22 @@ import { formatDuration } from '../../../base/duration.ts';
 import { clock } from '../../../history/format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
-/** Handlers and their runs as a person reads them. */
+/** Formats handlers and their runs as text. */
 
 const GAP = '  ';
-/** Commands are cut to this on a narrow terminal. The JSON has them whole. */
+/** Commands are truncated to this width on a narrow terminal. JSON output is never truncated. */
 const MIN_COMMAND_WIDTH = 20;
 const SECOND = 1_000;
 
-/** How a text for people is made. */
 export interface TextOptions {
   readonly paint: Palette;
-  /** Cells across. */
+  /** Terminal width in cells. */
   readonly width: number;
-  /** The present time, to tell how long ago a run was; in milliseconds. */
+  /** The current time in milliseconds, used to compute the age of a run. */
   readonly now: number;
 }
 
-/** One line for each handler, and below it what holds it back. */
+/** One line per handler, followed by its holds. */
 export function handlersText(handlers: readonly HandlerRecord[], options: TextOptions): string {
   if (handlers.length === 0) return 'This agent has no handlers.';
   const { paint, width } = options;
@@ -33,7 +32,7 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
     String(handler.queued),
     String(handler.dropped),
     lastText(handler, options.now),
-    // A handler of event_handlers is named by its configured text, which has the command.
+    // The name of an event_handlers entry is its configured string, which already includes the command.
     handler.name.endsWith(handler.command) ? '' : printable(handler.command),
   ]);
   const widths = head.map((word, i) => Math.max(...[word, ...rows.map((row) => row[i] ?? '')].map(cells)));
@@ -97,9 +96,9 @@ export function ageText(ms: number): string {
   return `${Math.floor(seconds / 86_400)}d`;
 }
 
-/** Runs, newest first, each with what it printed. */
+/** Formats runs, newest first, each with its output. */
 export function runsText(runs: readonly RunRecord[], { paint, now }: TextOptions): string {
-  if (runs.length === 0) return 'No runs on record.';
+  if (runs.length === 0) return 'No runs recorded.';
   return runs.map((run) => runText(run, paint, now)).join('\n\n');
 }
 
@@ -113,7 +112,7 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   const cause = run.cause === 'event' ? '' : ` (${run.cause})`;
   const attempt = run.attempt > 1 ? `, attempt ${run.attempt}` : '';
   const took = run.duration_ms === undefined ? '' : ` after ${formatDuration(run.duration_ms)}`;
-  // What became of a file is news; that a handler exited with 0 is not.
+  // A renderer's result is always worth showing; a handler's exit code 0 is not.
   const silent = run.state === 'ok' && run.kind !== 'renderer';
   const exit = run.exit === undefined || silent ? '' : `: ${printable(run.exit)}`;
   const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event)}${cause}${attempt}`;
@@ -125,14 +124,14 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   ].join('\n');
 }
 
-/** An output with its name before each line. */
+/** Prefixes each line of output with the stream's name. */
 export function outputLines(name: string, text: string, paint: Palette): readonly string[] {
   if (text === '') return [];
   const lines = text.replace(/\n$/, '').split('\n');
   return lines.map((line) => `${GAP}${paint.dim(`${name} |`)} ${line}`);
 }
 
-/** What a handler would do with an event, and what came of it when it was run. */
+/** Formats what a handler would do with an event, and the result if it was executed. */
 export function testText(test: HandlerTestRecord, paint: Palette): string {
   const lines = [`${paint.bold(printable(test.handler))} ${printable(test.verdict)}`];
   if (test.would_run || test.stdin !== '') {

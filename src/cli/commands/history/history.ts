@@ -16,52 +16,51 @@ import { palette } from '../../style.ts';
 import { parseTime, TIME_FORMATS } from './parse-time.ts';
 import { HistoryText } from './text.ts';
 
-/** Entries shown where no time is given. */
+/** Number of entries shown if no time is given. */
 const DEFAULT_LIMIT = 100;
-/** How often `-follow` asks for more. */
+/** Poll interval of `-follow`. */
 const FOLLOW_MS = 500;
 
-/** `history`: what the agent saw and did. */
 export const command = defineCommand({
   command: 'history',
   examples: [
-    ['', 'The last 100 things that happened'],
-    ['-since=2h', 'All of the last two hours'],
-    ['-since=22:00 -until=06:00', 'Last night'],
-    ['-node=db2 -type=failed,join', 'When db2 was gone'],
-    ['-follow', 'Go on as things happen, until ctrl-C'],
+    ['', 'Show the last 100 entries'],
+    ['-since=2h', 'Show the last two hours'],
+    ['-since=22:00 -until=06:00', 'Show last night'],
+    ['-node=db2 -type=failed,join', 'Show when db2 failed and rejoined'],
+    ['-follow', 'Stream new entries until Ctrl-C'],
   ],
   describe: [
-    'Shows what this agent saw of the cluster and what it did: who joined, left and failed, who doubted whom, events, runs of handlers, its own restarts.',
-    'reeve why NAME explains what all of it means for one member.',
+    'Shows the cluster history that this agent recorded: joins, leaves, failures, suspicions, events, handler runs and its own restarts.',
+    "Use 'reeve why NAME' for an explanation of one member's status.",
   ].join('\n\n'),
-  stray: (words) => `For one member write -node=${words[0]}`,
+  stray: (words) => `To filter by member, use -node=${words[0]}`,
   builder: {
     since: {
       type: 'string',
       value: 'time',
-      describe: `Only what happened since then: ${TIME_FORMATS}.`,
+      describe: `Show only entries since this time: ${TIME_FORMATS}.`,
     },
-    until: { type: 'string', value: 'time', describe: 'Only what happened before that.' },
+    until: { type: 'string', value: 'time', describe: 'Show only entries before this time.' },
     node: {
       type: 'string',
       value: 'regexp',
       offer: 'members',
-      describe: 'Only what members said or did whose whole name matches, or what was said of them.',
+      describe: 'Show only entries from or about members whose whole name matches.',
     },
     type: {
       type: 'string',
       value: 'types',
       offer: HISTORY_TYPES,
-      describe: `Only these, separated by commas: ${HISTORY_TYPES.join(', ')}.`,
+      describe: `Show only these entry types, separated by commas: ${HISTORY_TYPES.join(', ')}.`,
     },
     limit: {
       type: 'number',
       range: COUNT,
       value: 'n',
-      describe: `The newest n entries; 0 for all. Default: ${DEFAULT_LIMIT}, or all with -since.`,
+      describe: `Show the newest n entries; 0 shows all. Default: ${DEFAULT_LIMIT}, or all with -since.`,
     },
-    follow: { type: 'boolean', describe: 'Go on with new entries as they come. With --json: one line each.' },
+    follow: { type: 'boolean', describe: 'Stream new entries. With --json, print one entry per line.' },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
@@ -74,7 +73,7 @@ export const command = defineCommand({
       limit: isLimited ? flags.limit : flags.since === '' ? DEFAULT_LIMIT : 0,
       ...spanOf(flags.since, flags.until),
     };
-    if (flags.follow && flags.until !== '') throw usageError('-until does not go with -follow');
+    if (flags.follow && flags.until !== '') throw usageError('-until cannot be used with -follow');
     return withAgent(context, flags, async (client) => {
       const page = await explained('Error reading the history', client.call('history', request));
       const show = printer(context, format, flags.follow);
@@ -90,16 +89,16 @@ function typesOf(text: string): readonly string[] {
   const unknown = types.find((type) => !HISTORY_TYPES.some((known) => known === type));
   if (unknown === undefined) return types;
   const like = nearest(unknown, HISTORY_TYPES);
-  throw usageError(`'${unknown}' is no type of entry${like === undefined ? '' : `; did you mean ${like}?`}`);
+  throw usageError(`'${unknown}' is not an entry type${like === undefined ? '' : `; did you mean ${like}?`}`);
 }
 
-/** From when to when, as the agent reads it. */
+/** Converts `-since` and `-until` to the timestamps of the RPC request. */
 function spanOf(since: string, until: string): Pick<HistoryRequest, 'since' | 'until'> {
   const now = new Date();
   const momentIn = (flag: string, text: string, after?: Date): Date | undefined => {
     const found = text === '' ? undefined : parseTime(text, now, after);
     if (found === undefined && text !== '')
-      throw usageError(`-${flag}=${text} is no time: write ${TIME_FORMATS}`);
+      throw usageError(`-${flag}=${text} is not a valid time: use ${TIME_FORMATS}`);
     return found;
   };
   const from = momentIn('since', since);
@@ -108,7 +107,7 @@ function spanOf(since: string, until: string): Pick<HistoryRequest, 'since' | 'u
   return { ...(from && { since: from.toISOString() }), ...(to && { until: to.toISOString() }) };
 }
 
-/** Shows one page after another; problems of the agent's own network come first, each once. */
+/** Returns a function that prints pages. Warnings about the agent's own network come first, and only once each. */
 function printer(
   { out, screen }: CommandContext,
   format: OutputFormat,
@@ -128,7 +127,7 @@ function printer(
     } else {
       text.measure(page.entries);
       for (const line of page.entries.flatMap((entry) => text.lines(entry))) out.line(line);
-      if (isFirst && page.entries.length === 0) out.line('Nothing on record.');
+      if (isFirst && page.entries.length === 0) out.line('No entries found.');
     }
     isFirst = false;
   };
@@ -141,7 +140,7 @@ interface Following {
   readonly show: (page: HistoryPage) => void;
 }
 
-/** Asks again and again for what is new, until interrupted. */
+/** Polls for new entries until interrupted. */
 async function follow({ client, request, last, show }: Following, context: CommandContext): Promise<void> {
   const over = AbortSignal.any([context.interrupted(), context.out.broken]);
   let after = last;

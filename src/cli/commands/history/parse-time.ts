@@ -1,6 +1,6 @@
 import { parseDuration } from '../../../base/duration.ts';
 
-/** Times as people write them on a command line, of this host's time zone. */
+/** Parses command-line times in the host's time zone. */
 
 export const TIME_FORMATS = '2h, 3d, 22:00, yesterday, 2026-12-22 or "2026-12-22 22:00"';
 
@@ -9,8 +9,8 @@ const DATE = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:[ T](\d\d?):(\d\d)(
 const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d))?$/;
 
 /**
- * The moment that a text names, or undefined for none. A duration counts back from `now`. A time without a day is the last one
- * before `now`, or the first one after `after`.
+ * Returns undefined for an invalid time. A duration counts back from `now`. A time of day without a date means its last
+ * occurrence before `now`, or its first after `after`.
  */
 export function parseTime(text: string, now: Date, after?: Date): Date | undefined {
   const ago = agoMs(text);
@@ -36,11 +36,11 @@ export function parseTime(text: string, now: Date, after?: Date): Date | undefin
   }
   if (year === undefined) return undefined;
   const found = at(Number(year), Number(month) - 1, Number(date), time);
-  // The 31st of a shorter month would be a day of the next one.
+  // Reject dates such as April 31, which `Date` rolls over into the next month.
   return found?.getDate() === Number(date) && found.getMonth() === Number(month) - 1 ? found : undefined;
 }
 
-/** `2h30m`, and days, which Go's durations do not have. */
+/** Parses a Go duration such as `2h30m`, extended with days. */
 function agoMs(text: string): number | undefined {
   const [, days, rest = ''] = /^(?:(\d{1,5})d)?(.*)$/.exec(text) ?? [];
   try {

@@ -1,13 +1,11 @@
 import type { HistoryEntry, HistoryType } from '../../../api/history.ts';
 import { fill, type Paint, type Palette, printable } from '../../style.ts';
 
-/** Entries of the history as lines for people. */
-
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 const TYPE_WIDTH = 10;
 const MAX_NAME_WIDTH = 30;
 
-/** Lays out entries one after another; it remembers the day and how wide names are. */
+/** Formats consecutive history entries, tracking the current day and the width of the name column. */
 export class HistoryText {
   readonly #paint: Palette;
   #day = '';
@@ -17,13 +15,13 @@ export class HistoryText {
     this.#paint = paint;
   }
 
-  /** Room for the names of these entries. */
+  /** Widens the name column to fit these entries. */
   measure(entries: readonly HistoryEntry[]): void {
     for (const entry of entries) this.#width = Math.max(this.#width, subjectOf(entry).length);
     this.#width = Math.min(this.#width, MAX_NAME_WIDTH);
   }
 
-  /** The line of an entry, and before the first one of a day that day. */
+  /** Returns the entry's line, preceded by the date if it is the first entry of a day. */
   lines(entry: HistoryEntry): readonly string[] {
     const at = new Date(entry.at);
     const day = `${MONTHS[at.getMonth()]} ${at.getDate()}`;

@@ -20,22 +20,22 @@ import { membersJson, membersSummary, membersTable, membersText, statusNotes } f
 export const command = defineCommand({
   command: 'members',
   examples: [
-    ['', 'Everyone: name, address, status, tags'],
-    ['-status=failed', 'Who is missing'],
-    ['-tag role=web -status=alive', 'The live web servers'],
-    ['--watch', 'And how that changes, until ctrl-C'],
-    ['--json', 'The same for programs'],
+    ['', 'List all members: name, address, status, tags'],
+    ['-status=failed', 'List failed members'],
+    ['-tag role=web -status=alive', 'List live web servers'],
+    ['--watch', 'Update the list until Ctrl-C'],
+    ['--json', 'Print the list as JSON'],
   ],
   describe: [
-    'Lists the members of the cluster, those that failed or left included. Filters are regular expressions that must match the whole value; write (a|b) for alternatives.',
-    'A terminal shows a table, in colours unless NO_COLOR is set, with since when and by whose word members are as they are; reeve why NAME tells more. A pipe or file gets plain columns, as from Serf: name, address, status, tags.',
+    'Lists the members of the cluster, including those that failed or left. Filters are regular expressions that must match the whole value; use (a|b) for alternatives.',
+    "On a terminal, the output is a table that also shows when each status changed and which member reported it; 'reeve why NAME' gives details. Set NO_COLOR to disable colours. In a pipe or file, the output is Serf's plain columns: name, address, status, tags.",
   ].join('\n\n'),
   stray: 'ignored',
   builder: {
     detailed: {
       type: 'boolean',
       describe:
-        'Also show protocol versions, and the release of members that run this program; with --json also since when each has its status.',
+        'Also show protocol versions and the release of each reeve member. With --json, also show when each status changed.',
     },
     ...FORMAT_FLAGS,
     name: { type: 'string', value: 'regexp', describe: 'Only members whose name matches.' },
@@ -50,7 +50,7 @@ export const command = defineCommand({
     watch: {
       type: 'boolean',
       describe:
-        'Keep showing the list as it changes. Into a pipe: the whole list after each change, followed by an empty line, or one line of JSON each.',
+        'Update the list as it changes. In a pipe, print the whole list after each change, followed by an empty line, or as one line of JSON.',
     },
     ...RPC_FLAGS,
   },
@@ -62,7 +62,7 @@ export const command = defineCommand({
       out.line("Deprecation warning: 'Role' has been replaced with 'Tags'");
       tagWords.push(`role=${flags.role}`);
     }
-    // Where programs read, only what they ask for: old ones know nothing else, and those made for Serf not even that.
+    // Add fields to machine-readable output only on request: older clients and Serf clients do not expect them.
     const forPeople = format === 'text' && context.screen.interactive;
     const asked = {
       ...(flags.detailed && program !== 'serf' && { agents: true }),
@@ -78,7 +78,7 @@ export const command = defineCommand({
       const answer = client.membersFiltered(filter, (text) => warnings.push(text));
       const members = await explained('Error retrieving members', answer, {
         'client closed':
-          'the agent hung up, as Serf does on an invalid regular expression: check the filters',
+          'the agent closed the connection, as Serf does on an invalid regular expression: check the filters',
       });
       for (const text of warnings) out.error(`Warning: ${text}`);
       if (format === 'json') out.line(goJson(membersJson(members)));
@@ -91,12 +91,12 @@ export const command = defineCommand({
   },
 });
 
-/** Files of this host that still have members that are gone. */
+/** Warnings for held files that still list departed members. */
 async function keptLines(client: AgentClient): Promise<readonly string[]> {
   const held = (await knownRenderers(client)).filter(({ kept = [] }) => kept.length > 0);
   return held.map(
     ({ name, target, kept = [] }) =>
-      `${target} is held, and still lists ${listed(kept.map(printable))}; to let it follow: reeve handlers approve ${name}`,
+      `${target} is held, and still lists ${listed(kept.map(printable))}; to apply the update: reeve handlers approve ${name}`,
   );
 }
 
@@ -115,5 +115,6 @@ function show(members: readonly MemberInfo[], detailed: boolean, { out, screen }
   }
   out.line(membersSummary(members, paint));
   const failed = members.find(({ status }) => status === 'failed');
-  if (failed !== undefined) out.line(paint.dim(`Why, and what to do: reeve why ${shellWord(failed.name)}`));
+  if (failed !== undefined)
+    out.line(paint.dim(`For the cause and next steps: reeve why ${shellWord(failed.name)}`));
 }

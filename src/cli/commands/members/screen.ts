@@ -4,14 +4,13 @@ import type { Screen } from '../../screen.ts';
 import { clip, palette, printable, shownText } from '../../style.ts';
 import { membersSummary, membersTable } from './table.ts';
 
-/** A terminal that is redrawn in place, and the list of members on it. */
+/** The full-screen display of `members --watch`. */
 
-/** What `members --watch` knows at one time. */
 export interface WatchState {
   readonly members: readonly MemberInfo[];
-  /** Why the agent cannot be asked now, or undefined. */
+  /** Why the agent is unreachable, or undefined while connected. */
   readonly lost: string | undefined;
-  /** When each member got its status, in milliseconds of a monotonic clock. Absent if that was before the watch began. */
+  /** When each member's status last changed, in monotonic milliseconds. Absent if it was before the watch began. */
   readonly since: ReadonlyMap<string, number>;
 }
 
@@ -20,14 +19,14 @@ interface Size {
   readonly rows: number;
 }
 
-/** The alternate screen, without cursor: what was on the terminal before comes back afterwards. */
+/** Switches to the alternate screen and hides the cursor. The previous content is restored on leaving. */
 const ENTER = '\u001b[?1049h\u001b[?25l';
 const RESTORE = '\u001b[?25h\u001b[?1049l';
 const HOME = '\u001b[H';
 const CLEAR_LINE = '\u001b[K';
 const CLEAR_BELOW = '\u001b[J';
 
-/** Keys that end it: q, ctrl-C, ctrl-D, escape. */
+/** q, Ctrl-C, Ctrl-D and Escape. */
 const QUIT_KEYS = ['q', 'Q', '\u0003', '\u0004', '\u001b'];
 
 /** Shows lines on the whole terminal until it is closed. The end of the process closes it too. */
@@ -37,7 +36,7 @@ export class LiveScreen {
   readonly #over = new AbortController();
   #lines: ((size: Size) => readonly string[]) | undefined;
 
-  /** @param quit called when a key asks for the end */
+  /** @param quit called when a quit key is pressed */
   constructor(screen: Screen, out: Output, quit: () => void) {
     this.#screen = screen;
     this.#out = out;
@@ -47,13 +46,13 @@ export class LiveScreen {
     out.raw(ENTER);
   }
 
-  /** Shows the lines that `lines` gives for the size of the terminal, now and after each change of size. */
+  /** Draws the result of `lines` for the terminal's size, now and after each resize. */
   draw(lines: (size: Size) => readonly string[]): void {
     this.#lines = lines;
     this.#redraw();
   }
 
-  /** Gives the terminal back as it was. */
+  /** Restores the terminal. */
   close(): void {
     if (this.#over.signal.aborted) return;
     this.#over.abort();
@@ -68,7 +67,7 @@ export class LiveScreen {
   }
 }
 
-/** Summary, empty line, heading of the table, empty line, and the line below. */
+/** Rows around the list: summary, blank line, table heading, blank line and footer. */
 const FRAME_ROWS = 5;
 
 /** In a list that does not fit, those that need attention are shown first. */

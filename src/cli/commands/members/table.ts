@@ -5,7 +5,7 @@ import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import { columns, type Json, sortedByBytes } from '../../format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
-/** The list of members: as scripts read it (agent.md 15.3), as JSON, and as a person sees it. */
+/** Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals. */
 
 /** Serf's text, byte for byte. */
 export function membersText(members: readonly MemberInfo[], detailed: boolean): string {
@@ -17,7 +17,7 @@ function plainRow(member: MemberInfo, detailed: boolean): string[] {
   return detailed ? [...row, ...versionCells(member)] : row;
 }
 
-/** Serf's two cells; a member that runs this program has a third. */
+/** Serf's two version cells, plus a third for reeve members. */
 function versionCells({ delegateCur, delegateMin, delegateMax, agent }: MemberInfo): string[] {
   const range = `Available Protocol Range: [${delegateMin}, ${delegateMax}]`;
   return [`Protocol Version: ${delegateCur}`, range, ...(agent === undefined ? [] : [`Agent: ${agent}`])];
@@ -52,25 +52,24 @@ export function memberJson(member: MemberInfo): Json {
   };
 }
 
-/** A column of its own. */
+/** An extra table column. */
 export interface Note {
   readonly title: string;
   readonly cell: (member: MemberInfo) => string;
 }
 
-/** How a person's table is made. */
 export interface TableOptions {
   readonly paint: Palette;
-  /** Cells across; long tags go on below, or are cut with `clip`. */
+  /** Width in cells. Long tags wrap, or are truncated if `clip` is set. */
   readonly width: number;
   readonly detailed: boolean;
-  /** One line for each member, whatever does not fit cut off. */
+  /** Truncate each member to one line. */
   readonly clip: boolean;
-  /** Columns after the status, such as since when. */
+  /** Extra columns after the status, such as the time of its last change. */
   readonly notes?: readonly Note[];
 }
 
-/** Since when members have their status, and who reported those that are gone, as far as the agent knows. */
+/** Columns for when each status changed and which member reported a departure, if the agent knows. */
 export function statusNotes(members: readonly MemberInfo[], now: Date): readonly Note[] {
   const since: Note = { title: 'SINCE', cell: (member) => sinceText(member.since, now) };
   const by: Note = { title: 'REPORTED BY', cell: ({ reportedBy = '' }) => printable(reportedBy) };
@@ -87,11 +86,11 @@ function sinceText(since: string | undefined, now: Date): string {
 }
 
 const GAP = '  ';
-/** Below this much room tags have lines of their own, indented. */
+/** With less width than this, tags move to separate, indented lines. */
 const MIN_TAGS_WIDTH = 20;
 const BELOW = '    ';
 
-/** A person's table: a heading and, for each member, one line or as many as its tags need. */
+/** The terminal table: a heading, then one line per member, or more if its tags wrap. */
 export function membersTable(members: readonly MemberInfo[], options: TableOptions): string[] {
   const { paint, notes = [], detailed } = options;
   const heading = [
@@ -135,7 +134,7 @@ export function membersTable(members: readonly MemberInfo[], options: TableOptio
   return lines;
 }
 
-/** The cells of one member, `used` wide, and its tags beside them, or below where there is no room beside. */
+/** Appends tags to a member's row, which is `used` cells wide, or puts them below it if they do not fit. */
 function withTags(start: string, words: readonly string[], used: number, options: TableOptions): string[] {
   const { paint, width } = options;
   const available = width - used;

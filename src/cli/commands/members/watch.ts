@@ -9,13 +9,13 @@ import { untilAborted } from '../../until-aborted.ts';
 import { drawMembers, LiveScreen, type WatchState } from './screen.ts';
 import { membersJson, membersText } from './table.ts';
 
-/** `members --watch`: shows the list again whenever it changes, until interrupted. It reconnects to a lost agent. */
+/** `members --watch`: redraws the list on every change until interrupted, and reconnects if the connection is lost. */
 
-/** The list is asked for this often, and at once when the agent reports a change. */
+/** Poll interval. The list is also fetched immediately when the agent reports a change. */
 const REFRESH_MS = 1000;
-/** The shortest time between two lists, however many changes there are. */
+/** Minimum interval between two updates. */
 const QUIET_MS = 100;
-/** A lost agent is tried again this often. */
+/** Interval between reconnection attempts. */
 const RETRY_MS = 1000;
 
 export interface WatchRequest {
@@ -25,13 +25,13 @@ export interface WatchRequest {
   readonly detailed: boolean;
 }
 
-/** Where the list goes. */
+/** The destination of the list: a terminal or a pipe. */
 interface View {
   show(state: WatchState): void;
   close(): void;
 }
 
-/** Watches until interrupted, which is exit 0. An agent that was never reached is an error. */
+/** Watches until interrupted, then exits 0. Fails if the agent was never reached. */
 export async function watchMembers(request: WatchRequest, context: CommandContext): Promise<number> {
   const quit = new AbortController();
   const over = AbortSignal.any([context.interrupted(), context.out.broken, quit.signal]);
@@ -72,7 +72,7 @@ export async function watchMembers(request: WatchRequest, context: CommandContex
   }
 }
 
-/** Asks one connection again and again; ends when `over` aborts, throws when the connection does. */
+/** Polls over one connection. Returns when `over` aborts, and throws if the connection fails. */
 async function follow(
   client: AgentClient,
   filter: MemberFilter,
@@ -85,7 +85,7 @@ async function follow(
     try {
       for await (const _ of untilAborted(events, over)) wake.abort();
     } catch {
-      // The next request tells why.
+      // The next request reports the error.
     }
     wake.abort();
   })();
@@ -139,7 +139,7 @@ function viewFor(request: WatchRequest, context: CommandContext, quit: () => voi
         request.format === 'json'
           ? compactJson(snapshot(members, lost))
           : membersText(members, request.detailed);
-      // Lost agents repeat themselves, and so does a list that is asked for every second.
+      // Polling repeats the same list or connection error every second, so print only changes.
       const key = `${lost ?? ''}\n${text}`;
       if (key === last) return;
       last = key;

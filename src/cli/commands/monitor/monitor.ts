@@ -14,13 +14,13 @@ const NONE = 'none';
 export const command = defineCommand({
   command: 'monitor',
   examples: [
-    ['', 'Watch the log and the events'],
-    ['-log-level=debug', 'Whatever the agent itself logs'],
-    ['-log-level=none --json', 'Events only, one line of JSON each'],
-    ['-events=member-failed,user:deploy', 'Those events, and the log'],
+    ['', 'Stream the log and events'],
+    ['-log-level=debug', "Include debug logs, regardless of the agent's log level"],
+    ['-log-level=none --json', 'Stream only events, as JSON lines'],
+    ['-events=member-failed,user:deploy', 'Stream these events and the log'],
   ],
   describe:
-    'Shows the recent log of the agent, then its log and the events of the cluster as they come, until interrupted. A reader that is too slow loses lines and events; how many is said where they are missing.',
+    "Shows the agent's recent log, then streams its log and cluster events until interrupted. If the output is read too slowly, lines and events are dropped, and a warning in their place gives the count.",
   stray: 'ignored',
   builder: {
     'log-level': {
@@ -28,19 +28,19 @@ export const command = defineCommand({
       default: 'INFO',
       value: 'level',
       offer: [...TRACE_LEVELS, 'none'],
-      describe: 'TRACE, DEBUG, INFO, WARN or ERR; none leaves the log out.',
+      describe: 'TRACE, DEBUG, INFO, WARN or ERR; none omits the log.',
     },
     events: {
       type: 'string',
       default: '*',
       value: 'filter',
       describe:
-        'Which events, written as for event handlers, such as member-join,user:deploy; none leaves them out.',
+        'Event filter, in the syntax of event handlers, such as member-join,user:deploy; none omits events.',
     },
     ...FORMAT_FLAGS,
     format: {
       ...FORMAT_FLAGS.format,
-      describe: 'json is one line for each event and log line. Default: text.',
+      describe: 'Output format. json prints one line per event or log line. Default: text.',
     },
     ...RPC_FLAGS,
   },
@@ -69,7 +69,7 @@ interface Sources {
   readonly logs: Subscription<string> | undefined;
 }
 
-/** Shows both until interrupted, or until the agent hangs up, which is an error. */
+/** Prints both streams until interrupted. It is an error if the agent closes the connection. */
 async function follow(
   { events, logs }: Sources,
   format: OutputFormat,
@@ -85,13 +85,13 @@ async function follow(
     try {
       for await (const item of untilAborted(source, over)) {
         print(item);
-        // Lost in this process: stdout is read more slowly than the agent sends.
+        // These were dropped in this process, because stdout is read more slowly than the agent sends.
         if (source.dropped > reported) out.line(lossText(what, source.dropped - reported, format));
         reported = source.dropped;
         await out.ready();
       }
     } catch {
-      // However the agent hung up, both streams are over.
+      // Whatever closed the connection, both streams have ended.
     }
     remoteEnd.abort();
   };
@@ -104,7 +104,7 @@ async function follow(
   ]);
   if (unwanted.aborted) return EXIT.ok;
   out.error(
-    'Remote side ended the monitor! This usually means that the remote side has exited or crashed: look at its log.',
+    'Remote side ended the monitor! This usually means that the remote side has exited or crashed: check its log.',
   );
   return EXIT.error;
 }

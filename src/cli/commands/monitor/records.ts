@@ -32,7 +32,7 @@ function namedJson({ ltime, name, payload }: Named): { readonly [key: string]: J
   return { ltime, name, ...payloadJson(payload) };
 }
 
-/** How the values of an event are written: for people, or as Serf does, for programs that parse them. */
+/** Formatters for an event's values: human-readable, or in Serf's format for programs that parse it. */
 interface Values {
   text(text: string): string;
   number(value: LamportTime): string;
@@ -143,13 +143,13 @@ export function goNumber(value: number): string {
   return value < 0x80 ? String(value) : `0x${value.toString(16)}`;
 }
 
-/** @param type what Go calls it: `[]byte` where it stands alone, `[]uint8` within other values */
+/** @param type the Go type name: `[]byte` at the top level, `[]uint8` inside other values */
 export function goBytes(bytes: Uint8Array | null, type = '[]byte'): string {
   if (bytes === null) return '<nil>';
   return `${type}{${[...bytes].map((byte) => `0x${byte.toString(16)}`).join(', ')}}`;
 }
 
-/** A map of values that are written already, sorted by name. */
+/** Formats a Go map from already formatted values, sorted by key. */
 export function goMap(fields: readonly (readonly [name: string, value: string])[]): string {
   const sorted = [...fields].sort(([a], [b]) => (a < b ? -1 : 1));
   return `map[interface {}]interface {}{${sorted.map(([name, value]) => `${goText(name)}:${value}`).join(', ')}}`;

@@ -10,14 +10,14 @@ import { startTimer } from '../../../system/timers.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
 import { untilAborted } from '../../until-aborted.ts';
 
-/** What came back for a query, compared with who was asked. */
+/** A query's responses, compared with its targets. */
 export interface QueryOutcome {
   readonly acks: readonly string[];
-  /** The last answer of each member, in the order of the first ones. */
+  /** Each member's last response, ordered by its first. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
-  /** Who was asked and did not answer, sorted. For a query that is only acknowledged: who did not acknowledge it. */
+  /** Targets that did not respond, sorted. For an ack-only query, targets that did not acknowledge. */
   readonly missing: readonly string[];
-  /** Who answered that something went wrong (`reportsFailure`). */
+  /** Members whose response reports failure (see `reportsFailure`). */
   readonly failed: readonly string[];
   /** True when no live member fits the filters and none was named. */
   readonly nobodyAsked: boolean;
@@ -43,12 +43,12 @@ export class QueryTally {
     return this.#acks.length;
   }
 
-  /** Answers, repeated ones included. */
+  /** Number of responses, including duplicates. */
   get responses(): number {
     return this.#responses;
   }
 
-  /** @param asked who was asked, as far as the list of members tells */
+  /** @param asked the targets according to the member list */
   outcome(asked: ReadonlySet<string>, acksSuffice: boolean): QueryOutcome {
     const responded = new Set(acksSuffice ? this.#acks : this.#answers.keys());
     const missing = [...new Set([...asked, ...this.#silent])].filter((name) => !responded.has(name));
@@ -68,10 +68,9 @@ const MAX_REPORT_BYTES = 64 * 1024;
 const FAILURE_WORDS = /^\s*(?:error|fail|failed|failure|critical)(?::|\s+-\s|\s*$)/i;
 
 /**
- * Whether an answer says that something went wrong where it comes from. A handler that exits with a code gives no answer
- * at all, so failure has to be in the text: the first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, in any
- * case and followed by a colon, by ` - ` or by nothing; or the whole is a JSON object with `"ok": false` or an `error`
- * that is not empty.
+ * Whether a response reports failure. A handler that exits non-zero sends no response, so failure must be in the text.
+ * Either the first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL (case-insensitive), followed by a colon,
+ * ` - ` or nothing, or the response is a JSON object with `"ok": false` or a non-empty `error`.
  */
 export function reportsFailure(payload: Uint8Array): boolean {
   if (payload.length > MAX_REPORT_BYTES) return false;
@@ -89,8 +88,8 @@ export function reportsFailure(payload: Uint8Array): boolean {
 }
 
 /**
- * Whom a query asks: every live member that passes its filters, or the nodes it names. A named node that is not alive
- * counts too, as missing. Tag expressions are searched without anchors, as members do.
+ * Returns a query's targets: the live members that match its filters, or the nodes it names. A named node that is not
+ * alive is included, and so counts as missing. Tag expressions are unanchored, as they are on the receiving members.
  *
  * @throws CodedError `ERR_COMMAND` for an invalid expression
  */
@@ -124,15 +123,15 @@ function tagTest(tags: ReadonlyMap<string, string>): (member: MemberInfo) => boo
   return (member) => tests.every(({ tag, pattern }) => pattern.matcher(member.tags.get(tag) ?? '').find());
 }
 
-/** An agent ends a query at its deadline. If it does not do so within this time it is stuck. */
+/** An agent that has not ended a query this long after its deadline is considered stuck. */
 const GRACE_MS = 10_000;
 
-/** Only the agent knows its default deadline. It is never longer than this. */
+/** Upper bound for the default timeout, whose actual value only the agent knows. */
 const MAX_DEFAULT_MS = 120_000;
 
 const PREFIX = 'Error sending query';
 
-/** Starts a query; its records come until it is over or `interrupted`. Fails when a stuck agent never ends it. */
+/** Starts a query and yields its records until it ends or is `interrupted`. Fails if a stuck agent never ends it. */
 export async function startQuery(
   client: AgentClient,
   request: ClientQuery,
@@ -143,9 +142,9 @@ export async function startQuery(
 }
 
 /**
- * The text that one member answers to a query of ours; undefined when none comes.
+ * Sends a reeve query to one member and returns its response as text, or undefined if there is none.
  *
- * @param name the query's
+ * @param name the query name
  */
 export async function askMember(
   client: AgentClient,
@@ -176,6 +175,6 @@ async function* bounded(
     clearTimeout(timer);
   }
   if (late.signal.aborted && !interrupted.aborted) {
-    throw failure(`${PREFIX}: the agent did not end the query within ${maxWaitMs / 1000} s; look at its log`);
+    throw failure(`${PREFIX}: the agent did not end the query within ${maxWaitMs / 1000} s; check its log`);
   }
 }

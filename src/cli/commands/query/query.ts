@@ -18,24 +18,24 @@ import { nameText } from '../../style.ts';
 import { type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
 
-/** The wire has one byte for it. */
+/** The relay factor is one byte on the wire. */
 const MAX_RELAY_FACTOR = 255;
 
 /** `query` (agent.md 15.4): text as answers come in, JSON once at the end. */
 export const command = defineCommand({
   command: 'query <name> [payload]',
   examples: [
-    ['uptime', 'Ask every node'],
-    ['-tag role=web -timeout=5s load', 'Ask the web servers, for 5 seconds'],
-    ['-node=db1 -node=db2 backup full', 'Ask two, with a payload'],
-    ['--group version', 'Equal answers once, with who gave them'],
-    ['--strict deploy v42 && echo ok', 'Only if all answered, and well'],
-    ['--json uptime', 'Answers as JSON, at the end'],
+    ['uptime', 'Query every node'],
+    ['-tag role=web -timeout=5s load', 'Query web servers, waiting up to 5 seconds'],
+    ['-node=db1 -node=db2 backup full', 'Query two nodes, with a payload'],
+    ['--group version', 'Group identical responses'],
+    ['--strict deploy v42 && echo ok', 'Succeed only if all nodes respond without failure'],
+    ['--json uptime', 'Print responses as JSON when the query ends'],
   ],
   describe: [
-    'Asks the cluster a question: handlers for queries of that name answer on their standard output. Ends when every live member asked has answered, or when the timeout is over; a terminal is told who did not answer.',
-    'With --strict those are named on standard error too, and the exit code tells: 0 when all who were asked answered, 3 when an answer reports failure, 4 when somebody is missing. A name given with -node counts as asked whether it is a live member or not.',
-    'An answer reports failure when its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL and a colon, " - " or nothing more, or when it is a JSON object with "ok": false or an "error".',
+    'Sends a query to the cluster. Each node runs its handlers for that query name and responds with their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal, members that did not respond are listed.',
+    'With --strict, those members are always listed on standard error, and the exit code is 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. A name given with -node is a target even if it is not a live member.',
+    'A response reports failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A JSON object with "ok": false or an "error" also reports failure.',
   ].join('\n\n'),
   builder: {
     format: {
@@ -44,40 +44,40 @@ export const command = defineCommand({
       value: 'text|json|jsonl',
       offer: ['text', 'json', 'jsonl'],
       describe:
-        'Format of the output: json is one object at the end, jsonl one line for each ack and answer as it comes.',
+        'Output format. json prints one object at the end; jsonl prints one line per ack or response as it arrives.',
     },
     json: FORMAT_FLAGS.json,
     group: {
       type: 'boolean',
-      describe: 'Show equal answers once, at the end, with how many gave them and who.',
+      describe: 'Group identical responses at the end, with their count and senders.',
     },
     strict: {
       type: 'boolean',
-      describe: 'Exit with 3 when an answer reports failure, with 4 when somebody is missing.',
+      describe: 'Exit 3 if a response reports failure, or 4 if a response is missing.',
     },
     node: {
       type: 'array',
       value: 'name',
       offer: 'members',
-      describe: 'Only ask this node; may be repeated.',
+      describe: 'Query only this node; may be repeated.',
     },
     tag: {
       type: 'array',
       value: 'key=regexp',
-      describe: 'Only ask nodes whose tag matches; may be repeated.',
+      describe: 'Query only nodes whose tag matches; may be repeated.',
     },
     timeout: {
       type: 'string',
       value: 'duration',
       default: '0s',
       coerce: timeoutOf,
-      describe: 'How long to wait, such as 5s. Default: what suits the size of the cluster.',
+      describe: 'How long to wait, such as 5s. Default: scaled to the cluster size.',
     },
-    'no-ack': { type: 'boolean', describe: 'Nodes do not acknowledge the question.' },
+    'no-ack': { type: 'boolean', describe: 'Do not request acknowledgements.' },
     'relay-factor': {
       type: 'number',
       value: 'n',
-      describe: 'Send answers through N other nodes too, for networks that lose packets.',
+      describe: 'Also relay responses through N other nodes, for networks with packet loss.',
     },
     ...RPC_FLAGS,
   },
@@ -93,7 +93,7 @@ export const command = defineCommand({
       throw failure('Relay factor must be between 0 and 255');
     }
     const payload = text === undefined ? null : bytesOfText(text);
-    // Nothing but an acknowledgement answers a ping.
+    // A ping is only acknowledged; it has no response.
     const acksSuffice = name === PING_QUERY && payload === null;
     const until: QueryUntil = acksSuffice ? 'acks' : 'responses';
     const tally = new QueryTally();
@@ -126,13 +126,13 @@ export const command = defineCommand({
   },
 });
 
-/** Whether a person reads stderr, and not a program that finds it among the JSON of the same terminal. */
+/** Whether stderr is read by a person, rather than by a program that parses JSON from the same terminal. */
 function isHumanOutput({ format, json }: ReportFlags, { screen }: CommandContext): boolean {
   const isText = !json && format === 'text';
   return screen.showsErrors && (isText || !screen.interactive);
 }
 
-/** Milliseconds. Go's text for a bad duration does not say what to write, so this one does. */
+/** Parses the timeout into milliseconds. Unlike Go's error, this one shows the expected format. */
 function timeoutOf(text: string): number {
   try {
     return parseDuration(text);
@@ -168,10 +168,10 @@ function reportFor(
   }
 }
 
-/** Further names are only counted. */
+/** Names beyond this limit are only counted. */
 const NAMES_SHOWN = 20;
 
-/** Who did not answer, on stderr: data on stdout stays as scripts know it. */
+/** Lists members that did not respond. Uses stderr, so that stdout stays compatible with scripts. */
 function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: CommandContext): void {
   if (missing.length === 0) return;
   const names = missing
@@ -187,6 +187,6 @@ function strictExit({ failed, missing, nobodyAsked }: QueryOutcome, out: Output)
     out.error(`Failure reported by: ${failed.join(', ')}`);
     return EXIT.failureReported;
   }
-  if (nobodyAsked) out.error('Nobody was asked: no live member passes the filters.');
+  if (nobodyAsked) out.error('No member was queried: no live member matches the filters.');
   return missing.length > 0 || nobodyAsked ? EXIT.answerMissing : EXIT.ok;
 }

@@ -31,13 +31,14 @@ export const command = defineCommand({
   command: 'reachability',
   examples: [
     ['', 'Test that every live member answers'],
-    ['-verbose', 'And show each answer and the times'],
-    ['--json', 'The result for programs'],
+    ['-verbose', 'Also show each ack and the timings'],
+    ['--json', 'Print the result as JSON'],
   ],
-  describe: 'Tests the network: asks every member for a sign of life and names those that gave none.',
+  describe:
+    'Tests network connectivity: sends a ping query to every member and lists those that do not acknowledge it.',
   stray: 'ignored',
   builder: {
-    verbose: { type: 'boolean', describe: 'Show each answer and the times.' },
+    verbose: { type: 'boolean', describe: 'Show each ack and the timings.' },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
@@ -54,11 +55,11 @@ interface Options {
 
 const PING: QueryParams = { ...plainQuery(PING_QUERY, null), requestAck: true, until: 'acks' };
 
-/** What the test has seen; times in milliseconds since the query went out. */
+/** Times are in milliseconds since the query was sent. */
 interface Result {
   readonly members: number;
   readonly live: ReadonlySet<string>;
-  /** Who acknowledged, in order, repeated ones included. */
+  /** Members that acknowledged, in order, including duplicates. */
   readonly acks: readonly string[];
   readonly lastMs: number;
   readonly totalMs: number;

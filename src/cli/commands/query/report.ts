@@ -7,7 +7,7 @@ import { compactJson, goJson, payloadJson } from '../../format.ts';
 import { nameText, palette } from '../../style.ts';
 import type { QueryOutcome } from './outcome.ts';
 
-/** How a query and what comes back are shown. */
+/** An output format for a query and its responses. */
 export interface QueryReport {
   started(): void;
   record(record: ClientQueryRecord): void;
@@ -22,7 +22,7 @@ export interface Totals {
 
 const NEWLINE = 0x0a;
 
-/** An answer without the newline that every script's output ends with. */
+/** Strips the trailing newline from a response. */
 function trimmed(payload: Uint8Array): Uint8Array {
   return payload.at(-1) === NEWLINE ? payload.subarray(0, payload.length - 1) : payload;
 }
@@ -59,7 +59,7 @@ export function textReport(
   };
 }
 
-/** Equal answers once, with how many gave them and who, the most frequent first. */
+/** Groups identical responses with their count and senders, most frequent first. */
 export function groupReport(name: string, { out, screen }: CommandContext): QueryReport {
   const paint = palette(screen.colours);
   return {
@@ -95,7 +95,7 @@ function groupAnswers(answers: QueryOutcome['answers']): Group[] {
     .sort((a, b) => b.names.length - a.names.length);
 }
 
-/** Serf's JSON, once at the end; with `grouped` equal answers once, and who is missing. */
+/** Prints Serf's JSON at the end. With `grouped`, groups identical responses and lists missing members. */
 export function jsonReport(grouped: boolean, { out }: CommandContext): QueryReport {
   return {
     started: () => undefined,

@@ -5,14 +5,14 @@ import { unifiedDiff } from '../../../render/diff.ts';
 import { goJson, type Json } from '../../format.ts';
 import type { NextStep } from './agents.ts';
 
-/** What `recipe add` tells people and programs. */
+/** Text and JSON output of `recipe add`. */
 
 const STATE_LABELS = {
   new: 'new',
-  same: 'as it was',
+  same: 'unchanged',
   ours: 'changed',
-  edited: 'written over',
-  foreign: 'written over',
+  edited: 'overwritten',
+  foreign: 'overwritten',
 } as const;
 
 /** The result of `recipe add`. */
@@ -20,20 +20,20 @@ export interface AddReport {
   readonly plan: InstallPlan;
   readonly choice: Choice;
   readonly written: readonly PlannedFile[];
-  /** What it needs and this host lacks: a program, a directory. */
+  /** Required programs and directories that this host lacks. */
   readonly missing: readonly string[];
-  /** The agent is that of the installed service. */
+  /** True if the agent is the installed systemd service. */
   readonly isSandboxed: boolean;
-  /** The line a sandboxed agent's unit lacks; undefined where nothing is lacking. */
+  /** The line that must be added to a sandboxed agent's unit, if any. */
   readonly sandbox: string | undefined;
   readonly next: NextStep;
 }
 
-/** What was written, for people. */
+/** Describes the files that were written. */
 export function addText({ plan, choice, written, missing, isSandboxed, sandbox }: AddReport): string {
   const { recipe, target } = plan;
   if (written.length === 0) {
-    return `${plan.name} is installed in ${plan.directory} exactly so already; nothing was written.`;
+    return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
   }
   const width = Math.max(...written.map(({ path }) => path.length));
   const rows = written.map(({ path, what, standing }) => {
@@ -49,10 +49,10 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
     '',
     ...keeps,
     ...notesOf(recipe, choice).map((note) => `Once: ${note}`),
-    ...missing.map((one) => `Missing: ${one}; the file cannot be kept without it.`),
+    ...missing.map((one) => `Missing: ${one}; the file cannot be updated without it.`),
     ...(missing.length > 0 && isSandboxed
       ? [
-          '      Install it first, then: systemctl restart reeve (its sandbox opens only what is there when it starts)',
+          '      Install it first, then: systemctl restart reeve (the sandbox allows only paths that exist at startup)',
         ]
       : []),
     ...(sandbox === undefined
@@ -64,19 +64,19 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   ].join('\n');
 }
 
-/** What is left to do; nothing where nothing was written. */
+/** Describes the next step. Empty if nothing was written. */
 export function nextLines({ plan, written, next }: AddReport, program: string): readonly string[] {
   if (written.length === 0) return [];
   return [
     '',
     `Next: ${next.command}`,
-    `      (${next.why}; then '${program} ${showing(plan)}' shows how it stands)`,
+    `      (${next.why}; then check the status with '${program} ${showing(plan)}')`,
   ];
 }
 
-/** `-now` has done it. */
+/** The message after `-now` has run the next step. */
 export function doneText({ plan, next }: AddReport, program: string): string {
-  return `\nThis was run: ${next.command}\n      ('${program} ${showing(plan)}' shows how it stands)`;
+  return `\nRan: ${next.command}\n      (check the status with '${program} ${showing(plan)}')`;
 }
 
 /** The command that shows what a recipe does. */
@@ -85,7 +85,7 @@ function showing({ recipe }: InstallPlan): string {
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }
 
-/** For programs. */
+/** The JSON output. */
 export function addRecord({ plan, choice, written, missing, next }: AddReport): string {
   const record: Json = {
     name: plan.name,
@@ -103,12 +103,12 @@ export function addRecord({ plan, choice, written, missing, next }: AddReport): 
   return goJson(record);
 }
 
-/** What would be written, as differences. */
+/** The dry-run output, as unified diffs. */
 export function planText({ files }: InstallPlan): string {
   return files
     .map(({ path, bytes, present, standing }) =>
       standing === 'same'
-        ? `# ${path} is as it would be written`
+        ? `# ${path} would not change`
         : unifiedDiff(path, present?.toString(), bytes.toString()),
     )
     .join('\n');

@@ -30,66 +30,64 @@ const FLAGS = {
     type: 'string',
     value: 'path',
     offer: 'files',
-    describe: 'The file to keep; each recipe has a usual one.',
+    describe: 'The file to manage. Default: set by the recipe.',
   },
   tag: {
     type: 'array',
     value: 'key=value',
     describe:
-      'List members with this tag only, instead of those the recipe lists; the value is a regular expression of the whole value. Can be given several times.',
+      "List only members with this tag, instead of the recipe's default selection. The value is a regular expression that must match the whole tag value. May be repeated.",
   },
   set: {
     type: 'array',
     value: 'option=value',
-    describe: "Set an option of the recipe; 'recipe show NAME' has them.",
+    describe: "Set a recipe option; 'recipe show NAME' lists them.",
   },
   name: {
     type: 'string',
     value: 'name',
-    describe: 'Install it under this name. Default: that of the recipe.',
+    describe: 'Install under this name. Default: the recipe name.',
   },
   systemd: {
     type: 'boolean',
     describe:
-      'Also write the drop-in that lets the agent of packaging/reeve.service, which is sandboxed, write the file. Default: true where that unit is installed and reads -config-dir.',
+      'Also write a systemd drop-in that lets the sandboxed reeve.service write the file. Default: true if that unit is installed and reads -config-dir.',
   },
-  force: { type: 'boolean', describe: 'Write over files that somebody edited; they are kept as FILE.old.' },
+  force: { type: 'boolean', describe: 'Overwrite edited files, saving each as FILE.old.' },
   now: {
     type: 'boolean',
-    describe: 'Also run the command that is left to do, which starts the service or lets it see the change.',
+    describe: 'Also start, reload or restart the service to apply the change.',
   },
   'dry-run': { type: 'boolean', describe: 'Only show what would be written.' },
 } as const;
 
-/** Where an administrator's additions to the unit of packaging/ belong. */
+/** The drop-in directory of the packaged systemd unit. */
 const DROP_INS = '/etc/systemd/system/reeve.service.d';
 
-/** What that unit lets its agent write by itself. */
+/** Directories that the unit's sandbox makes writable by default. */
 const UNIT_DIRECTORIES = ['/etc/reeve', '/var/lib/reeve', '/run/reeve'];
 
-/** `recipe add`: from nothing to a file that follows the cluster. */
 export const command = defineCommand({
   command: 'recipe add <recipe>',
   offers: ['recipes'],
   examples: [
-    ['hosts', 'Keep /etc/hosts, with the configuration in /etc/reeve'],
-    ['haproxy -tag role=app -set port=8080', 'Another role, another port'],
-    ['hosts -config-dir ./conf -target ./hosts', 'Somewhere else, to try it'],
-    ['-now hosts', 'Also start the service, or let it see the change'],
-    ['-dry-run hosts', 'What it would write'],
+    ['hosts', 'Manage /etc/hosts, with the configuration in /etc/reeve'],
+    ['haproxy -tag role=app -set port=8080', 'Use a different role and port'],
+    ['hosts -config-dir ./conf -target ./hosts', 'Try it in the current directory'],
+    ['-now hosts', 'Also start or reload the service'],
+    ['-dry-run hosts', 'Show what would be written'],
   ],
   describe: [
-    'Writes the template and the configuration of a recipe into the configuration directory of the agent, and says the one command that is left to do. What it writes is yours to edit: it is never written over without -force.',
-    "The outcome is checked by the agent's own reader first; where an agent would not start with it, nothing is written. Needs no agent and no network.",
+    "Writes a recipe's template and configuration to the agent's configuration directory, and prints the command that applies them. You can edit the installed files: edits are never overwritten without -force.",
+    'The resulting configuration is validated first. If an agent would not start with it, nothing is written. No running agent or network is required.',
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,
   handler: async ({ _: args, ...flags }, context, given) => {
     const format = outputFormat(flags);
     const [word, ...more] = args;
-    if (word === undefined) throw usageError("Give the name of a recipe; 'recipe list' has them.");
-    if (more.length > 0)
-      throw usageError(`Too many arguments: '${more[0]}'. Options of the recipe go with -set.`);
+    if (word === undefined) throw usageError("Give the name of a recipe; 'recipe list' shows them.");
+    if (more.length > 0) throw usageError(`Too many arguments: '${more[0]}'. Use -set for recipe options.`);
     const recipe = findRecipe(recipeDirectory(), word);
     const name = flags.name === '' ? recipe.name : flags.name;
     const source = isFolder(word) ? recipe.folder : recipe.name;
@@ -130,11 +128,11 @@ export const command = defineCommand({
   },
 });
 
-/** Runs the command that is left to do. An agent without a service would stay in the foreground. */
+/** Runs the next step for `-now`. Requires the service, because a plain agent would stay in the foreground. */
 function execute({ command, isReload }: NextStep): void {
   if (!isReload && !command.startsWith('systemctl ')) {
     throw failure(
-      `-now starts the service, and there is none on this host. Start an agent yourself: ${command}`,
+      `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,
     );
   }
   const { status } = spawnSync('sh', ['-c', command], { stdio: ['ignore', 'inherit', 'inherit'] });
@@ -151,7 +149,7 @@ function choiceOf(flags: Flags): Choice {
   return { values, tags: flags.tag.length === 0 ? undefined : readTags(flags.tag) };
 }
 
-/** What is installed under the name. With `-force` a record that cannot be read counts as nothing. */
+/** Reads the install record for `name`. With `-force`, an unreadable record is treated as absent. */
 function recordOf(directory: string, name: string, force: boolean): Installed | undefined {
   try {
     return readRecord(directory, name);
@@ -161,12 +159,12 @@ function recordOf(directory: string, name: string, force: boolean): Installed | 
   }
 }
 
-/** The new choice over the one before: what is not given again stays. */
+/** Merges new options over the previous ones. Options that are not given again keep their values. */
 function mergedChoice(before: Choice | undefined, { values, tags }: Choice): Choice {
   return { values: new Map([...(before?.values ?? []), ...values]), tags: tags ?? before?.tags };
 }
 
-/** Tries the configuration and the template before anything is written. */
+/** Validates the configuration and the template before anything is written. */
 async function refuseUnusable(
   recipe: Recipe,
   plan: InstallPlan,
@@ -182,13 +180,13 @@ async function refuseUnusable(
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-  // With the recipe's own tags, because its fixtures do not have those of this cluster.
+  // Use the recipe's default tags, because its fixtures do not have this cluster's tags.
   if (recipe.renderer !== undefined) {
     tryOut({ recipe, load: LOADER, path: env['PATH'] }, { values: choice.values, tags: undefined });
   }
 }
 
-/** What lets a sandboxed agent write the target. One that is not there yet must not keep the agent from starting. */
+/** The drop-in that lets a sandboxed agent write the target. A missing target must not prevent startup. */
 function dropInOf(recipe: Recipe, { name, target }: InstallPlan) {
   if (recipe.writable === 'nothing' || target === '') return undefined;
   const opened = recipe.writable === 'file' ? target : dirname(target);
@@ -198,13 +196,13 @@ function dropInOf(recipe: Recipe, { name, target }: InstallPlan) {
   return { path: join(DROP_INS, `${name}.conf`), what: 'drop-in', text, line, opened };
 }
 
-/** A word as systemd reads it in a list: `%` begins a specifier, and quotes protect blanks. */
+/** Escapes a list item for systemd, where `%` starts a specifier and spaces need quotes. */
 function systemdWord(word: string): string {
   const text = word.replaceAll('%', '%%');
   return /^[\w./%@:+-]+$/.test(text) ? text : `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
 }
 
-/** Programs that the renderer's check and reload start, and the directory of the file, or the file itself. */
+/** Lists what is missing: the renderer's check and reload programs, and the target's directory or the target itself. */
 function missingRequirements(
   plan: InstallPlan,
   isSandboxed: boolean,
@@ -214,7 +212,7 @@ function missingRequirements(
   const folder = dirname(target);
   const places = target === '' || existsSync(folder) ? [] : [`the directory ${folder} does not exist`];
   if (isSandboxed && recipe.writable === 'file' && !existsSync(target)) {
-    places.push(`the file ${target}, which a sandboxed agent cannot make (touch it)`);
+    places.push(`the file ${target}, which a sandboxed agent cannot create (touch it)`);
   }
   if (recipe.renderer === undefined) return places;
   const { check, reload } = LOADER.renderer(fragment, name).commands;

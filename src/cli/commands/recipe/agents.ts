@@ -13,7 +13,7 @@ import { codeOf } from '../../../system/errors.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 
-/** Which agents of this host read a configuration directory, found by their command lines. */
+/** Finds the local agents that read a configuration directory, by inspecting their command lines. */
 
 /** A process as `/proc` shows it. */
 export interface ProcessEntry {
@@ -21,14 +21,14 @@ export interface ProcessEntry {
   readonly parent: number;
   /** Its command line. */
   readonly words: readonly string[];
-  /** Its working directory; `/` where we may not see it. */
+  /** Its working directory, or `/` if that is not readable. */
   readonly directory: string;
   readonly isUnit: boolean;
 }
 
 /**
- * The processes that are agents and were started with this configuration directory. Wrappers with the same words in their
- * command line (`npx`, `sudo`, a shell) do not count. Neither does a child of the agent that does not run its own program yet.
+ * Selects the agents that were started with this configuration directory. Excludes wrappers with the same arguments
+ * (`npx`, `sudo`, a shell), and children of an agent that have forked but not yet called exec.
  */
 export function agentsAmong(processes: readonly ProcessEntry[], directory: string): readonly ProcessEntry[] {
   const named = processes.filter(({ words, directory: own }) => {
@@ -53,7 +53,7 @@ function processesHere(): readonly ProcessEntry[] {
   return readdirSync('/proc').flatMap((entry) => {
     if (!/^\d+$/.test(entry) || Number(entry) === process.pid) return [];
     const words = textOf(`/proc/${entry}/cmdline`).split('\0');
-    // The parent is the second field behind the name, which stands in parentheses and may hold anything.
+    // The parent PID is the second field after the name, which is in parentheses and may contain any character.
     const stat = textOf(`/proc/${entry}/stat`);
     const parent = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]);
     const isUnit = textOf(`/proc/${entry}/cgroup`).includes('/reeve.service');
@@ -65,7 +65,7 @@ function workingDirectory(pid: string): string {
   try {
     return readlinkSync(`/proc/${pid}/cwd`);
   } catch {
-    // It has ended, or we may not look at it.
+    // The process has exited, or permission is denied.
     return '/';
   }
 }
@@ -78,7 +78,7 @@ function textOf(path: string): string {
   }
 }
 
-/** Clock ticks of `/proc`, the same on every Linux. */
+/** Length of a clock tick in `/proc`, which is the same on every Linux system. */
 const TICK_MS = 10;
 
 /** Whether a file changed since a process was started. */
@@ -89,7 +89,7 @@ function isNewer(path: string, pid: number): boolean {
   return existsSync(path) && statSync(path).mtimeMs > Date.now() - ageMs;
 }
 
-/** Whether what is there now is read-only for a process alone: it came, or was replaced, after the sandbox was made. */
+/** Whether a path is read-only for this process because it was created or replaced after the sandbox was set up. */
 function isClosedTo(pid: number, path: string): boolean {
   try {
     accessSync(`/proc/${pid}/root${realpathSync(path)}`, constants.W_OK);
@@ -99,7 +99,7 @@ function isClosedTo(pid: number, path: string): boolean {
   }
 }
 
-/** What opens the sandbox of the service. */
+/** A systemd drop-in that makes a path writable in the service's sandbox. */
 export interface DropIn {
   readonly path: string;
   /** The file or directory that it lets the agent write. */
@@ -114,29 +114,29 @@ export interface NextStep {
   readonly isReload: boolean;
 }
 
-/** Also for a unit that has a new drop-in. */
+/** Includes `daemon-reload`, because the unit may have a new drop-in. */
 const START = 'systemctl daemon-reload && systemctl enable --now reeve';
 
-/** True where the unit of packaging/ is installed, and this is the directory it reads. */
+/** True if the packaged systemd unit is installed and reads this directory. */
 export function isUnits(directory: string): boolean {
   return hasServiceUnit() && directory === DEFAULT_CONFIG_DIR;
 }
 
-/** A sandbox is made when its unit starts. */
+/** systemd sets up the sandbox only when the unit starts. */
 const RESTART: NextStep = {
   command: 'systemctl daemon-reload && systemctl restart reeve',
-  why: 'a sandbox is opened when its unit starts',
+  why: 'sandbox changes take effect when the unit starts',
   isReload: true,
 };
 
-/** The command that makes the agent of `directory` see what is there now. */
+/** Returns the command that makes the agent of `directory` apply the current configuration. */
 export function nextStep(program: string, directory: string, dropIn?: DropIn): NextStep {
   const found = agentsAmong(processesHere(), directory);
   const lacksIt = (pid: number): boolean =>
     dropIn !== undefined && (isNewer(dropIn.path, pid) || isClosedTo(pid, dropIn.opened));
   if (found.some(({ pid, isUnit: under }) => under && lacksIt(pid))) return RESTART;
   if (found.length === 0 && isUnits(directory)) {
-    return { command: START, why: 'the service does not run yet', isReload: false };
+    return { command: START, why: 'the service is not running yet', isReload: false };
   }
   const isUnit = found.some(({ isUnit: under }) => under);
   if (found.length === 0) {
@@ -146,7 +146,7 @@ export function nextStep(program: string, directory: string, dropIn?: DropIn): N
   const command = isUnit ? 'systemctl reload reeve' : `kill -HUP ${found.map(({ pid }) => pid).join(' ')}`;
   return {
     command,
-    why: 'the agent reads its configuration again and stays in its cluster',
+    why: 'the agent reloads its configuration without leaving the cluster',
     isReload: true,
   };
 }

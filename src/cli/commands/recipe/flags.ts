@@ -1,6 +1,6 @@
 import { type FlagTable, FORMAT_FLAGS } from '../../flags.ts';
 
-/** Where the unit of packaging/ has its configuration. */
+/** The configuration directory of the packaged systemd unit. */
 export const DEFAULT_CONFIG_DIR = '/etc/reeve';
 
 /** The flags of every recipe command. */

@@ -8,15 +8,14 @@ import { outputFormat } from '../../flags.ts';
 import { columns, goJson } from '../../format.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 
-/** `recipe list`: what there is, and what of it is installed. */
 export const command = defineCommand({
   command: 'recipe list',
   examples: [
-    ['', 'What there is, and what is installed in /etc/reeve'],
-    ['--json', 'The same for a program'],
+    ['', 'List available recipes and those installed in /etc/reeve'],
+    ['--json', 'Print the list as JSON'],
   ],
   describe:
-    'A recipe makes one program follow the cluster: a template, the configuration for it, and the proof that both do what they say. See docs/recipes.md. Needs no agent and no network.',
+    'Lists available and installed recipes. A recipe keeps one program in sync with cluster membership. It consists of a template, its configuration, and tests for both. See docs/recipes.md. No running agent or network is required.',
   stray: ([name = ''], program) => `'${program} recipe show ${name}' explains one`,
   builder: RECIPE_FLAGS,
   flagsAnywhere: true,
@@ -46,13 +45,13 @@ export const command = defineCommand({
       out.line(goJson({ recipes: rows, others: more }));
       return EXIT.ok;
     }
-    // Which members each lists is left to recipe show: this fits a terminal.
+    // Each recipe's member selection is left to `recipe show`, so that the table fits a terminal.
     const cells = rows.map(({ name, what, installed: copies }) => [
       name,
       what,
       copies.map(copyText).join(', ') || '-',
     ]);
-    out.line(columns([['NAME', 'WHAT FOLLOWS THE CLUSTER', 'INSTALLED'], ...cells]));
+    out.line(columns([['NAME', 'DESCRIPTION', 'INSTALLED'], ...cells]));
     for (const { name, recipe } of own) out.line(`\nAlso installed: ${name}, from ${recipe}`);
     out.line(`\n'${program} recipe show NAME' explains one, '${program} recipe add NAME' installs it.`);
     return EXIT.ok;
@@ -66,7 +65,7 @@ function copyText(copy: {
 }): string {
   const words = [
     ...(copy.edited ? ['edited'] : []),
-    ...(copy.outdated ? ['add again for the newer one'] : []),
+    ...(copy.outdated ? ['outdated: add again to update'] : []),
   ];
   return words.length === 0 ? copy.name : `${copy.name} (${words.join(', ')})`;
 }

@@ -18,7 +18,7 @@ import type { Environment } from '../../../system/programs.ts';
 
 /** Reads the configuration that a recipe adds, as an agent would. */
 
-/** What a recipe can add something to. */
+/** Configuration keys that a recipe can add to. */
 const KEYS = ['renderers', 'handlers', 'duties'] as const;
 
 /** Reads a renderer as the agent does. */
@@ -35,10 +35,10 @@ const loadHandler: HandlerLoader = (fragment, name) => {
   const blocks = blocksOf(fragment, name, 'handlers');
   const spec = duty?.program ?? supervisedSpecs(blocks, sources).find((one) => one.name === name);
   if (spec !== undefined) return spec;
-  throw new CodedError('ERR_RECIPE', `the configuration has no handler and no program of a duty '${name}'`);
+  throw new CodedError('ERR_RECIPE', `the configuration has no handler or duty program named '${name}'`);
 };
 
-/** Reads pieces of configuration with the agent's own reader. */
+/** Parses configuration fragments with the agent's own loader. */
 export const LOADER: Loader = { renderer: loadRenderer, handler: loadHandler };
 
 function blocksOf(
@@ -53,9 +53,9 @@ function blocksOf(
 }
 
 /**
- * Refuses a recipe with which an agent would not start, before anything is written.
+ * Rejects a recipe that would prevent the agent from starting, before anything is written.
  *
- * @param draft where the new configuration can be read
+ * @param draft path of a temporary copy of the new configuration
  * @throws CodedError `ERR_RECIPE_CONFIG`
  */
 export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Environment): Promise<void> {
@@ -67,7 +67,7 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   if (diagnostic !== undefined) {
     throw new CodedError(
       'ERR_RECIPE_CONFIG',
-      `nothing was written: what ${directory} holds already is wrong: ${diagnostic.text}. See 'config check ${directory}'`,
+      `nothing was written: the existing configuration in ${directory} is invalid: ${diagnostic.text}. See 'config check ${directory}'`,
     );
   }
   for (const key of KEYS) {
@@ -79,10 +79,10 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
         .join(', ') ?? directory;
     throw new CodedError(
       'ERR_RECIPE_CONFIG',
-      `nothing was written: the configuration has ${key}.${name} already (${origin}). Give this one another name with -name`,
+      `nothing was written: the configuration already has ${key}.${name} (${origin}). Choose another name with -name`,
     );
   }
-  // The draft is read in the place that the new file will have.
+  // Read the draft at the position in the load order that the new file will have.
   const sources = [...others, fragmentPath]
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((path) => (path === fragmentPath ? draft : path));

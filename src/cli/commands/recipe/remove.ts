@@ -19,44 +19,43 @@ import { type NextStep, nextStep } from './agents.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';
 
-/** `recipe remove`: undoes `recipe add`. */
 export const command = defineCommand({
   command: 'recipe remove <name>',
   offers: ['installed'],
   examples: [
-    ['hosts', 'Take it out of /etc/reeve'],
-    ['-clean hosts', 'And its block out of /etc/hosts'],
-    ['-dry-run hosts', 'What would go'],
+    ['hosts', 'Remove the recipe from /etc/reeve'],
+    ['-clean hosts', 'Also remove its block from /etc/hosts'],
+    ['-dry-run hosts', 'Show what would be removed'],
   ],
   describe: [
-    'Removes what recipe add wrote. Files that were edited since stay, and so does everything else then, unless -force is given. The file that was kept stays as it is; -clean takes the managed block out of it.',
+    'Removes the files that recipe add wrote. If any of them has been edited, nothing is removed unless you pass -force. The managed file is left unchanged; -clean removes the managed block from it.',
     'NAME is the name it was installed under.',
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,
-    clean: { type: 'boolean', describe: 'Also take the managed block out of the file that was kept.' },
-    force: { type: 'boolean', describe: 'Remove files that were edited, too.' },
-    'dry-run': { type: 'boolean', describe: 'Only say what would go.' },
+    clean: { type: 'boolean', describe: 'Also remove the managed block from the target file.' },
+    force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
+    'dry-run': { type: 'boolean', describe: 'Only show what would be removed.' },
   },
   flagsAnywhere: true,
   handler: async ({ _: args, ...flags }, { out, env, program }) => {
     const format = outputFormat(flags);
     const [name, ...more] = args;
-    if (name === undefined) throw usageError("Give the name it is installed under; 'recipe list' has it.");
+    if (name === undefined) throw usageError("Give the name it is installed under; 'recipe list' shows it.");
     if (more.length > 0) throw usageError('Too many arguments: give one name.');
     const directory = resolve(flags['config-dir']);
     const installed = readRecord(directory, name);
     if (installed === undefined) {
       const known = installedIn(directory).map((one) => one.name);
-      const has = known.length === 0 ? 'no recipe is installed there' : `installed are ${known.join(', ')}`;
-      throw failure(`${directory} has no recipe '${name}': ${has}. Another directory goes with -config-dir.`);
+      const has = known.length === 0 ? 'no recipe is installed there' : `it has ${known.join(', ')}`;
+      throw failure(`${directory} has no recipe '${name}': ${has}. Use -config-dir for another directory.`);
     }
     const plan = planRemoval(directory, installed);
     const spec = specOf(directory, name);
     const target = spec?.target ?? installed.target;
     const before = targetState(target, spec?.block);
     if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
-    // Done first: if the block cannot be taken out, everything stays.
+    // Remove the block first, so that a failure leaves everything unchanged.
     const cleaned =
       flags.clean && !flags['dry-run'] && spec?.block !== undefined
         ? await cleanBlock(target, spec.block, env['PATH'])
@@ -74,19 +73,19 @@ export const command = defineCommand({
       [flags['dry-run'] ? 'Would remove' : 'Removed', ...plan.files.map((path) => `  ${path}`)].join('\n'),
     );
     if (flags['dry-run'] && plan.edited.length > 0)
-      out.line(`Edited, so that it takes -force: ${plan.edited.join(', ')}`);
+      out.line(`Edited, so removal requires -force: ${plan.edited.join(', ')}`);
     out.line(`\n${remainsText(remains, target, cleaned)}`);
     if (flags['dry-run']) return EXIT.ok;
     if (next === undefined) out.line('\nNo running agent reads this directory: there is nothing else to do.');
     else {
-      const back = cleaned ? ', and puts the block back when members change' : ' as before';
-      out.line(`\nNext: ${next}\n      (until then the agent keeps the file${back})`);
+      const back = cleaned ? ', and restores the block when membership changes' : '';
+      out.line(`\nNext: ${next}\n      (until then the agent continues to update the file${back})`);
     }
     return EXIT.ok;
   },
 });
 
-/** The command that makes a running agent and systemd forget the recipe. Undefined where there is nothing to tell. */
+/** Returns the command that applies the removal to a running agent and systemd, or undefined if none is needed. */
 function commandAfter(removed: readonly string[], { command, isReload }: NextStep): string | undefined {
   const parts = [
     ...(removed.some((path) => path.startsWith('/etc/systemd/')) ? ['systemctl daemon-reload'] : []),
@@ -101,7 +100,7 @@ function specOf(directory: string, name: string): RendererSpec | undefined {
   try {
     return LOADER.renderer(JSON.parse(decodeText(readFileSync(path))) as JsonObject, name);
   } catch {
-    // A handler, or a file that was broken by hand: there is no block to find.
+    // The recipe is a handler, or a manual edit broke the file, so there is no block to find.
     return undefined;
   }
 }
@@ -109,16 +108,16 @@ function specOf(directory: string, name: string): RendererSpec | undefined {
 function remainsText(remains: TargetState, target: string, cleaned: boolean): string {
   switch (remains) {
     case 'no-file':
-      return target === '' ? 'It kept no file.' : `${target} is not there.`;
+      return target === '' ? 'The recipe did not manage a file.' : `${target} does not exist.`;
     case 'no-block':
       return cleaned
-        ? `The block was taken out of ${target}; its other lines are as they were.`
-        : `${target} holds nothing of it.`;
+        ? `The block was removed from ${target}; its other lines are unchanged.`
+        : `${target} contains no block from this recipe.`;
     case 'block':
-      return `${target} stays as it is, with the block; -clean takes the block out.`;
+      return `${target} is unchanged and still contains the block; -clean removes it.`;
     case 'damaged':
-      return `${target} stays as it is; it cannot be read, or the markers of its block are damaged: mend it by hand.`;
+      return `${target} is unchanged: it cannot be read, or its block markers are damaged. Fix it manually.`;
     case 'whole-file':
-      return `${target} stays as it is. It was written as a whole: remove it when nothing reads it any more.`;
+      return `${target} is unchanged. The recipe generated the whole file: delete it when it is no longer used.`;
   }
 }

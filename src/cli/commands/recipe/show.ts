@@ -10,15 +10,15 @@ import { reflowed } from './reflow.ts';
 
 const MARGIN = '  ';
 
-/** `recipe show`: one recipe, as a person reads it before installing it. */
 export const command = defineCommand({
   command: 'recipe show <recipe>',
   offers: ['recipes'],
   examples: [
-    ['hosts', 'What it promises, what can be set, which files it has'],
-    ['-config hosts', 'The configuration it would add'],
+    ['hosts', 'Show its guarantees, options and files'],
+    ['-config hosts', 'Also show the configuration it would add'],
   ],
-  describe: 'NAME is one of recipe list, or the folder of a recipe of your own, such as ./mine.',
+  describe:
+    "Describes a recipe. Give a name from 'recipe list', or the directory of your own recipe, such as ./mine.",
   builder: {
     config: { type: 'boolean', describe: 'Also show its files: the template and the configuration.' },
     ...FORMAT_FLAGS,
@@ -27,7 +27,7 @@ export const command = defineCommand({
   handler: async ({ _: args, ...flags }, { out, program, screen }) => {
     const format = outputFormat(flags);
     const [name, ...more] = args;
-    if (name === undefined) throw usageError("Give the name of a recipe; 'recipe list' has them.");
+    if (name === undefined) throw usageError("Give the name of a recipe; 'recipe list' shows them.");
     if (more.length > 0) throw usageError('Too many arguments: give the name of one recipe.');
     const recipe = findRecipe(recipeDirectory(), name);
     if (format === 'json') {
@@ -41,7 +41,7 @@ export const command = defineCommand({
   },
 });
 
-/** The page; `width` is that of the terminal that shows it, if one does. */
+/** Formats a recipe's description. `width` is the terminal width, or undefined if there is no terminal. */
 export function shown(recipe: Recipe, install: string, width: number | undefined): readonly string[] {
   const readme = join(recipe.folder, 'README.md');
   const intro = existsSync(readme)
@@ -50,7 +50,7 @@ export function shown(recipe: Recipe, install: string, width: number | undefined
   const broken = (text: string): string => (width === undefined ? text : reflowed(text, width));
   const { statuses, why } = recipe.lists;
   const required = [...recipe.options].filter(([, option]) => option.default === undefined);
-  const nobody = recipe.duty === undefined ? 'events as they come' : 'nobody';
+  const nobody = recipe.duty === undefined ? 'events as they arrive' : 'no members';
   const files = ['recipe.json', ...recipe.files.values()].map((file) => join(recipe.folder, file));
   return [
     broken(intro),
@@ -63,7 +63,7 @@ export function shown(recipe: Recipe, install: string, width: number | undefined
   ];
 }
 
-/** A table, or where the terminal is too narrow for one, what each option does beside it and its default below. */
+/** Formats the options as a table. On a narrow terminal, each default moves below its description. */
 function optionsText({ options }: Recipe, width: number | undefined): string {
   const rows = [...options].map(([name, { what, default: preset }]) => ({
     option: optionText(name),

@@ -25,30 +25,29 @@ import { reflowed } from './reflow.ts';
 
 const MARGIN = '      ';
 
-/** `recipe test`: whether recipes and their installed copies do what they say. */
 export const command = defineCommand({
   command: 'recipe test [recipe..]',
   offers: ['recipes'],
   examples: [
-    ['', 'All recipes, and all that are installed'],
-    ['hosts', 'One, and its installed copies'],
-    ['-verbose haproxy', 'Every fixture, and what it shows'],
-    ['./mine -update', 'Your own: write the expected files as they come out'],
+    ['', 'Test all recipes and installed copies'],
+    ['hosts', 'Test one recipe and its installed copies'],
+    ['-verbose haproxy', 'Show every fixture and what it tests'],
+    ['./mine -update', 'Regenerate the expected files of your own recipe'],
   ],
   describe: [
-    'Each recipe has fixtures: members, and the file that must come out of them. They are rendered and compared, and the program that reads such a file is asked about each where it is installed.',
-    'An installed copy is tested with its options and your edits: it must render, its program must accept it, and it may list nobody whom the recipe leaves out. An unedited copy from an older release passes, and the command that updates it is printed. Exits 1 if anything is wrong. Nothing outside a temporary directory is written.',
+    'Tests recipes against their fixtures. A fixture is a member list and the expected output file. Each is rendered and compared. If the program that reads the file is installed, it also validates the output.',
+    'An installed copy is tested with its options and your edits. It must render, its program must accept the output, and it must not list members that the recipe excludes. An unedited copy from an older release passes, and the command that updates it is printed. Exits 1 if any test fails. Nothing is written outside a temporary directory.',
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,
     verbose: { type: 'boolean', describe: 'Show every fixture, and how an edited copy differs.' },
-    update: { type: 'boolean', describe: 'Write the expected files of a recipe given by its folder.' },
+    update: { type: 'boolean', describe: 'Regenerate the expected files of a recipe given as a directory.' },
   },
   flagsAnywhere: true,
   handler: async ({ _: args, ...flags }, context) => {
     const format = outputFormat(flags);
     if (flags.update && (args.length === 0 || !args.every(isFolder))) {
-      throw usageError('-update goes with the folder of a recipe, such as ./mine.');
+      throw usageError('-update requires the directory of a recipe, such as ./mine.');
     }
     const reports = await tests(args, resolve(flags['config-dir']), flags.update, context);
     if (format === 'json') context.out.line(goJson({ recipes: reports.map(record) }));
@@ -82,7 +81,7 @@ async function tests(
   return reports;
 }
 
-/** The report on an installed copy. One that cannot be read has failed, and the others are still tested. */
+/** Tests an installed copy. An unreadable copy is reported as failed, so that the others are still tested. */
 async function testCopy(
   copy: Installed,
   directory: string,
@@ -111,7 +110,7 @@ async function testCopy(
     return { ...report, update: `${program} recipe add ${words.map(shellWord).join(' ')}` };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    const problem = { fixture: 'files', what: 'what is installed can be read', problems: [error.message] };
+    const problem = { fixture: 'files', what: 'the installed files are readable', problems: [error.message] };
     const checker = { status: 'none', text: 'there is nothing to check' } as const;
     return {
       name: copy.name,
@@ -156,10 +155,10 @@ function show(report: TestReport, verbose: boolean, { out, screen }: CommandCont
       out.line(`      ${problems.length === 0 ? 'ok  ' : paint.red('FAIL')}  ${fixture}: ${what}`);
     for (const problem of problems) out.line(problem.replace(/^/gm, '            '));
   }
-  if (report.lacks.length > 0) out.line(`      it has none of these: ${report.lacks.join(', ')}`);
+  if (report.lacks.length > 0) out.line(`      missing fixtures: ${report.lacks.join(', ')}`);
   if (report.differences.length > 0) {
     out.line(
-      `      ${report.differences.length} of them come out otherwise than with the recipe as shipped${verbose ? ':' : ' (-verbose shows how)'}`,
+      `      ${report.differences.length} of them render differently from the shipped recipe${verbose ? ':' : ' (-verbose shows how)'}`,
     );
     if (verbose) for (const diff of report.differences) out.line(diff.replace(/^/gm, '      '));
   }

@@ -1,7 +1,7 @@
 import type { RendererRecord } from '../../../api/renderers.ts';
 import type { AgentClient } from '../../command.ts';
 
-/** The renderers of the agent, for a line beside something else: none where Serf runs, or where we may not ask. */
+/** Lists renderers for notes in other commands' output. Empty if the agent is Serf or denies the request. */
 export async function knownRenderers(client: AgentClient): Promise<readonly RendererRecord[]> {
   try {
     return await client.renderers();

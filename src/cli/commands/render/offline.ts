@@ -13,12 +13,12 @@ export interface OfflineRequest {
   readonly members: string;
   /** Configuration files and directories. */
   readonly sources: readonly string[];
-  /** The node it is rendered for; empty for the configured one. */
+  /** The node to render for; empty for the configured node name. */
   readonly self: string;
   readonly env: Environment;
 }
 
-/** @throws CodedError with what is wrong with a file */
+/** @throws CodedError if an input file is invalid */
 export async function previewOffline(request: OfflineRequest): Promise<PreviewRecord> {
   const [{ prepareRenderer }, { preview }, { withSiblings }, { placeholderMember, readMembers }, { select }] =
     await Promise.all([

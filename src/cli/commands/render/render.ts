@@ -14,20 +14,20 @@ import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../fl
 import { goJson, type Json } from '../../format.ts';
 import { previewText, renderersText, runText } from './text.ts';
 
-/** A dry run found that the file would change. */
+/** Exit code of a dry run that would change the file. */
 const WOULD_CHANGE = 2;
 
-/** What goes before an error of the agent. */
-const ASKING = 'Error asking the agent';
+/** Prefix for errors returned by the agent. */
+const ASKING = 'Error querying agent';
 
 const FLAGS = {
   list: {
     type: 'boolean',
-    describe: 'List the renderers of the agent and where they stand, as without a name.',
+    describe: "List the agent's renderers and their status. This is the default without a name.",
   },
   'dry-run': {
     type: 'boolean',
-    describe: 'Only compare: nothing is run or changed. Exit 0 same, 2 would change, 1 error.',
+    describe: 'Compare only; run and change nothing. Exit codes: 0 unchanged, 2 would change, 1 error.',
   },
   diff: { type: 'boolean', describe: 'With -dry-run: show what would change.' },
   members: {
@@ -35,13 +35,13 @@ const FLAGS = {
     value: 'file',
     offer: 'files',
     describe:
-      "With -dry-run: take the members from a file, as 'members -format=json' prints them, and ask no agent.",
+      "With -dry-run: read members from a file of 'members -format=json' output instead of from an agent.",
   },
   'config-file': {
     type: 'array',
     value: 'path',
     offer: 'files',
-    describe: 'With -members: configuration that has the renderer.',
+    describe: 'With -members: configuration file that defines the renderer.',
   },
   'config-dir': {
     type: 'array',
@@ -53,25 +53,24 @@ const FLAGS = {
     type: 'string',
     value: 'name',
     offer: 'members',
-    describe: 'With -members: the node it is rendered for. Default: node_name.',
+    describe: 'With -members: the node to render for. Default: node_name.',
   },
   ...FORMAT_FLAGS,
   ...RPC_FLAGS,
 } as const;
 
-/** `render`: the agent's renderers from the command line. */
 export const command = defineCommand({
   command: 'render [name]',
   offers: ['renderers'],
   examples: [
-    ['', 'Which files are kept, and is all well'],
-    ['hosts -dry-run -diff', 'What would change now'],
+    ['', 'List renderers and their status'],
+    ['hosts -dry-run -diff', 'Show what would change'],
     ['hosts', 'Render now, with check, reload and verify'],
-    ['hosts -dry-run -diff -members m.json -config-file c.json', 'Without an agent'],
+    ['hosts -dry-run -diff -members m.json -config-file c.json', 'Preview without an agent'],
   ],
   describe: [
-    'Renderers keep a file in step with the cluster: template, check, swap, reload, verify, and back again if that fails; see docs/renderers.md.',
-    "Rendering runs programs and changes files, so it needs the agent's unix socket or an RPC key. A dry run does neither.",
+    'Lists, previews or runs renderers. A renderer keeps a file in sync with cluster membership: it renders a template, checks the result, replaces the file, reloads the service and verifies it. If that fails, the change is rolled back. See docs/renderers.md.',
+    "Rendering runs programs and changes files, so it requires the agent's unix socket or an RPC key. A dry run runs and changes nothing.",
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,
@@ -94,7 +93,7 @@ export const command = defineCommand({
     }
     if (name === undefined) throw usageError('Give the name of a renderer, or -list.');
     if (!flags['dry-run'] && (flags.diff || flags.members !== '')) {
-      throw usageError('-diff and -members go with -dry-run.');
+      throw usageError('-diff and -members require -dry-run.');
     }
     if (flags['dry-run']) {
       const found = await previewed(name, flags, context);

@@ -8,12 +8,12 @@ import { plural } from '../../../base/text.ts';
 import { clock } from '../../../history/format.ts';
 import { columns } from '../../format.ts';
 
-/** What people see of renderers. */
+/** Formats renderers as text. */
 
-/** Lines that the list shows of a failed command: others want to be seen, too. */
+/** Limits a failed command's output in the list, so that it does not crowd out other renderers. */
 const LISTED_LINES = 20;
 
-/** A table, and below it whatever needs an eye. */
+/** A table of renderers, followed by their problems. */
 export function renderersText(renderers: readonly RendererRecord[]): string {
   if (renderers.length === 0)
     return "No renderers: add 'renderers' to the configuration, see docs/renderers.md.";
@@ -51,12 +51,12 @@ function problems({ name, holds, leftOut, damped, attempts }: RendererRecord): r
   ];
 }
 
-/** What would change, and why it may not. */
+/** Describes what would change, and any holds that block the change. */
 export function previewText(name: string, found: PreviewRecord, withDiff: boolean): string {
   const lines: string[] = [];
   if (withDiff && found.diff !== '') lines.push(found.diff);
   if (withDiff && !found.same && found.diff === '') {
-    lines.push('(The file is not for everybody: use the unix socket or an RPC key to see the difference.)');
+    lines.push('(The file is not world-readable: use the unix socket or an RPC key to see the diff.)');
   }
   if (!withDiff) {
     const what = found.same ? 'is right' : 'would change';
@@ -67,7 +67,7 @@ export function previewText(name: string, found: PreviewRecord, withDiff: boolea
   return lines.join('\n');
 }
 
-/** How a render went, with the output of commands that failed. */
+/** Describes the result of a render, with the output of failed commands. */
 export function runText(name: string, { attempt, holds }: RenderRunRecord): string {
   if (attempt === undefined) {
     const reasons = holds.map(({ guard, text }) => `  ${guard}: ${text}`);

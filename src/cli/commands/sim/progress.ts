@@ -1,18 +1,18 @@
 import type { CommandContext } from '../../command.ts';
 import { isInteractive } from '../../screen.ts';
 
-/** How often the line is redrawn on a terminal, and how often a new one is written elsewhere. */
+/** Intervals for redrawing the line on a terminal, and for printing a new line otherwise. */
 const REDRAW_MS = 200;
 const LINE_EVERY_MS = 5_000;
 
-/** How far a rehearsal is; times are virtual milliseconds. */
+/** The progress of a simulation, in virtual milliseconds. */
 export interface SimState {
   readonly now: number;
   readonly expectedEnd: number;
   readonly phase: string;
 }
 
-/** Shows on stderr how far a rehearsal is: one changing line on a terminal, a line now and then elsewhere. */
+/** Shows progress on stderr: one updating line on a terminal, or periodic lines otherwise. */
 export class SimProgress {
   readonly #context: CommandContext;
   readonly #isTerminal: boolean;
@@ -21,14 +21,14 @@ export class SimProgress {
   #last = performance.now();
   #hasLine = false;
 
-  /** `isEnabled`: also where stderr is no terminal. */
+  /** @param isEnabled show progress even if stderr is not a terminal */
   constructor(isEnabled: boolean, context: CommandContext) {
     this.#context = context;
     this.#isTerminal = isInteractive(context.env, process.stderr);
     this.#isEnabled = isEnabled || this.#isTerminal;
   }
 
-  /** To be called often. */
+  /** Rate-limited, so it can be called often. */
   show(state: SimState): void {
     const now = performance.now();
     if (!this.#isEnabled || now - this.#last < (this.#isTerminal ? REDRAW_MS : LINE_EVERY_MS)) return;
@@ -51,10 +51,10 @@ export class SimProgress {
 
 const BAR = 16;
 const PHASE_LABELS: Readonly<Record<string, string>> = {
-  forming: 'the cluster forms',
+  forming: 'forming the cluster',
   quiet: 'the cluster has formed',
   rehearsal: 'faults',
-  calm: 'until all agree',
+  calm: 'converging',
 };
 
 /** `██████░░░░ 82 of about 200 s: faults, 23 × real time`, in at most 80 columns. */

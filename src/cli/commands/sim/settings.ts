@@ -8,12 +8,12 @@ import type { Environment } from '../../../system/programs.ts';
 import { readText } from '../../../system/read-text.ts';
 import { failure } from '../../command.ts';
 
-/** What a rehearsal takes from files: a scenario, and the operator's own configuration. */
+/** Reads the simulator's input files: a scenario and an agent configuration. */
 
-/** A scenario is a few pages at most; more is some other file named by mistake. */
+/** Scenarios are small, so a larger file was probably given by mistake. */
 const MAX_FILE_BYTES = 1 << 20;
 
-/** The JSON value in a file. Throws a failure that says where it is no JSON. */
+/** Parses a JSON file. A syntax error is reported with its position. */
 export function readJsonFile(path: string): unknown {
   let text: string;
   try {
@@ -25,15 +25,15 @@ export function readJsonFile(path: string): unknown {
     throw failure(`Cannot read the scenario '${path}': ${why}`, error);
   }
   try {
-    // This one knows line and column.
+    // This parser reports the line and column.
     parseWholeJson(text);
     return JSON.parse(text);
   } catch (error) {
-    throw failure(`${path} is no JSON: ${messageOf(error)}`, error);
+    throw failure(`${path} is not valid JSON: ${messageOf(error)}`, error);
   }
 }
 
-/** What the nodes of a rehearsal have of an agent's configuration: everything about the protocol, tags and keys. */
+/** Extracts the settings that simulated nodes use from an agent configuration: protocol settings, tags and keys. */
 export async function ownSettings(sources: readonly string[], env: Environment) {
   try {
     const { settings } = await loadConfig(flagsForPaths(sources), env, systemHost);

@@ -12,83 +12,86 @@ const FAULTS = {
   kill: {
     type: 'array',
     value: 'who[@at]',
-    describe: 'Kill nodes: so many, a share such as 5%, or one by name. May be repeated, as every fault.',
+    describe:
+      'Kill nodes: a count, a percentage such as 5%, or a node name. Every fault flag may be repeated.',
   },
-  leave: { type: 'array', value: 'who[@at]', describe: 'Let nodes leave in good order.' },
-  join: { type: 'array', value: 'count[@at]', describe: 'Let new nodes join.' },
-  pause: { type: 'array', value: 'who:for[@at]', describe: 'Stop processes for a while, as SIGSTOP does.' },
+  leave: { type: 'array', value: 'who[@at]', describe: 'Make nodes leave gracefully.' },
+  join: { type: 'array', value: 'count[@at]', describe: 'Add new nodes.' },
+  pause: { type: 'array', value: 'who:for[@at]', describe: 'Pause nodes for a duration, as SIGSTOP does.' },
   partition: {
     type: 'array',
     value: 'who:for[@at]',
-    describe: 'Cut nodes off from the rest for a while; among themselves they still talk.',
+    describe: 'Partition nodes from the rest for a duration. They can still reach each other.',
   },
 } as const;
 
 const FLAGS = {
-  nodes: { type: 'string', value: 'count', describe: 'Nodes of the cluster. Default: 100.' },
+  nodes: { type: 'string', value: 'count', describe: 'Number of nodes. Default: 100.' },
   profile: {
     type: 'string',
     value: 'lan|wan|local',
     offer: ['lan', 'wan', 'local'],
-    describe: 'Set of protocol timings. Default: lan.',
+    describe: 'Protocol timing profile. Default: lan.',
   },
-  seed: { type: 'string', value: 'number', describe: 'Decides everything that chance decides. Default: 1.' },
-  loss: { type: 'string', value: 'share', describe: 'Datagrams that vanish, such as 5%.' },
-  duplicate: { type: 'string', value: 'share', describe: 'Datagrams that arrive twice.' },
-  corrupt: { type: 'string', value: 'share', describe: 'Datagrams with a few bytes changed.' },
-  latency: { type: 'string', value: 'time', describe: 'Delay one way. Default: 1ms.' },
-  jitter: { type: 'string', value: 'time', describe: 'Up to so much more, at random.' },
+  seed: { type: 'string', value: 'number', describe: 'Random seed. Default: 1.' },
+  loss: { type: 'string', value: 'share', describe: 'Share of datagrams that are lost, such as 5%.' },
+  duplicate: { type: 'string', value: 'share', describe: 'Share of datagrams that arrive twice.' },
+  corrupt: {
+    type: 'string',
+    value: 'share',
+    describe: 'Share of datagrams that have a few bytes corrupted.',
+  },
+  latency: { type: 'string', value: 'time', describe: 'One-way network delay. Default: 1ms.' },
+  jitter: { type: 'string', value: 'time', describe: 'Maximum random delay added to the latency.' },
   ...FAULTS,
   events: {
     type: 'string',
     value: 'count',
     describe:
-      'User events sent before the first fault. Default: 10, or none where the scenario sends its own.',
+      'Number of user events sent before the first fault. Default: 10, or 0 if the scenario sends its own.',
   },
-  encrypt: { type: 'boolean', describe: 'Encrypt gossip, with a key made from the seed.' },
+  encrypt: { type: 'boolean', describe: 'Encrypt gossip with a key derived from the seed.' },
   duration: {
     type: 'string',
     value: 'time',
-    describe: 'Stop after so much virtual time. Default: when all agree after the last step.',
+    describe: 'Stop after this much virtual time. Default: when the cluster converges after the last step.',
   },
   scenario: {
     type: 'string',
     value: 'file',
     offer: 'files',
-    describe: 'A JSON file with more: see docs/sim.md.',
+    describe: 'JSON scenario file; see docs/sim.md.',
   },
   'config-file': {
     type: 'array',
     value: 'file',
     offer: 'files',
-    describe:
-      'Rehearse the protocol settings of this agent configuration, or of a directory of files; may be repeated.',
+    describe: 'Use the protocol settings from this agent configuration file or directory; may be repeated.',
   },
   report: {
     type: 'string',
     value: 'file.html',
     offer: 'files',
     describe:
-      'Also write a report with plots to this file; the plots alone, as SVG, where its name ends in .svg.',
+      'Also write a report with plots to this file. If the name ends in .svg, write only the plots, as SVG.',
   },
-  progress: { type: 'boolean', describe: 'Tell on stderr how far it is, also where that is no terminal.' },
+  progress: { type: 'boolean', describe: 'Show progress on stderr even if it is not a terminal.' },
   ...FORMAT_FLAGS,
 } as const;
 
-/** `sim`: what a cluster of this configuration does under faults, without a network. */
 export const command = defineCommand({
   command: 'sim',
   examples: [
-    ['', '100 nodes with the defaults, and 10 user events'],
-    ['-nodes 500 -loss 5% -kill 3 -partition 20%:60s', 'How 500 nodes take that'],
-    ['-config-file /etc/reeve.json -kill 5%@30s', 'Your own settings under a fault'],
-    ['-scenario outage.json -report outage.html', 'A scenario file, and plots'],
-    ['-nodes 50 -kill 1 -seed 7 --json', 'The same for programs'],
+    ['', 'Simulate 100 nodes and 10 user events'],
+    ['-nodes 500 -loss 5% -kill 3 -partition 20%:60s', 'Combine several faults on 500 nodes'],
+    ['-config-file /etc/reeve.json -kill 5%@30s', 'Test your own settings'],
+    ['-scenario outage.json -report outage.html', 'Run a scenario and write plots'],
+    ['-nodes 50 -kill 1 -seed 7 --json', 'Print the results as JSON'],
   ],
   describe: [
-    'Runs a whole cluster of the real protocol code in this process, in virtual time: no agent, no network, no root. The cluster forms, faults are done to it, and the report says how long members took to notice, to tell each other and to agree, what they called failed by mistake, and what they sent.',
-    'The same command gives the same report, to the last byte, on every machine. Exits 0 when all members agree in the end, 1 when not.',
-    'WHO is a number of nodes, a share such as 20%, or a node by name, such as n4. A fault without @AT waits until the cluster should have come to rest after the one before.',
+    'Simulates a cluster by running the real protocol code in one process, in virtual time. It needs no agent, network or root access. After the cluster forms, faults are injected. The report shows detection, propagation and convergence times, false failures, and traffic.',
+    'The simulation is deterministic: the same command produces an identical report on every machine. Exits 0 if all members agree at the end and 1 otherwise.',
+    'WHO is a number of nodes, a percentage such as 20%, or a node name such as n4. A fault without @AT starts when the cluster is expected to have settled after the previous fault.',
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,
@@ -130,13 +133,13 @@ async function planOf(flags: Input, { env }: CommandContext, given: readonly Giv
     return makePlan({ typed, isEncrypted: flags.encrypt, faults }, file, own);
   } catch (error) {
     if (error instanceof CodedError && error.code === 'ERR_SCENARIO') {
-      throw failure(`Cannot rehearse that: ${error.message}`, error);
+      throw failure(`Cannot run the simulation: ${error.message}`, error);
     }
     throw error;
   }
 }
 
-/** How long the process computes before it looks for an interrupt. Too short for a person to notice. */
+/** How long to compute between checks for an interrupt. Short enough to feel immediate. */
 const SLICE_MS = 40;
 
 interface Running {
@@ -146,7 +149,7 @@ interface Running {
   advance(): boolean;
 }
 
-/** Runs to the end; false when it was interrupted. What happens does not depend on how fast the machine is. */
+/** Runs the simulation and returns false if interrupted. The result does not depend on the machine's speed. */
 async function simulate(simulation: Running, isWanted: boolean, context: CommandContext): Promise<boolean> {
   const interrupted = context.interrupted();
   const progress = new SimProgress(isWanted, context);
@@ -172,7 +175,7 @@ function writeReport(path: string, text: string): void {
   }
 }
 
-/** What was typed, as a shell would take it again. */
+/** Rebuilds the command line, quoted for a shell. */
 function commandLine(given: readonly GivenFlag[], { program }: CommandContext): string {
   const words = given
     .filter(({ name }) => name !== 'report' && name !== 'progress' && name !== 'format' && name !== 'json')

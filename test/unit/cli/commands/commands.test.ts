@@ -365,7 +365,7 @@ describe('keys', () => {
     expect(JSON.parse(bad.stdout)).toEqual(fields);
     expect(await run(['keys', '-use=k', '--json'])).toMatchObject({
       code: 1,
-      stderr: '-format=json goes with -list only.\n',
+      stderr: '-format=json requires -list.\n',
     });
   });
 
@@ -400,7 +400,7 @@ describe('keys', () => {
     const wrong = await run(['keys', '-use=k==', '-force'], { client: { keys } });
     expect(wrong).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('-force goes with -remove only.'),
+      stderr: expect.stringContaining('-force requires -remove.'),
     });
     expect(keys).toHaveBeenCalledTimes(1);
   });

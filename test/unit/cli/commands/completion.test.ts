@@ -72,7 +72,7 @@ describe('what is offered', () => {
     const { stdout } = await run(['completion', 'zsh', '--', 'force-leave', ''], MEMBERS);
     expect(stdout).toBe('web1\talive\ndb1\tfailed\n');
     const flags = await run(['completion', 'fish', '--', 'keys', '-rpc-a']);
-    expect(flags.stdout.split('\n')[0]).toBe('-rpc-addr\tRPC address of the agent: host:port, or unix:path');
+    expect(flags.stdout.split('\n')[0]).toBe('-rpc-addr\tRPC address of the agent: host:port or unix:path');
   });
 
   it('no name that a shell could take for more than a name', async () => {

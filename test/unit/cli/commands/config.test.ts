@@ -102,7 +102,7 @@ describe('config check', () => {
         '',
         '-log-level: Invalid log level: X. Valid log levels are: [TRACE DEBUG INFO WARN ERR]',
         '',
-        '5 mistakes: an agent would not start with this configuration.',
+        '5 errors: an agent would not start with this configuration.',
         '',
       ].join('\n'),
     );
@@ -141,7 +141,7 @@ describe('config check', () => {
     const { code, stderr } = await run(['config', 'check', path, '-bind=127.0.0.1']);
     expect([code, stderr]).toEqual([1, expect.stringContaining(text)]);
     expect(stderr).toContain(`${path}:1:2: `);
-    expect(stderr).toContain('\n1 mistake: ');
+    expect(stderr).toContain('\n1 error: ');
   });
 
   it('warns of what stands in a file and counts for nothing', async () => {
@@ -164,7 +164,7 @@ describe('config check', () => {
     const { code, stderr } = await run(['config', 'check', join(directory, 'no'), '-tag=x']);
     expect(code).toBe(1);
     expect(stderr).toContain("the command line: Error: Invalid tag: 'x'\n\nError reading '");
-    expect(stderr).toContain('no: no such file or directory\n\n2 mistakes');
+    expect(stderr).toContain('no: no such file or directory\n\n2 errors');
   });
 
   it('tells programs the same as JSON', async () => {

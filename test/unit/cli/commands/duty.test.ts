@@ -79,7 +79,7 @@ describe('duty', () => {
     [['duty', 'take'], "'take' is neither list nor move"],
     [['duty', 'move'], "'move' needs the name of a duty"],
     [['duty', 'list', 'vip'], 'too many arguments'],
-    [['duty', 'move', 'zip'], "no live member offers 'zip'; there are 'vip'"],
+    [['duty', 'move', 'zip'], "no live member offers 'zip'; available duties: 'vip'"],
     [['duty', 'move', 'vip', 'web9'], 'that member does not offer it; web1, web2 could take it'],
   ])('%j is refused with words', async (words, text) => {
     const { code, stderr } = await run(words, agent([vip('web2')]));
@@ -119,7 +119,7 @@ describe('run-if-owner', () => {
     const unknown = await run(['run-if-owner', 'zip', '--', 'true'], other);
     expect([unknown.code, unknown.stderr]).toEqual([
       75,
-      "Nobody can say who owns 'zip', so nothing is run: no live member offers 'zip'; there are 'vip'\n",
+      "Cannot determine the owner of 'zip', so the command was not run: no live member offers 'zip'; available duties: 'vip'\n",
     ]);
     const connect = () => Promise.reject(new Error('Error connecting to Serf agent'));
     expect((await run(['run-if-owner', 'vip', '--', 'true'], { connect })).code).toBe(75);

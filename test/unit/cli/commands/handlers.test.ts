@@ -51,7 +51,7 @@ describe('an event on the command line', () => {
   test('may be a recorded one, and nothing else', () => {
     expect(writtenEvent('run:17')).toEqual({ run: 17 });
     for (const text of ['run:x', 'user', 'member-joined', ''])
-      expect(() => writtenEvent(text)).toThrow('is no event');
+      expect(() => writtenEvent(text)).toThrow('is not a valid event');
   });
 });
 
@@ -137,7 +137,7 @@ describe('reeve handlers', () => {
   ])('counts an age of %d ms as %s', (ms, text) => expect(ageText(ms)).toBe(text));
 
   test.each([
-    [['handlers', 'bogus'], "'bogus' is none of list, log, rerun, test, wait, approve"],
+    [['handlers', 'bogus'], "unknown action 'bogus'; use one of list, log, rerun, test, wait, approve"],
     [['handlers', 'log'], "'log' needs the name of a handler"],
     [['handlers', 'log', 'a', 'b'], 'too many arguments'],
     [['handlers', 'wait', 'a'], 'too many arguments'],
@@ -192,6 +192,6 @@ describe('reeve handlers', () => {
       client: { call: () => Promise.reject(new Error('Unsupported command')) },
     });
     expect(code).toBe(1);
-    expect(stderr).toContain('this needs a reeve agent');
+    expect(stderr).toContain('needs a newer reeve agent');
   });
 });

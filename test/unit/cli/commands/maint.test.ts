@@ -58,7 +58,7 @@ describe('maint', () => {
     [['maint', 'web1'], "'web1' is neither on nor off; for another host: reeve maint on -node=web1"],
     [['maint', 'off', 'why'], "'off' takes no reason"],
     [['maint', 'on', '-for=2'], 'missing unit'],
-    [['maint', 'on', '-for=0s'], 'a time above 0'],
+    [['maint', 'on', '-for=0s'], 'must be greater than 0'],
   ])('%j is refused with words', async (words, text) => {
     const { stderr, code } = await run(words);
     expect([code, stderr.includes(text)]).toEqual([1, true]);
@@ -86,7 +86,7 @@ describe('maint', () => {
     });
     expect([refused.code, refused.stderr]).toEqual([
       1,
-      'Error beginning the maintenance: web3 refuses: it lets no other member do that\n',
+      'Error starting maintenance: web3 refused: it lets no other member do that\n',
     ]);
     const silent = await run(words, { client: { ...client, query: query([]) } });
     expect(silent.stderr).toContain("no answer from web3; see 'reeve why web3'");

@@ -54,7 +54,7 @@ describe('query --strict', () => {
   it('exits 4 when nobody was asked', async () => {
     expect(await run(['query', '--strict', '-tag', 'role=db', 'up'], cluster())).toMatchObject({
       code: 4,
-      stderr: 'Nobody was asked: no live member passes the filters.\n',
+      stderr: 'No member was queried: no live member matches the filters.\n',
     });
   });
 

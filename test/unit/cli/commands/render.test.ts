@@ -55,7 +55,7 @@ describe('render -dry-run', () => {
   it('exits with 1 when something is wrong', async () => {
     const client = { previewRenderer: () => Promise.reject(new Error('No renderer')) };
     const outcome = await run(['render', 'x', '-dry-run'], { client });
-    expect(outcome).toMatchObject({ code: 1, stderr: 'Error asking the agent: No renderer\n' });
+    expect(outcome).toMatchObject({ code: 1, stderr: 'Error querying agent: No renderer\n' });
   });
 
   it('prints JSON for programs', async () => {
@@ -177,14 +177,14 @@ describe('render', () => {
   it('says what a Serf agent lacks', async () => {
     const client = { runRenderer: () => Promise.reject(new Error('Unsupported command')) };
     const outcome = await run(['render', 'hosts'], { client });
-    expect([outcome.code, outcome.stderr]).toEqual([1, expect.stringContaining('needs a reeve agent')]);
+    expect([outcome.code, outcome.stderr]).toEqual([1, expect.stringContaining('needs a newer reeve agent')]);
   });
 
   it.each([
     [['-dry-run'], 'Give the name of a renderer, or -list.'],
     [['a', 'b'], 'Too many arguments'],
     [['-list', 'a'], '-list takes no name'],
-    [['a', '-diff'], '-diff and -members go with -dry-run'],
+    [['a', '-diff'], '-diff and -members require -dry-run'],
   ])('refuses the arguments %j', async (words, expected) => {
     const { code, stderr } = await run(['render', ...words]);
     expect([code, stderr]).toEqual([1, expect.stringContaining(expected)]);

@@ -59,7 +59,7 @@ describe('run', () => {
     ['-protocol=x', 'invalid value "x" for flag -protocol: parse error; give a whole number\n'],
     [
       '-replay=maybe',
-      'invalid boolean value "maybe" for -replay: parse error; give true or false after an equals sign, or nothing\n',
+      'invalid boolean value "maybe" for -replay: parse error; use =true, =false, or the flag alone\n',
     ],
     ['-nodee=x', 'flag provided but not defined: -nodee; did you mean -node?\n'],
   ])('%s is refused before anything starts', async (flag, stderr) => {

@@ -70,10 +70,13 @@ describe('reeve sim', () => {
   });
 
   it.each([
-    [['-nodes', 'x'], 'Cannot rehearse that: -nodes: must be a whole number from 2 to 20000, not "x"'],
-    [['-loss', '101%'], 'Cannot rehearse that: -loss: must be a share such as "5%" or 0.05, not "101%"'],
-    [['-seed', '-1'], 'Cannot rehearse that: -seed: must be a whole number from 0 to 4294967295, not "-1"'],
-    [['-partition', '20%'], 'Cannot rehearse that: -partition 20%: says not for how long'],
+    [['-nodes', 'x'], 'Cannot run the simulation: -nodes: must be a whole number from 2 to 20000, not "x"'],
+    [['-loss', '101%'], 'Cannot run the simulation: -loss: must be a share such as "5%" or 0.05, not "101%"'],
+    [
+      ['-seed', '-1'],
+      'Cannot run the simulation: -seed: must be a whole number from 0 to 4294967295, not "-1"',
+    ],
+    [['-partition', '20%'], 'Cannot run the simulation: -partition 20%: says not for how long'],
     [['-scenario', '/nowhere.json'], "Cannot read the scenario '/nowhere.json': "],
     [['-scenario', '/'], "Cannot read the scenario '/': it is a directory"],
     [['-scenario', '/dev/zero'], "Cannot read the scenario '/dev/zero': larger than"],
@@ -90,7 +93,9 @@ describe('reeve sim', () => {
     const path = join(folder, 'mistake.json');
     writeFileSync(path, '{"nodes": 5, "steps": [{ "at": "1s", "kil": 3 }]}');
     const { stderr } = await run(['sim', '-scenario', path]);
-    expect(stderr).toBe(`Cannot rehearse that: ${path}: steps[0]: unknown key "kil"; did you mean "kill"?\n`);
+    expect(stderr).toBe(
+      `Cannot run the simulation: ${path}: steps[0]: unknown key "kil"; did you mean "kill"?\n`,
+    );
   });
 
   it('a cluster of which nobody is left has not agreed about anything', async () => {

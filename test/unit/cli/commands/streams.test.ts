@@ -129,7 +129,7 @@ describe('query', () => {
       await vi.advanceTimersByTimeAsync(12_000);
       expect(await outcome).toMatchObject({
         code: 1,
-        stderr: 'Error sending query: the agent did not end the query within 12 s; look at its log\n',
+        stderr: 'Error sending query: the agent did not end the query within 12 s; check its log\n',
       });
     } finally {
       vi.useRealTimers();

@@ -51,10 +51,10 @@ describe('history', () => {
   });
 
   it.each([
-    [['-type=faild'], "'faild' is no type of entry; did you mean failed?"],
-    [['-since=2'], '-since=2 is no time: write 2h, 3d, 22:00, yesterday'],
+    [['-type=faild'], "'faild' is not an entry type; did you mean failed?"],
+    [['-since=2'], '-since=2 is not a valid time: use 2h, 3d, 22:00, yesterday'],
     [['-since=2026-12-02', '-until=2026-12-01'], '-until is before -since'],
-    [['-since=-2h'], '-since=-2h is no time'],
+    [['-since=-2h'], '-since=-2h is not a valid time'],
     [['-limit=-1'], 'value out of range; give 0 or more'],
   ])('refuses %s and says what is right', async (words, text) => {
     const { code, stderr } = await run(['history', ...words], { client: agent([]).client });
@@ -107,7 +107,7 @@ describe('why', () => {
     const { stdout } = await run(['why'], { client: client('alive', 'failed', 'failed') });
     expect(stdout.match(/^db2 is failed\.$/gm)).toHaveLength(2);
     expect((await run(['why'], { client: client('alive') })).stdout).toBe(
-      'No member is failed. For another one: reeve why NAME\n',
+      "No member has failed. To explain any member's status: reeve why NAME\n",
     );
   });
 
@@ -119,7 +119,7 @@ describe('why', () => {
       ['why', ''],
     ]) {
       const { stderr } = await run(words, { client: agent([]).client });
-      expect(stderr).toContain('Give the name of one member');
+      expect(stderr).toContain('Give one member name');
     }
   });
 });

@@ -43,7 +43,7 @@ describe('the list of members on a terminal', () => {
       `日本  127.0.0.1:7946  failed  note=${'x'.repeat(30)}`,
       '',
       '2 members: 1 alive, 1 failed',
-      'Why, and what to do: reeve why 日本',
+      'For the cause and next steps: reeve why 日本',
       '',
     ]);
   });
@@ -59,7 +59,7 @@ describe('the list of members on a terminal', () => {
     const { stdout } = await run(['members'], { client: agent, screen: terminal });
     expect(stdout).toContain('3 members: 2 alive (1 of them in maintenance), 1 failed\n');
     expect(stdout).toContain(
-      '\n/etc/h.cfg is held, and still lists c; to let it follow: reeve handlers approve haproxy\n',
+      '\n/etc/h.cfg is held, and still lists c; to apply the update: reeve handlers approve haproxy\n',
     );
     expect((await run(['members'], { client: agent })).stdout).not.toContain('held');
   });

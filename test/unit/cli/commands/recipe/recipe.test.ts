@@ -23,14 +23,14 @@ describe('recipe', () => {
   });
 
   it.each([
-    [['add'], "Give the name of a recipe; 'recipe list' has them."],
-    [['add', 'hosts', 'port=80'], "Too many arguments: 'port=80'. Options of the recipe go with -set."],
+    [['add'], "Give the name of a recipe; 'recipe list' shows them."],
+    [['add', 'hosts', 'port=80'], "Too many arguments: 'port=80'. Use -set for recipe options."],
     [['add', 'hosts', '-set', 'port'], '-set port: write it as option=value, such as -set port=8080.'],
     [['add', 'hots'], "no recipe is called 'hots'; did you mean 'hosts'?"],
     [['add', 'hosts', '-set', 'tld=x'], "recipe hosts has no option 'tld'"],
     [['add', 'hosts', '-name', 'a/b'], "'a/b' is not a valid name"],
     [['show'], 'Give the name of a recipe'],
-    [['test', '-update'], '-update goes with the folder of a recipe'],
+    [['test', '-update'], '-update requires the directory of a recipe'],
     [['remove', 'hosts'], "has no recipe 'hosts': no recipe is installed there"],
     [['list', 'hosts'], "one was given: hosts; 'reeve recipe show hosts' explains one"],
   ])('%j exits with 1 and says what next', async (words, message) => {
@@ -55,8 +55,8 @@ describe('recipe add', () => {
     const log = files.path('who.log');
     const { stdout } = await run(['recipe', 'add', 'attendance', ...conf(), '-target', log]);
     expect(stdout).toContain(`It keeps ${log}.\n`);
-    expect(stdout).toContain("'reeve handlers' shows how it stands");
-    expect((await run(['recipe', 'show', 'attendance'])).stdout).toContain('Lists: events as they come.');
+    expect(stdout).toContain("check the status with 'reeve handlers'");
+    expect((await run(['recipe', 'show', 'attendance'])).stdout).toContain('Lists: events as they arrive.');
   });
 
   it('tells programs the same', async () => {
@@ -92,7 +92,7 @@ describe('recipe add', () => {
   it('says that a sandboxed agent cannot make the one file that is opened to it', async () => {
     const given = ['-dry-run', '-systemd', '--json'];
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([
-      `the file ${files.path('hosts')}, which a sandboxed agent cannot make (touch it)`,
+      `the file ${files.path('hosts')}, which a sandboxed agent cannot create (touch it)`,
     ]);
     files.put('hosts', '');
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([]);
@@ -109,7 +109,7 @@ describe('recipe add', () => {
     const { code, stdout } = await run(['recipe', 'add', 'hosts', ...conf()]);
     expect([code, stdout]).toEqual([
       0,
-      `hosts is installed in ${files.path('conf')} exactly so already; nothing was written.\n`,
+      `hosts is already installed in ${files.path('conf')} and up to date; nothing was written.\n`,
     ]);
   });
 
@@ -128,7 +128,7 @@ describe('recipe add', () => {
       const { code, stdout } = await add('-now');
       expect(code).toBe(0);
       expect(stdout).toMatch(
-        /nothing was written\.\n\nThis was run: kill -HUP \d+\n {6}\('reeve render -list' shows/,
+        /nothing was written\.\n\nRan: kill -HUP \d+\n {6}\(check the status with 'reeve render -list'/,
       );
       expect(String(await told)).toBe('reloads\n');
       expect(stdout).not.toContain('Next:');
@@ -155,16 +155,16 @@ describe('recipe add', () => {
     files.put('conf/mine.json', '{"duties":{"address":{}}}');
     const words = ['recipe', 'add', 'address', '-set', 'address=192.0.2.10/32', ...conf()];
     const refused = await run(words);
-    expect(refused.stderr).toContain('the configuration has duties.address already');
+    expect(refused.stderr).toContain('the configuration already has duties.address');
     expect((await run([...words, '-name=vip'])).code).toBe(0);
     expect(files.text('conf/vip.json')).toContain('"duties"');
   });
 
   it.each([
-    ['{', 'holds already is wrong'],
+    ['{', 'the existing configuration in'],
     [
       '{"renderers":{"hosts":{"template":"/t","target":"/f"}}}',
-      'the configuration has renderers.hosts already',
+      'the configuration already has renderers.hosts',
     ],
   ])('writes nothing where the configuration is %j', async (text, why) => {
     files.put('conf/agent.json', text);
@@ -221,7 +221,7 @@ describe('recipe list, show, test and remove', () => {
     record.files[files.path('conf/hosts.liquid')] = createHash('sha256').update(older).digest('hex');
     files.put('conf/hosts.recipe', JSON.stringify(record));
     const { stdout } = await run(['recipe', 'list', ...conf()]);
-    expect(stdout).toMatch(/^hosts .*hosts \(add again for the newer one\)$/m);
+    expect(stdout).toMatch(/^hosts .*hosts \(outdated: add again to update\)$/m);
     await add();
     expect((await run(['recipe', 'list', ...conf()])).stdout).toMatch(/^hosts .* hosts$/m);
   });
@@ -314,7 +314,7 @@ describe('recipe list, show, test and remove', () => {
     const { code, stdout } = await run(['recipe', 'remove', 'hosts', ...conf()]);
     expect(code).toBe(0);
     expect(stdout).toContain(
-      `${files.path('hosts')} stays as it is, with the block; -clean takes the block out.`,
+      `${files.path('hosts')} is unchanged and still contains the block; -clean removes it.`,
     );
     expect(readdirSync(files.path('conf'))).toEqual([]);
   });
@@ -344,7 +344,7 @@ describe('recipe list, show, test and remove', () => {
       await once(agent.stdout, 'data');
       const { stdout } = await run(['recipe', 'remove', '-clean', 'hosts', ...conf()]);
       expect(stdout).toContain(
-        `Next: kill -HUP ${agent.pid}\n      (until then the agent keeps the file, and puts the block back when members change)`,
+        `Next: kill -HUP ${agent.pid}\n      (until then the agent continues to update the file, and restores the block when membership changes)`,
       );
     } finally {
       agent.kill();
