@@ -1,5 +1,7 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
+import { runInNewContext } from 'node:vm';
+import MiniSearch from 'minisearch';
 import { describe, expect, it } from 'vitest';
 import { addressOf } from '../../scripts/site/markdown.ts';
 import { siteFiles, sources } from '../../scripts/site/site.ts';
@@ -42,5 +44,43 @@ describe('the site of the documentation', () => {
 
   it('finds every page by its words', () => {
     for (const { path } of PAGES) expect(textOf('site/search.js')).toContain(`"url":"${addressOf(path)}#`);
+  });
+});
+
+/** Runs the site's own search script against a minimal DOM, and returns its search engine. */
+function searchEngine(): Promise<MiniSearch> {
+  const element = { addEventListener() {} };
+  const window = {};
+  runInNewContext(textOf('site/search.js'), { window });
+  const document = {
+    ...element,
+    currentScript: { dataset: { root: '' } },
+    querySelector: () => element,
+    createElement: () => ({}),
+    head: { append: (script: { onload(): void }) => script.onload() },
+  };
+  const script = readFileSync(new URL('../../scripts/site/site.js', import.meta.url), 'utf8');
+  return runInNewContext(`${script}\nload()`, { window, document, MiniSearch });
+}
+
+describe('the search of the site', () => {
+  const engine = searchEngine();
+
+  it.each([
+    ['failure detection', 'how-it-works'],
+    ['failover', 'duties'],
+    ['leader election', 'duties'],
+    ['split brain', 'duties'],
+    ['health check', 'health'],
+    ['drain', 'health'],
+    ['rolling upgrade', 'upgrade'],
+    ['key rotation', 'encryption'],
+    ['firewall ports', 'operations'],
+    ['cloud auto-join', 'join'],
+    ['Prometheus', 'monitoring'],
+    ['rollback', 'upgrade'],
+  ])('answers "%s" with the page %s first', async (words, page) => {
+    const [first] = (await engine).search(words);
+    expect(first.url.split('#')[0]).toBe(addressOf(`docs/${page}.md`));
   });
 });

@@ -1,6 +1,8 @@
-import { isMappedV4 } from '../../base/address.ts';
+import { hostPort, isMappedV4 } from '../../base/address.ts';
+import type { Millis } from '../../base/machine.ts';
 import type { Cidr } from '../config.ts';
 import type { SwimContext } from '../context.ts';
+import type { SwimMember } from '../delegate.ts';
 import type { AliveClaim } from './claims.ts';
 import { isInvalidVersion, VERSION_BYTES } from './versions.ts';
 
@@ -41,4 +43,25 @@ function contains(range: Cidr, addr: Uint8Array): boolean {
     if ((((addr[at] as number) ^ (range.addr[at] as number)) & mask) !== 0) return false;
   }
   return true;
+}
+
+/** Reports an alive claim that was refused because its name belongs to a member at another address. */
+export function reportConflict(
+  context: SwimContext,
+  now: Millis,
+  claim: AliveClaim,
+  existing: SwimMember,
+): void {
+  const { delegate, counters, trace } = context;
+  counters.add('conflict');
+  trace?.note({
+    level: 'ERR',
+    source: 'memberlist',
+    message: 'Conflicting address',
+    text:
+      `Conflicting address for ${claim.facts.name}. Mine: ${hostPort(existing.facts.address)} ` +
+      `Theirs: ${hostPort(claim.facts.address)} Old state: ${existing.status}`,
+    fields: { node: claim.facts.name },
+  });
+  delegate.notice(now, { type: 'conflict', existing, other: claim.facts });
 }

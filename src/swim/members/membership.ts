@@ -1,4 +1,3 @@
-import { hostPort } from '../../base/address.ts';
 import { unreachable } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import type { Address, Millis } from '../../base/machine.ts';
@@ -9,7 +8,7 @@ import type { Death } from '../findings.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../messages/messages.ts';
 import type { SuspectPings } from '../probe/suspect-pings.ts';
 import type { SuspicionRepeater } from '../probe/suspicion-repeats.ts';
-import { refusalOf } from './admission.ts';
+import { refusalOf, reportConflict } from './admission.ts';
 import type { AliveClaim, FailureClaim } from './claims.ts';
 import { Credibility } from './credibility.ts';
 import { DeadSenders } from './dead-senders.ts';
@@ -125,7 +124,7 @@ export class Membership {
         this.#adoptAlive(now, claim, known ?? members.insert(facts), finished);
         return;
       case 'conflict':
-        this.#conflict(now, claim, known as MemberRecord);
+        reportConflict(this.#context, now, claim, known as MemberRecord);
         return;
       case 'refute':
         this.#refute(now, verdict.above, 'an alive', facts.name);
@@ -300,21 +299,6 @@ export class Membership {
       text: `Refuting ${kind} message (from: ${from})`,
       fields: { from, incarnation, at: now },
     });
-  }
-
-  #conflict(now: Millis, claim: AliveClaim, existing: MemberRecord): void {
-    const { delegate, counters, trace } = this.#context;
-    counters.add('conflict');
-    trace?.note({
-      level: 'ERR',
-      source: 'memberlist',
-      message: 'Conflicting address',
-      text:
-        `Conflicting address for ${claim.facts.name}. Mine: ${hostPort(existing.facts.address)} ` +
-        `Theirs: ${hostPort(claim.facts.address)} Old state: ${existing.status}`,
-      fields: { node: claim.facts.name },
-    });
-    delegate.notice(now, { type: 'conflict', existing, other: claim.facts });
   }
 
   /** Our next incarnation: one more than our own and than `above`. */

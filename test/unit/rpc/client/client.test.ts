@@ -347,7 +347,7 @@ describe('calls against an odd agent', () => {
     const timeout = holdTimers(50);
     await using client = await RpcClient.connect({ address: agent.address, timeoutMs: 50 });
     const members = client.members();
-    await until(() => isAsked, 'the request');
+    await until(() => isAsked);
     await timeout.expire();
     await expect(members).rejects.toMatchObject({
       code: 'ERR_RPC_TIMEOUT',
