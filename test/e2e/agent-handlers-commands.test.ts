@@ -143,7 +143,7 @@ describe('handlers of a running agent', () => {
     expect(result.executed).toMatchObject({ ok: true, stdout: 'p\ngot user\n' });
   });
 
-  it('change with a reload, and a mistake in the new file changes nothing', async () => {
+  it('are updated by a reload, and stay unchanged if the new file has an error', async () => {
     const client = await start({ handlers: handlersIn(directory) });
     configure({ handlers: { echo: { run: 'true', tiemout: '1s' } } });
     signals.push('SIGHUP');
@@ -155,7 +155,7 @@ describe('handlers of a running agent', () => {
     await until(async () => (await client.call('handlers'))[0]?.name === 'fresh', 'the change');
   });
 
-  it('keep their record over a restart', async () => {
+  it('keep their run history across a restart', async () => {
     writeFileSync(join(directory, 't'), '{% for m in members %}{{ m.name }}\n{% endfor %}');
     const renderers = { file: { template: join(directory, 't'), target: join(directory, 'f') } };
     const config = { handlers: handlersIn(directory), renderers };

@@ -68,10 +68,10 @@ function isRunning(pid: number): boolean {
   }
 }
 
-describe('a handler that runs when its agent ends', () => {
+describe('a handler that is running when its agent stops', () => {
   const endless = 'echo $$ > DIR/pid; while :; do sleep 0.05; done';
 
-  it('is ended at once with an agent that does not leave', async () => {
+  it('is terminated immediately if the agent stops without leaving', async () => {
     const agent = await runWithHandler(endless);
     agent.signals.push('SIGTERM');
     expect(await agent.code).toBe(1);
@@ -109,7 +109,7 @@ describe('a handler that runs when its agent ends', () => {
     process.kill(daemon);
   });
 
-  it('is ended when the agent cannot start after all, its RPC port being taken', async () => {
+  it('is terminated if the agent fails to start because its RPC port is in use', async () => {
     const server = createServer().listen(7373, IP);
     await once(server, 'listening');
     const marker = join(directory, 'persistent');

@@ -187,7 +187,7 @@ describe('an agent', () => {
       [`-tag=a=${'x'.repeat(600)}`],
       'start the Serf agent: Error creating Serf: Encoded length of tags exceeds limit of 512 bytes',
     ],
-  ])('refuses %s in the words of Serf', async (_what, words, text) => {
+  ])("rejects %s with Serf's error message", async (_what, words, text) => {
     const agent = run(A, ...words);
     expect(await agent.code).toBe(1);
     expect(agent.lines).toEqual(['==> Starting Serf agent...']);

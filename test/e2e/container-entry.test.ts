@@ -82,7 +82,7 @@ const exitOf = (child: ChildProcess | undefined): Promise<number | null> =>
   new Promise((resolve) => child?.once('exit', (code) => resolve(code)));
 
 describe.skipIf(!isRoot)('the entry point of a container (a process namespace needs root)', () => {
-  it('reaps what handlers leave behind', async () => {
+  it('reaps orphaned child processes of handlers', async () => {
     const orphan = `i=0; while [ $i -lt ${ORPHANS} ]; do sh -c 'sleep 0.2 & echo . >> orphans'; i=$((i+1)); done`;
     const entry = await start(`${orphan}\ntouch ready\nwhile :; do sleep 0.1; done`);
     await until(() => processes().filter(({ parent }) => parent === entry).length === 1, 'the orphans end');
@@ -138,7 +138,7 @@ describe.skipIf(!isRoot)('the entry point of a container (a process namespace ne
     60_000 + RUNS * 50,
   );
 
-  it('passes HUP on and stays, passes TERM on and ends with the code of the agent', async () => {
+  it("forwards HUP and keeps running, forwards TERM and exits with the agent's exit code", async () => {
     const traps = "trap 'touch hup' HUP; trap 'exit 7' TERM; trap 'exit 8' INT";
     const entry = await start(`${traps}\ntouch ready\nwhile :; do sleep 0.05; done`);
     const ended = exitOf(outer);
@@ -157,7 +157,7 @@ describe.skipIf(!isRoot)('the entry point of a container (a process namespace ne
     expect(await ended).toBe(9);
   });
 
-  it('ends with the code of an agent that ends by itself', async () => {
+  it("exits with the agent's exit code when the agent exits on its own", async () => {
     await start('touch ready\nuntil [ -e go ]; do sleep 0.05; done\nexit 3');
     const ended = exitOf(outer);
     writeFileSync(join(folder, 'go'), '');

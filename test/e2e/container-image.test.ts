@@ -58,7 +58,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
   }, PREPARE_MS);
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it('runs an agent of a powerless user that says it is well, and leaves when it is stopped', () => {
+  it('runs a healthy agent as an unprivileged user, which leaves when the container is stopped', () => {
     const steps = stepsOf(readFileSync(join(ROOT, 'packaging/Dockerfile'), 'utf8'));
     const one = (word: string): string => steps.find((step) => step.word === word)?.rest ?? '';
     const words = (word: string): string =>

@@ -54,7 +54,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
 
   const pid = (): string => succeed('systemctl show -P MainPID reeve').trim();
 
-  it('makes /etc/hosts follow the cluster after three commands', async () => {
+  it('keeps /etc/hosts in sync with the cluster after three commands', async () => {
     expect(host.run('command -v node').code).not.toBe(0);
     const began = performance.now();
     succeed('dpkg -i /opt/reeve.deb');
@@ -70,7 +70,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     expect(succeed('systemctl is-enabled reeve')).toBe('enabled\n');
   });
 
-  it('listens to nobody but its cluster and this host', () => {
+  it('listens only for its cluster and for local clients', () => {
     const listening = succeed('ss -Hltun')
       .split('\n')
       .map((line) => line.split(/\s+/)[4]);
@@ -80,7 +80,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     expect(succeed('man -w reeve 2>/dev/null || ls /usr/share/man/man1/reeve.1.gz')).toContain('reeve.1');
   });
 
-  it('answers the group reeve, also after reloads, and tells others how to ask', () => {
+  it('serves the group reeve, also after reloads, and shows other users how to get access', () => {
     const others = host.run('USER=eve reeve members', 65_534);
     expect(others.code).not.toBe(0);
     expect(others.text).toContain('an agent is running, but only root and the group reeve may connect to it');
@@ -126,19 +126,19 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     succeed('rm /etc/reeve/mine.json');
   });
 
-  it('looks at the configuration of the service where no other is named', () => {
+  it("uses the service's configuration if no other is given", () => {
     expect(succeed('reeve config check')).toMatch(/^The service reads \/etc\/reeve:\nok: /);
     expect(succeed('reeve config show -changed')).toContain('127.0.0.1:7470');
   });
 
-  it('leaves the cluster when it is removed, and says after a new install that it does not run', () => {
+  it('leaves the cluster on removal, and reports after a reinstall that the agent is not running', () => {
     succeed('dpkg -r reeve');
     expect(succeed(`/opt/peer members -rpc-addr=unix:/run/peer.sock`)).toMatch(/^one .*left/m);
     succeed('test -e /etc/reeve/reeve.json; test ! -e /usr/bin/reeve');
     expect(succeed('dpkg -i /opt/reeve.deb')).toContain('does not run now: systemctl start reeve');
   });
 
-  it('leaves on the disk what is not its own when it is purged, says so, and nothing else', () => {
+  it('leaves only files that it does not own after a purge, and reports them', () => {
     succeed(
       'reeve recipe add prometheus; echo "# mine" >>/etc/reeve/prometheus.json; echo k >/etc/reeve/keyring',
     );

@@ -43,9 +43,9 @@ describe('an agent with a template that is missing', () => {
 if (NO_MOUNTS !== undefined) console.warn(`Skipped: joining beside a silent name server, for ${NO_MOUNTS}`);
 
 describe.skipIf(NO_MOUNTS !== undefined)(
-  'an agent with names for metrics and for joining that no server tells',
+  'an agent with metrics and join hostnames that do not resolve',
   () => {
-    it('joins at once by a name that one does', async () => {
+    it('joins immediately through a hostname that resolves', async () => {
       execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
       const names = await DnsServer.start(`${NET}.53`, 53);
       try {
@@ -122,36 +122,33 @@ describe.skipIf(NO_MOUNTS !== undefined)('the installed program in a container',
   });
 });
 
-describe.skipIf(NO_MOUNTS !== undefined)(
-  'a key that is installed on a disk with less room than it needs',
-  () => {
-    it('leaves the old keys whole, and is refused', async () => {
-      const disk = await MountSpace.open(`mount -t tmpfs -o size=64k tmpfs ${folder}`);
-      try {
-        const keyring = disk.seen(join(folder, 'keyring'));
-        // More than one page; and one page is what the disk has left.
-        const keys = Array.from({ length: 95 }, (_, at) => Buffer.alloc(32, at + 1).toString('base64'));
-        writeFileSync(keyring, JSON.stringify(keys), { mode: 0o600 });
-        const args = [`-keyring-file=${join(folder, 'keyring')}`];
-        const agent = await startReeve({ name: 'one', ip: `${NET}.1`, args, within: disk.entering });
-        const release = await disk.fill(folder);
-        const filler = disk.seen(join(folder, 'filler'));
-        truncateSync(filler, statSync(filler).size - 4096);
-        const install = ['keys', `-install=${Buffer.alloc(32, 99).toString('base64')}`];
-        expect((await agent.cli(install, { via: 'reeve' })).code).toBe(1);
-        expect(JSON.parse(readFileSync(keyring, 'utf8'))).toEqual(keys);
-        await release();
-        expect((await agent.cli(install, { via: 'reeve' })).code).toBe(0);
-        expect(JSON.parse(readFileSync(keyring, 'utf8'))).toHaveLength(96);
-      } finally {
-        await stopAll();
-        disk.close();
-      }
-    });
-  },
-);
+describe.skipIf(NO_MOUNTS !== undefined)('installing a key on a disk with too little free space', () => {
+  it('leaves the old keys whole, and is refused', async () => {
+    const disk = await MountSpace.open(`mount -t tmpfs -o size=64k tmpfs ${folder}`);
+    try {
+      const keyring = disk.seen(join(folder, 'keyring'));
+      // More than one page; and one page is what the disk has left.
+      const keys = Array.from({ length: 95 }, (_, at) => Buffer.alloc(32, at + 1).toString('base64'));
+      writeFileSync(keyring, JSON.stringify(keys), { mode: 0o600 });
+      const args = [`-keyring-file=${join(folder, 'keyring')}`];
+      const agent = await startReeve({ name: 'one', ip: `${NET}.1`, args, within: disk.entering });
+      const release = await disk.fill(folder);
+      const filler = disk.seen(join(folder, 'filler'));
+      truncateSync(filler, statSync(filler).size - 4096);
+      const install = ['keys', `-install=${Buffer.alloc(32, 99).toString('base64')}`];
+      expect((await agent.cli(install, { via: 'reeve' })).code).toBe(1);
+      expect(JSON.parse(readFileSync(keyring, 'utf8'))).toEqual(keys);
+      await release();
+      expect((await agent.cli(install, { via: 'reeve' })).code).toBe(0);
+      expect(JSON.parse(readFileSync(keyring, 'utf8'))).toHaveLength(96);
+    } finally {
+      await stopAll();
+      disk.close();
+    }
+  });
+});
 
-describe('an agent that was restarted in good order', () => {
+describe('an agent that was restarted gracefully', () => {
   const state = (name: string): string => `-state-dir=${join(folder, name)}`;
 
   it('does not handle an event again', async () => {

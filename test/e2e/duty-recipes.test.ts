@@ -19,7 +19,7 @@ const missing =
 
 if (missing !== undefined) console.warn(`Skipped: what follows a duty, for ${missing}`);
 
-describe.skipIf(missing !== undefined)('what follows a duty', () => {
+describe.skipIf(missing !== undefined)('duty recipes', () => {
   const processes = new Map<string, ChildProcess[]>();
   const folder = mkdtempSync(join(tmpdir(), 'reeve-duty-'));
   let network: HostNetwork;
@@ -105,7 +105,7 @@ describe.skipIf(missing !== undefined)('what follows a duty', () => {
       60_000,
     );
 
-  it('a Redis becomes the primary and the others its replicas, also when the duty moves and when its host dies', async () => {
+  it('one Redis is the primary and the others are replicas, also after the duty moves or its host dies', async () => {
     const first = await primary();
     redis(first, 'set', 'told', 'once');
     const second = HOSTS.find((host) => host !== first) ?? '';
@@ -122,7 +122,7 @@ describe.skipIf(missing !== undefined)('what follows a duty', () => {
     expect(redis(third, 'get', 'told')).toBe('twice');
   });
 
-  it('an address is on one host, and never on two', async () => {
+  it('a virtual IP is on one host, never on two', async () => {
     const first = await waitFor('the address', () => {
       const found = holders();
       return found.length === 1 && found[0];

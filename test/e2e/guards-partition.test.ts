@@ -126,7 +126,7 @@ async function expectLoud(): Promise<void> {
 }
 
 describeWithNamespaces('guards in a partition', () => {
-  it('hold what they must and nothing else, also over a restart, and let go when it heals', async () => {
+  it('guards hold only the affected changes during a partition, also across a restart, and release them when it heals', async () => {
     const at = await namespaceNetwork(HOSTS);
     net = at;
     for (const host of HOSTS) start(at, host);

@@ -95,7 +95,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(servers()).toEqual(['ok 10.0.0.2:80']);
   });
 
-  test('a comma in another tag does not cost a member its place', () => {
+  test('a member with a comma in another tag is still listed', () => {
     handle('member-join', line('a', '10.0.0.1', 'web', 'note=x,y=z,w,role=web,port=81'));
     expect(servers()).toEqual(['a 10.0.0.1:81']);
   });
@@ -116,7 +116,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(run).toMatchObject({ status: 1, stderr: expect.stringContaining('no line with @SERVERS@') });
   });
 
-  test('a reload that fails puts the old file back and is tried again at the next event', () => {
+  test('a failed reload rolls the file back and is retried at the next event', () => {
     handle('member-join', line('a', '10.0.0.1'));
     const run = handle('member-join', line('b', '10.0.0.2'), { HAPROXY_RELOAD: 'echo no >&2; false' });
     expect(run).toMatchObject({
@@ -129,7 +129,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(reloads()).toBe(2);
   });
 
-  test('a run killed between the swap and the reload is made up for', () => {
+  test('recovers from a run that was killed between the swap and the reload', () => {
     handle('member-join', line('a', '10.0.0.1'));
     writeFileSync(`${config}.reeve-reload`, '');
     handle('member-update', line('a', '10.0.0.1'));
@@ -138,7 +138,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(reloads()).toBe(2);
   });
 
-  test('with an agent to ask, lists who is alive whatever was missed', () => {
+  test('lists all live members despite missed events if it can query an agent', () => {
     const members = [
       { name: 'a', addr: '10.0.0.1:7946', status: 'alive', tags: { role: 'web', port: '81' } },
       { name: 'f', addr: '10.0.0.2:7946', status: 'failed', tags: { role: 'web' } },

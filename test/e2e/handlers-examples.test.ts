@@ -82,7 +82,7 @@ describe('hosts', () => {
     expect(text()).toBe(`${FOREIGN}# BEGIN reeve members\n# END reeve members\n`);
   });
 
-  test('keeps every foreign byte, before and after the block, also where it is no UTF-8', async () => {
+  test('preserves all bytes before and after the block, including invalid UTF-8', async () => {
     const before = '# caf\xe9\n1.2.3.4 x\t \n\n';
     const after = '\n9.9.9.9 y\n# no newline at the end';
     writeFileSync(file, `${before}# BEGIN reeve members\n# END reeve members\n${after}`, 'latin1');
@@ -158,7 +158,7 @@ describe('hosts', () => {
     },
   );
 
-  test('a name that a foreign line takes later loses its own line', async () => {
+  test("removes a member's line when an unmanaged line later uses its name", async () => {
     await hosts('member-join', line('a', '10.0.0.1'));
     writeFileSync(file, `1.1.1.1 A\n${text()}`);
     await hosts('member-join', line('b', '10.0.0.2'));
@@ -181,7 +181,7 @@ describe('hosts', () => {
     expect(text()).toBe(broken);
   });
 
-  test('runs at the same time lose nobody', async () => {
+  test('concurrent runs lose no member', async () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f'];
     await Promise.all(names.map((name, i) => hosts('member-join', line(name, `10.0.0.${i + 1}`))));
     expect(block()).toEqual(names.map((name, i) => `10.0.0.${i + 1}\t${name}`));
@@ -193,7 +193,7 @@ describe('hosts', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test('with an agent to ask, writes the whole list whatever was missed', async () => {
+  test('writes the full list despite missed events if it can query an agent', async () => {
     const members = [
       { name: 'a', addr: '10.0.0.1:7946', status: 'alive' },
       { name: 'f', addr: '[fd00::7]:7946', status: 'failed' },
@@ -211,7 +211,7 @@ describe('hosts', () => {
   });
 
   test.each(['/nowhere/agent', '/bin/false', '/bin/echo'])(
-    'goes by the event when %s does not answer',
+    'falls back to the event if %s does not answer',
     async (agent) => {
       const run = await hosts('member-join', line('a', '10.0.0.1'), { REEVE_AGENT: agent });
       expect(run).toMatchObject({ status: 0, stderr: expect.stringContaining('did not answer') });
@@ -252,7 +252,7 @@ describe('hosts', () => {
 });
 
 describe('attendance', () => {
-  test('writes a line for everyone who came or went, and none for a name that is none', async () => {
+  test('writes a line for each member that joined or left, and none for an invalid name', async () => {
     const log = join(folder, 'log');
     const env = { ATTENDANCE_LOG: log };
     const script = '../attendance/attendance.sh';

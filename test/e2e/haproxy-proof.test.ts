@@ -148,7 +148,7 @@ async function expectLoud(at: Site): Promise<void> {
 }
 
 describeWithHaproxy('haproxy before ten web servers', () => {
-  it('loses no request to anything but a death, and to that only until it is noticed', {
+  it('loses requests only when a server dies, and only until the failure is detected', {
     timeout: 170_000,
   }, async () => {
     await site?.close();

@@ -106,7 +106,7 @@ describeWithHaproxy('a running haproxy', () => {
     expect(serving()).toEqual(['a 127.0.0.9 82 1', 'b 127.0.0.2 81 3', 'c ::1 81 7']);
   });
 
-  it('is reloaded for a new server, other options, another word elsewhere, and when nobody would be left', () => {
+  it('is reloaded for a new server, changed options, a change elsewhere in the file, or if no server would remain', () => {
     expect(change([...THREE, 'd 127.0.0.4:81'])).toBe(true);
     expect(change(THREE)).toBe(false);
     expect(change(['a 127.0.0.1:81 backup', ...THREE.slice(1)])).toBe(true);
@@ -115,7 +115,7 @@ describeWithHaproxy('a running haproxy', () => {
     expect(change([], 'maxconn 20')).toBe(true);
   });
 
-  it('that does not run gets its command', async () => {
+  it('gets its reload command if it is not running', async () => {
     stop();
     await until(() => ask('show info') === '');
     expect(change(THREE.slice(1))).toBe(true);

@@ -16,7 +16,7 @@ const ANSWER_TIMEOUT_MS = 5_000;
 afterAll(stopAll);
 
 describe('the HTTP server under hostile requests', () => {
-  it('answers everybody else, and keeps its memory', { timeout: 900_000 }, async () => {
+  it('keeps serving other clients, with bounded memory', { timeout: 900_000 }, async () => {
     const ip = '127.92.0.1';
     const flags = ['-profile=local', '-log-level=err', `-http-addr=${ip}:7470`, '-tag=role=web'];
     const one = startAgent('reeve', 'one', ip, flags, [`--max-old-space-size=${HEAP_MIB}`]);

@@ -16,7 +16,7 @@ const GROWTH_MIB = 150;
 afterAll(stopAll);
 
 describe('an agent under hostile input', () => {
-  it('stays up, keeps its cluster and its memory, and counts what it dropped', {
+  it('keeps running and stays in its cluster with bounded memory, and counts dropped input', {
     timeout: 400_000,
   }, async () => {
     const heap = [`--max-old-space-size=${HEAP_MIB}`];

@@ -82,7 +82,7 @@ describeWithChromium('an agent, to the page of another site', () => {
     return (await page.evaluate(`(${ATTACK})(${JSON.stringify(target)})`)) as Record<string, string>;
   }
 
-  it('gives nothing by fetch, script, style, image, frame or events', async () => {
+  it('exposes no data through fetch, script, style, image, frame or events', async () => {
     const page = await browser.newPage();
     await page.goto('http://evil.test:8080/');
     const loot = await attack(page, `http://${AGENT}:7470`);
@@ -97,7 +97,7 @@ describeWithChromium('an agent, to the page of another site', () => {
     await page.close();
   });
 
-  it('gives nothing either when the name of that site has come to point to it', async () => {
+  it('exposes no data after DNS rebinding', async () => {
     const page = await browser.newPage();
     const url = 'http://rebound.test:7470/prize';
     // Served before the name changed; everything else goes to the agent, which the browser takes for the same site.
@@ -111,7 +111,7 @@ describeWithChromium('an agent, to the page of another site', () => {
     await page.close();
   });
 
-  it('shows its page to who opens it, without a complaint of the browser', async () => {
+  it('serves the web UI on direct navigation, without browser errors', async () => {
     const page = await browser.newPage();
     const complaints: string[] = [];
     page.on('console', (message) => {

@@ -48,7 +48,7 @@ async function named(): Promise<number> {
 const runs = (id: number): boolean => existsSync(`/proc/${id}`);
 
 describe.runIf(canRun)("Debian's init script (skipped without root or the package serf)", () => {
-  it('starts one agent however often it is asked, reloads, restarts and stops it', async () => {
+  it('starts only one agent on repeated starts, and reloads, restarts and stops it', async () => {
     const [, program = ''] =
       /sed -i '([^']+)' \/etc\/init\.d\/serf/.exec(
         readFileSync(join(ROOT, 'docs/coming-from-serf.md'), 'utf8'),
@@ -101,8 +101,8 @@ init restart; up; test "$first" != "$(cat /run/serf.pid)"; echo "$? another"
 init status; init stop; init status; init stop; say pgrep -x serf
 for end in pkill killall; do init start; up; $end serf; echo "$? $end"; gone; init status; done`;
 
-describe.runIf(canRun)('the program as one file, linked as serf in the place of the real one', () => {
-  it("is to Debian's init script, pkill and their like what Serf is", () => {
+describe.runIf(canRun)('the single executable, linked as serf in place of Serf', () => {
+  it("behaves like Serf for Debian's init script, pkill and similar tools", () => {
     const programs = join(folder, 'programs');
     const config = join(folder, 'config');
     for (const path of [programs, config]) mkdirSync(path);

@@ -13,7 +13,7 @@ const onlyOurs: NonNullable<NonNullable<ClusterOptions['serf']>['admit']> = (mem
 const ours = { tags: new Map([['company', 'ours']]), serf: { admit: onlyOurs } };
 
 describe('the admit hook', () => {
-  it('lets in whom it likes, sees tags and the merge, and refuses a join with its own text', async () => {
+  it('selects the members to admit, receives tags and the merge, and rejects a join with its own message', async () => {
     const asked: string[] = [];
     const admit: typeof onlyOurs = (members, merging) => {
       asked.push(`${members.map(({ name }) => name).join()} ${merging}`);
@@ -30,7 +30,7 @@ describe('the admit hook', () => {
     expect(stranger.state).toBe('alive');
   });
 
-  it('keeps a stranger out that joins by itself, and counts what it announces', async () => {
+  it('rejects an unwanted node that initiates the join, and counts its announcements', async () => {
     const a = await start('a', '127.105.2.1', ours);
     const stranger = await start('stranger', '127.105.2.2');
     await stranger.join(['127.105.2.1']);
@@ -41,7 +41,7 @@ describe('the admit hook', () => {
 });
 
 describe('nodes on IPv6 alone', () => {
-  it('join, tell events, answer a query until all have answered, and leave', async () => {
+  it('join, deliver events, answer a query until all have answered, and leave', async () => {
     const a = await start('a', '::1', { bind: { ip: '::1', port: 0 } });
     const b = await start('b', '::1', { bind: { ip: '::1', port: 0 } });
     expect(await b.join([`[::1]:${a.bindAddress.port}`])).toBe(1);

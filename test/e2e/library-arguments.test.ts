@@ -54,7 +54,7 @@ const OPTIONS: readonly (readonly [string, object])[] = [
 ];
 
 describe('a program that is not type-checked', () => {
-  it('gets ERR_ARGUMENT for what makes no sense, and its node lives on', async () => {
+  it('gets ERR_ARGUMENT for invalid arguments, and its node keeps running', async () => {
     await using cluster = await Cluster.start({
       nodeName: 'a',
       bind: { ip: '127.84.9.1' },
@@ -80,12 +80,12 @@ describe('a program that is not type-checked', () => {
     });
   });
 
-  it('is told how an address of an agent is written', async () => {
+  it('gets an error that shows the format of an agent address', async () => {
     const options = { address: '127.0.0.1:7373' } as unknown as ConnectOptions;
     await expect(RpcClient.connect(options)).rejects.toMatchObject({ code: 'ERR_ARGUMENT' });
   });
 
-  it('may leave anything of a query out by undefined', async () => {
+  it('may pass undefined for any query option', async () => {
     await using cluster = await Cluster.start({
       nodeName: 'a',
       bind: { ip: '127.84.9.4' },

@@ -134,7 +134,7 @@ describeWithSerf('a library node and real serf agents', () => {
     await until(async () => /^a .* failed/m.test(await again.command('members')), 'a failure', 20_000);
   });
 
-  it('understand each other with a key, and refuse each other with different ones', async () => {
+  it('communicate with a shared key, and reject each other with different keys', async () => {
     const key = Buffer.alloc(32, 5);
     const a = await cluster('a', '127.84.12.1', { keys: [key] });
     const wrong = await cluster('w', '127.84.12.3', { keys: [Buffer.alloc(32, 6)] });

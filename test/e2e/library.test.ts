@@ -84,7 +84,7 @@ describe('three nodes in one process', () => {
     expect(statuses(a)).toBe('a=alive');
   });
 
-  it('keep out those with another key or none', async () => {
+  it('reject nodes with a different key or no key', async () => {
     const keys = [new Uint8Array(32).fill(7)];
     const [a, b] = [await start('a', '127.84.3.1', { keys }), await start('b', '127.84.3.2', { keys })];
     const stranger = await start('s', '127.84.3.3', { keys: [new Uint8Array(16).fill(8)] });
@@ -98,8 +98,8 @@ describe('three nodes in one process', () => {
   });
 });
 
-describe('the life of a node', () => {
-  it('joins itself, and nobody where nobody is, in the words clients compare', async () => {
+describe('the lifecycle of a node', () => {
+  it('can join itself, and fails to join an unused address with the message that clients match', async () => {
     const a = await start('a', '127.84.4.1');
     expect(await a.join([])).toBe(0);
     expect(await a.join(['127.84.4.1'])).toBe(1);
@@ -124,7 +124,7 @@ describe('the life of a node', () => {
     await start('a', '127.84.4.3');
   });
 
-  it('refuses what is too big or makes no sense, and lives on', async () => {
+  it('rejects oversized or invalid input and keeps running', async () => {
     const a = await start('a', '127.84.4.4');
     expect(() => a.userEvent('x', new Uint8Array(600))).toThrow(
       'user event exceeds configured limit of 512 bytes before encoding',
@@ -138,7 +138,7 @@ describe('the life of a node', () => {
     expect(a.state).toBe('alive');
   });
 
-  it('says so when asked for anything after its end, and ends everything under way', async () => {
+  it('rejects calls after shutdown, and ends all pending operations', async () => {
     const silent = createServer((socket) => socket.on('error', () => undefined).resume()).listen(
       7946,
       '127.84.4.55',
@@ -183,7 +183,7 @@ describe('the life of a node', () => {
     await start('a', '127.84.4.6');
   });
 
-  it('ends as a whole, and says what input did it, when something inside the protocol breaks', async () => {
+  it('shuts down completely on an internal protocol error, and reports the input that caused it', async () => {
     const fatal: string[] = [];
     const admit = (_members: unknown, merging: boolean): undefined => {
       if (merging) throw new Error('a bug of the merge policy');

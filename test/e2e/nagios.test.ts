@@ -59,7 +59,7 @@ describe.skipIf(missing)('Nagios', () => {
     return () => (existsSync(log) ? readFileSync(log, 'utf8') : '');
   };
 
-  it('tells of the services of a member, and not of those of one in maintenance', async () => {
+  it("sends notifications for a member's services, except during maintenance", async () => {
     const said = start('maint.expected');
     // Whom it tells of a problem it writes before the problem.
     await waitFor('both services to fail', () =>

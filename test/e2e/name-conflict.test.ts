@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { start } from '../support/library-clusters.ts';
 
-it('of two nodes of one name the others keep the one they knew; the later one is told why it goes', async () => {
+it('in a name conflict, peers keep the node they already knew, and the later node reports why it stops', async () => {
   const voters = [
     await start('v1', '127.105.5.1'),
     await start('v2', '127.105.5.2'),

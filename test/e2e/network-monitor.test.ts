@@ -13,7 +13,7 @@ const HOSTS = ['one', 'two'];
 
 if (NO_NAMESPACES !== undefined) console.warn(`Skipped: hosts that are cut off, for ${NO_NAMESPACES}`);
 
-describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
+describe.skipIf(NO_NAMESPACES !== undefined)('a host that is isolated from the network', () => {
   const agents: ChildProcess[] = [];
   let folder = '';
   let network: HostNetwork;
@@ -69,7 +69,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     execFileSync(program, args, { stdio: 'pipe' });
   }
 
-  it('says so in members, info and the log when its link is down, and that it is over', async () => {
+  it('reports a link that is down in members, info and the log, and reports the recovery', async () => {
     await until(() => members().errors, '');
     expect(agent('info').out).not.toContain('network:');
     const before = log().length;
@@ -95,7 +95,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is cut off', () => {
     await until(() => members().errors, '');
   }, 90_000);
 
-  it('says so when only its address was taken away', async () => {
+  it('reports when only its address was removed', async () => {
     // Of another subnet: the kernel takes the other addresses of a subnet away with its first one.
     ip('address', 'replace', '10.78.1.9/24', 'dev', 'eth0');
     ip('address', 'del', '10.77.1.2/24', 'dev', 'eth0');

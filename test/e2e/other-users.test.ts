@@ -97,10 +97,10 @@ const GREEDY = `
 
 const tcp = (): string => `-rpc-addr=${ip()}:7373`;
 
-describe.skipIf(!isRoot)('over the port of an agent of root', () => {
+describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => {
   const handlers = { deploy: { run: 'echo the password is sesame', events: ['user:deploy'] } };
 
-  it('another user reads members and sends events, and gets no key, no output, no log and no leave', async () => {
+  it('another user can list members and send events, but cannot read keys, output or the log, or request a leave', async () => {
     const encrypt_key = await run(root, ['keygen']).then((text) => text.trim());
     const agent = await start({ encrypt_key, handlers });
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
@@ -127,14 +127,14 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     expect(await run(root, ['keys', tcp(), '-list'])).toContain(encrypt_key);
   });
 
-  it('rpc_others says how much more or less that is', async () => {
+  it('rpc_others widens or narrows the permissions of other users', async () => {
     await start({ rpc_others: 'read' });
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
     expect(await run(nobody, ['event', tcp(), 'x'])).toContain('Permission denied');
     expect(await run(root, ['event', tcp(), 'x'])).toContain('dispatched');
   });
 
-  it('starts although another user has taken its port, says who, and serves its socket', async () => {
+  it('starts although another user holds its port, names that user, and serves its socket', async () => {
     const code = `require('node:net').createServer().listen(7373, '${ip()}', () => console.log('listening'))`;
     const thief = spawn(process.execPath, ['-e', code], { uid: NOBODY, gid: NOBODY, cwd: '/' });
     children.push(thief);
@@ -144,7 +144,7 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     expect(await run(root, ['members', `-rpc-addr=unix:${folder}/rpc.sock`])).toMatch(/^one .* alive/);
   });
 
-  it('another user who keeps every place busy with streams does not keep root out', async () => {
+  it('another user who fills every connection slot with streams does not lock root out', async () => {
     await start({ rpc_socket: join(folder, 'rpc.sock') });
     const greedy = spawn(process.execPath, ['-e', GREEDY, ip()], { uid: NOBODY, gid: NOBODY, cwd: '/' });
     children.push(greedy);
@@ -154,15 +154,15 @@ describe.skipIf(!isRoot)('over the port of an agent of root', () => {
     await logged('512 are connected');
   });
 
-  it('none is open where rpc_addr says so, and the socket serves', async () => {
+  it('no port is open if rpc_addr disables it, and the socket still works', async () => {
     await start({ rpc_addr: 'none' });
     expect(await run(root, ['members', tcp()])).toContain('connection refused');
     expect(await run(root, ['members', `-rpc-addr=unix:${folder}/state/rpc.sock`])).toMatch(/^one /);
   });
 });
 
-describe.skipIf(!isRoot)('through the unix socket of an agent of root', () => {
-  it('a group that was appointed does everything without the key, and others do nothing', async () => {
+describe.skipIf(!isRoot)('through the unix socket of an agent running as root', () => {
+  it('the configured group has full access without the key, and other users have none', async () => {
     await start({ rpc_auth: 'k', rpc_socket_group: GROUP.name });
     const socket = `-rpc-addr=unix:${folder}/state/rpc.sock`;
     expect(await run(nobody, ['members', socket])).toContain('permission denied');
@@ -171,7 +171,7 @@ describe.skipIf(!isRoot)('through the unix socket of an agent of root', () => {
   });
 });
 
-describe.skipIf(!isRoot)('a command that was told no address', () => {
+describe.skipIf(!isRoot)('a command run without an RPC address', () => {
   /** Listens on the default port of a network namespace of its own, as another user, and keeps what it is told. */
   const IMPOSTOR = `
     const { spawnSync, spawn } = require('node:child_process');
@@ -223,7 +223,7 @@ describe.skipIf(!isRoot)('a command that was told no address', () => {
   });
 });
 
-describe.skipIf(!isRoot)('the configuration of an agent of root', () => {
+describe.skipIf(!isRoot)('the configuration of an agent running as root', () => {
   it.each([
     ['directory', '', 0o777],
     ['file', 'agent.json', 0o666],
@@ -252,7 +252,7 @@ describe.skipIf(!isRoot)('the configuration of an agent of root', () => {
     },
   );
 
-  it('is reloaded past a pipe that somebody put beside it', async () => {
+  it('is reloaded even if a named pipe was placed next to it', async () => {
     const agent = await start({});
     execFileSync('mkfifo', [join(folder, 'conf/pipe.json')]);
     writeFileSync(join(folder, 'conf/agent.json'), JSON.stringify({ node_name: 'one', tags: { a: 'b' } }));
@@ -262,7 +262,7 @@ describe.skipIf(!isRoot)('the configuration of an agent of root', () => {
   });
 });
 
-describe.skipIf(!isRoot)('a link of another user in the place of', () => {
+describe.skipIf(!isRoot)("another user's symlink in place of", () => {
   it.each([
     ['the snapshot', (file: string) => start({}, file, `-snapshot=${file}`)],
     ['the tags file', (file: string) => start({}, file, `-tags-file=${file}`)],
@@ -286,8 +286,8 @@ describe.skipIf(!isRoot)('a link of another user in the place of', () => {
   }
 });
 
-describe.skipIf(!isRoot)('a handler script of an agent of root', () => {
-  it('runs only while not everybody can change it; the start and each refused run say what closes it', async () => {
+describe.skipIf(!isRoot)('a handler script of an agent running as root', () => {
+  it('runs only while it is not world-writable; the startup log and each refused run show the fix', async () => {
     const script = join(folder, 'hook');
     const out = join(folder, 'out');
     writeFileSync(script, `#!/bin/sh\necho $SERF_USER_EVENT >> ${out}\n`, { mode: 0o755 });

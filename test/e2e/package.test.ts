@@ -83,7 +83,7 @@ describe('the packed package', () => {
     expect(node([command, 'run', '-h'])).toMatch(/^Usage: reeve run/);
   });
 
-  it('brings a unit whose commands it takes, found wherever npm puts it', () => {
+  it('ships a unit whose commands it accepts and that finds it wherever npm installs it', () => {
     const conf = join(folder, 'unit');
     mkdirSync(conf);
     const unit = readFileSync(join(installed, 'packaging/reeve.service'), 'utf8');
@@ -99,7 +99,7 @@ describe('the packed package', () => {
     expect(unit).toMatch(/^NotifyAccess=all$/m);
   });
 
-  it('brings its recipes, and they do what they say there', () => {
+  it('ships its recipes, which work as documented', () => {
     const command = join(installed, packageJson.bin.agent);
     const conf = join(folder, 'conf');
     expect(node([command, 'recipe', 'test', 'hosts', 'ssh', `-config-dir=${conf}`])).toContain(
@@ -174,7 +174,7 @@ describe('the packed package', () => {
       expect(anew.filter((name) => !name.startsWith('internal/'))).toEqual([]);
     });
 
-    it('that is written anew where it does not fit, and is not missed where it cannot be', () => {
+    it('that is regenerated if it is incompatible, and is optional if it cannot be written', () => {
       const file = join(files(), `${compiled()[0]}`);
       const size = statSync(file).size;
       for (const spoilt of ['', 'no code', readFileSync(file).subarray(0, size / 2)]) {
@@ -206,7 +206,7 @@ describe('the packed package', () => {
     expect(node(['use.mjs'])).toBe('n alive\n');
   });
 
-  it('shows an error that nobody catches, and not its whole text', () => {
+  it('prints an uncaught error without dumping the program source', () => {
     const code = "import { Cluster } from 'reeve'; await Cluster.start();";
     const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', code], {
       cwd: folder,
@@ -216,7 +216,7 @@ describe('the packed package', () => {
     expect(stderr.length).toBeLessThan(4_000);
   });
 
-  it('brings types that stand without its sources', () => {
+  it('ships types that work without its sources', () => {
     writeFileSync(
       join(folder, 'use.mts'),
       `import { Cluster, CodedError, RpcClient, type ClusterEvent } from 'reeve';

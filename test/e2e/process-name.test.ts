@@ -15,23 +15,26 @@ it.each([
   ['serf', '127.20.9.1'],
   ['reeve', '127.20.9.2'],
   ['agent', '127.20.9.3'],
-])('called %s, the agent bears that name, and its handlers their own', async (name, ip) => {
-  const binary = join(folder, name);
-  rmSync(binary, { force: true });
-  symlinkSync(BUILT, binary);
-  const said = join(folder, `${name}-said`);
-  const handler = `-event-handler=user=cat /proc/$PPID/comm /proc/$$/comm > ${said}.part; mv ${said}.part ${said}`;
-  const agent = await startReeve({ name, ip, binary, args: [handler] });
-  const found = execFileSync('pgrep', ['-x', name], { encoding: 'utf8' }).split('\n');
-  expect(found).toContain(String(agent.pid));
-  await agent.cli(['event', 'now']);
-  const names = await waitFor('the handler', () => readFileSync(said, 'utf8'));
-  expect(names).toMatch(/\nsh\n$/);
-  const version = execFileSync(binary, ['version'], { encoding: 'utf8' });
-  expect(version).toMatch(name === 'serf' ? /^Serf v\d/ : /^reeve v\d/);
-});
+])(
+  'when invoked as %s, the agent has that process name and its handlers keep their own',
+  async (name, ip) => {
+    const binary = join(folder, name);
+    rmSync(binary, { force: true });
+    symlinkSync(BUILT, binary);
+    const said = join(folder, `${name}-said`);
+    const handler = `-event-handler=user=cat /proc/$PPID/comm /proc/$$/comm > ${said}.part; mv ${said}.part ${said}`;
+    const agent = await startReeve({ name, ip, binary, args: [handler] });
+    const found = execFileSync('pgrep', ['-x', name], { encoding: 'utf8' }).split('\n');
+    expect(found).toContain(String(agent.pid));
+    await agent.cli(['event', 'now']);
+    const names = await waitFor('the handler', () => readFileSync(said, 'utf8'));
+    expect(names).toMatch(/\nsh\n$/);
+    const version = execFileSync(binary, ['version'], { encoding: 'utf8' });
+    expect(version).toMatch(name === 'serf' ? /^Serf v\d/ : /^reeve v\d/);
+  },
+);
 
-it('a key in the command line is hidden, and every other word stays', async () => {
+it('hides a key in the command line and keeps every other argument', async () => {
   const key = 'aGVsbG93b3JsZDEyMzQ1Ng==';
   const args = [`-encrypt=${key}`, '-tag', 'encrypt=no'];
   const agent = await startReeve({ name: 'secret', ip: '127.20.9.4', args });

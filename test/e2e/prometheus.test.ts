@@ -111,7 +111,7 @@ describeWithPrometheus('the real Prometheus', () => {
     );
   }
 
-  it('finds every agent by one of them, and reads what they tell', async () => {
+  it('discovers all agents through one agent, and scrapes their metrics', async () => {
     await until(async () => (await targets()).join() === 'one up,three up,two up', log, 40_000);
     execFileSync(process.execPath, [AGENT, 'event', `-rpc-addr=${addressOf('one')}:7373`, 'deploy']);
     const count = async (query: string): Promise<number> =>
@@ -143,7 +143,7 @@ describeWithPrometheus('the real Prometheus', () => {
     expect(execFileSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })).toContain('SUCCESS');
   });
 
-  it('raises an alert for a member that failed, by its name, and lowers it when the member is back', async () => {
+  it('fires an alert that names a failed member, and resolves it when the member returns', async () => {
     const alerts = ['three has failed', 'The agent of three does not answer'];
     await until(async () => (await firing()).length === 0, log, 30_000);
     await end('three');

@@ -33,7 +33,7 @@ const shows = (name: string, content: string): Promise<unknown> =>
   });
 
 describeWithSerf('recipes beside a real serf', () => {
-  it('hosts keeps who failed and ssh is added while the agent runs; a balancer drops who failed; removing undoes it', async () => {
+  it('hosts keeps a failed member, ssh is added at run time, a load balancer drops the member, and removal undoes it', async () => {
     writeFileSync(at('hosts'), '127.0.0.1\tlocalhost\n');
     const start = await recipe('add', 'hosts', '-target', at('hosts'));
     expect(start).toBe(`reeve run -config-dir=${at('conf')}`);

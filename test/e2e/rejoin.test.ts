@@ -60,7 +60,7 @@ const alive = (cluster: Cluster): string =>
     .map(({ name }) => name)
     .join(' ');
 
-describe('a lonely agent', () => {
+describe('an agent without peers', () => {
   it('finds the new members when all addresses behind a name have been replaced', async () => {
     const dns = await DnsServer.start('127.89.0.53');
     endings.push(() => dns.close());
@@ -120,8 +120,8 @@ describe('a service record', () => {
   });
 });
 
-describe('an agent of ours', () => {
-  it('joins what a file names once the file is there, and a command names', async () => {
+describe('a reeve agent', () => {
+  it('joins addresses from a file once it exists, and from a command', async () => {
     const [first, second] = [await start('first', '127.89.1.1'), await start('second', '127.89.1.2')];
     const seeds = join(directory, 'seeds');
     const lines = runIn('127.89.1.9', `-retry-join=file:${seeds}`, '-retry-interval=1s');
@@ -133,7 +133,7 @@ describe('an agent of ours', () => {
     expect(more.filter((line) => /Join failed/.test(line))).toEqual([]);
   });
 
-  it('meets its anchors without being told to join, and says once whom it misses', async () => {
+  it('joins its anchors without a join command, and logs missing ones once', async () => {
     const anchor = await start('anchor', '127.89.2.1');
     anchor.userEvent('old', null);
     const lines = runIn('127.89.2.9', '-anchor=127.89.2.1', '-anchor=127.89.2.2', '-anchor=127.89.2.9');

@@ -99,7 +99,7 @@ describe('a hosts file that another program writes', () => {
     expect(hosts()).toMatch(/^127.0.0.1 localhost\n192.0.2.9 plotter\n192.0.2.10 copier\n# BEGIN/);
   });
 
-  it('leaves a file that somebody has open the same file', async () => {
+  it('keeps the inode of a file that another process has open', async () => {
     await using writer = await open(join(folder, 'hosts'), 'a');
     await client.updateTags(new Map([['role', 'db']]));
     await until(() => hosts().includes('# db'), hosts);

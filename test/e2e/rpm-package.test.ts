@@ -34,7 +34,7 @@ const folder = mkdtempSync(join(tmpdir(), 'reeve-rpm-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 it.skipIf(LACK !== undefined)(
-  'the RPM installs, keeps a changed configuration when it is upgraded, and goes',
+  'the RPM installs, keeps a changed configuration on upgrade, and uninstalls',
   () => {
     const release = makeRelease(folder);
     const [rpm = ''] = readdirSync(release).filter((name) => name.endsWith('.rpm'));

@@ -142,7 +142,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   });
 
   it.runIf(spawnSync('jq', ['--version']).status === 0)(
-    'tells news from what the agent finds at its start, as docs/handlers.md shows',
+    'distinguishes new events from startup events, as docs/handlers.md shows',
     async () => {
       succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
       await until(() => succeed('reeve handlers').includes('news'));
@@ -159,7 +159,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     },
   );
 
-  it('goes the first step from a plain cluster to an encrypted one without losing anybody', async () => {
+  it('completes the first step of enabling encryption without losing a member', async () => {
     const [make = ''] = blocksBelow('docs/encryption.md', '## A new cluster');
     succeed(make.replace(/^.* \| ssh .*\n/m, ''));
     const steps = blocksBelow('docs/encryption.md', '## From a plain');
@@ -191,7 +191,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
-  it('opens its sandbox for a recipe by -now, also when that comes later, and restarts for it once', async () => {
+  it('opens its sandbox for a recipe with -now, also in a later call, and restarts only once', async () => {
     expect(succeed('touch /etc/hosts; reeve recipe add hosts')).toContain(
       'Next: systemctl daemon-reload && systemctl restart reeve',
     );
@@ -208,7 +208,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
-  it('reloads, and refuses a reload with a mistake in the files without a change', async () => {
+  it('reloads, and rejects an invalid configuration without changing anything', async () => {
     configure({ ...CONFIG, tags: { role: 'db' } });
     succeed('systemctl reload reeve');
     await until(() => succeed('reeve members').includes('role=db'));
@@ -239,7 +239,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     await until(() => !seen().text.includes('health='));
   });
 
-  it('is back after a crash before its peers call it failed', async () => {
+  it('restarts after a crash before its peers declare it failed', async () => {
     // A killed agent has 1.25 seconds to return, so its start must not compete with other tests for a core.
     if (host.run('nice -n -10 nice').text.startsWith('-')) {
       const dropIn = '/run/systemd/system/reeve.service.d';
@@ -268,7 +268,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     expect(succeed('reeve members')).toMatch(/^one .* alive/m);
   });
 
-  it('stays away after a leave', async () => {
+  it('does not rejoin after a leave', async () => {
     succeed('reeve leave');
     await until(() => state() === 'inactive');
     expect(succeed('systemctl show -P Result reeve').trim()).toBe('success');
@@ -276,7 +276,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     expect(host.run('reeve members').text).toContain("start an agent with 'systemctl start reeve'");
   });
 
-  it('starts although another user took the port meanwhile, who learns no key', async () => {
+  it('starts although another user has taken the port, and does not leak the key to that user', async () => {
     const listener = `require('net').createServer((socket) => socket.on('data', (bytes) =>
       require('fs').appendFileSync('/tmp/heard', bytes))).listen(7373, '127.0.0.1')`;
     host.run(`touch /tmp/heard; node -e "${listener}" >/dev/null 2>&1 &`, NOBODY);

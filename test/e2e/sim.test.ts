@@ -28,7 +28,7 @@ async function rehearse(node: string): Promise<string> {
 }
 
 describe('the installed reeve sim', () => {
-  it('gives the same report to the last byte in every process and on every Node.js it is shown', async () => {
+  it('produces a byte-identical report in every process and on every Node.js version tested', async () => {
     const [first = '', ...others] = await Promise.all(
       [process.execPath, process.execPath, ...OTHERS].map(rehearse),
     );
@@ -39,7 +39,7 @@ describe('the installed reeve sim', () => {
     for (const other of others) expect(other).toBe(first);
   });
 
-  it('INT ends it with the report of what was reached', async () => {
+  it('stops on INT and prints a partial report', async () => {
     const child = spawn(process.execPath, [AGENT, 'sim', '-nodes', '60', '-duration', '20h', '-progress']);
     let text = '';
     child.stdout.on('data', (data: Buffer) => {

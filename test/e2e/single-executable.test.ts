@@ -37,8 +37,8 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 const run = (program: string, ...args: readonly string[]): string =>
   execFileSync(join(folder, program), args, { env, encoding: 'utf8' });
 
-describe('the program as one file', () => {
-  it('answers to each of its names, and leaves flags of Node.js to itself', () => {
+describe('the single executable', () => {
+  it('works under each of its names, and handles Node.js flags itself', () => {
     expect(run('reeve', 'version')).toMatch(/^reeve v\d/);
     expect(run('agent', 'version')).toMatch(/^reeve v\d/);
     expect(run('serf', 'version')).toMatch(/^Serf v\d/);
@@ -46,7 +46,7 @@ describe('the program as one file', () => {
     expect(`${stdout}${stderr}`).not.toMatch(/^no$/m);
   });
 
-  it('is an agent with a module as a handler and its page, and the process is the program itself', async () => {
+  it('runs an agent with a module handler and the web UI, with the executable itself as the process', async () => {
     const noted = join(folder, 'noted');
     const module = join(folder, 'note.mjs');
     writeFileSync(
@@ -83,7 +83,7 @@ describe('the program as one file', () => {
     expect(sums(again)).toBe(sums(release));
   }, 400_000);
 
-  it('has the recipes, and rehearses a cluster', () => {
+  it('includes the recipes and simulates a cluster', () => {
     expect(run('reeve', 'recipe', 'list')).toMatch(/^hosts /m);
     const conf = join(folder, 'conf');
     run('reeve', 'recipe', 'add', 'hosts', `-config-dir=${conf}`, `-target=${join(folder, 'hosts')}`);

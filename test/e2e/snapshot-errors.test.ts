@@ -71,7 +71,7 @@ describe.skipIf(NO_MOUNTS !== undefined)(
     mkdirSync(disk);
     const path = join(disk, 'snapshot');
 
-    it('is told of and counted, gossip goes on, and with room again the whole file comes back, also after a crash', async () => {
+    it('is logged and counted while gossip continues, and the file is restored once there is space, also after a crash', async () => {
       const space = await MountSpace.open(`mount -t tmpfs -o size=64k tmpfs ${disk}`);
       spaces.push(space);
       const start = (): Promise<Daemon> =>
@@ -137,7 +137,7 @@ describe.skipIf(NO_MOUNTS !== undefined)('a state directory on a disk that is re
   it.each([
     ['there already', '127.107.9.1', 'there'],
     ['not there yet', '127.107.9.2', 'new'],
-  ])('and %s keeps no agent out of its cluster', async (_title, ip, name) => {
+  ])('and %s does not prevent the agent from joining its cluster', async (_title, ip, name) => {
     const disk = join(folder, `disk-${name}`);
     mkdirSync(disk);
     const space = await MountSpace.open(
@@ -184,7 +184,7 @@ describe.concurrent('a snapshot that has outgrown its content', () => {
         return [path, []];
       },
     ],
-  ])('%s is written anew in place', async (_title, group, prepare) => {
+  ])('%s is rewritten in place', async (_title, group, prepare) => {
     const [path, within] = prepare();
     const seed = `127.107.${group}.2`;
     const peer = await startReeve({ name: 'peer', ip: seed });
@@ -201,7 +201,7 @@ describe.concurrent('a snapshot that has outgrown its content', () => {
   });
 });
 
-describe.concurrent('an agent starts all the same, says why, and remembers what it can read, of a snapshot', () => {
+describe.concurrent('an agent starts, logs the problem, and restores what it can read from a snapshot', () => {
   it.each<[string, number, () => string, string, string]>([
     ['in a folder it may not write', 4, () => locked('no-file', undefined), 'permission denied', ''],
     [

@@ -85,7 +85,7 @@ async function pair(group: number, disableTcpPings: boolean) {
   return [one, two] as const;
 }
 
-it('two nodes between which no datagram passes keep each other alive over streams', async () => {
+it('two nodes with UDP blocked between them keep each other alive over TCP', async () => {
   const both = await pair(60, false);
   const before = both.map(({ count }) => count('probe:indirect'));
   await expect

@@ -64,7 +64,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     }
   }
 
-  it('tells a killed process from a host that hears nobody', async () => {
+  it('distinguishes a killed process from a host that receives no traffic', async () => {
     await kill('db1');
     network.cut(['db2'], 'incoming');
     await until(
@@ -82,7 +82,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     network.heal();
   }, 90_000);
 
-  it('knows after kill -9 what it knew before', async () => {
+  it('keeps its history after kill -9', async () => {
     const read = (): HistoryPage =>
       JSON.parse(agent('web1', 'history', '-limit=0', '-json') || '{"entries":[]}');
     const failure = () => read().entries.find(({ type, node }) => type === 'failed' && node === 'db1');

@@ -43,7 +43,7 @@ describeWithSerf('words that need no agent', () => {
     [['members', '-tag=foo']],
     [['members', '---x']],
     [['keys', '-list', '-use=x']],
-  ])('%j fails with the same words', async (args) => {
+  ])('%j fails with the same message', async (args) => {
     const [theirs, ours] = await Promise.all([serfCli(args), reeveCli(args)]);
     expectSameFailure(ours, theirs);
   });

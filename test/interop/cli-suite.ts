@@ -70,7 +70,7 @@ export interface Seat {
 export function describeCommandLines(seat: Seat): void {
   const { start, net } = seat;
 
-  describe('while all is well', () => {
+  describe('in a healthy cluster', () => {
     const folder = mkdtempSync(join(tmpdir(), 'reeve-interop-'));
     let a: Daemon;
     let b: Daemon;
@@ -226,7 +226,7 @@ export function describeCommandLines(seat: Seat): void {
       [['tags', '-set', `big=${'x'.repeat(600)}`]],
       [['monitor', '-log-level=ZZ']],
       [['members', `-rpc-addr=${net}.1.99:7373`]],
-    ])('%j fails with the same words', async (args) => {
+    ])('%j fails with the same message', async (args) => {
       const { theirs, ours } = await both(a, args);
       expectSameFailure(ours, theirs);
     });
@@ -246,7 +246,7 @@ export function describeCommandLines(seat: Seat): void {
       expect(await code).toBe(0);
     });
 
-    it('a reader that leaves early ends a stream, without a complaint', async () => {
+    it('a reader that exits early ends the stream without an error', async () => {
       const monitor = spawnCli('reeve', ['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
       await waitFor('the backlog', () => monitor.output() !== '');
       const code = new Promise((resolve) => monitor.once('close', resolve));
@@ -261,7 +261,7 @@ export function describeCommandLines(seat: Seat): void {
     });
   });
 
-  describe('taking members away', () => {
+  describe('removing members', () => {
     it('force-leave, -prune, and leave', async () => {
       const seed = await start({ name: 'seed', ip: `${net}.2.1` });
       // The witness confirms what the seed suspects; alone it would wait six times as long.

@@ -56,7 +56,7 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
     }
   }
 
-  it('every agent learns where every other one is, near enough for loopback', {
+  it('every agent learns the coordinates of all others, accurately enough for loopback', {
     timeout: 120_000,
   }, async () => {
     const agents = [real, first, second];
@@ -121,7 +121,7 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
     }
   });
 
-  it('a node with coordinates disabled says so, and nobody has one of it', async () => {
+  it('a node with coordinates disabled reports that, and no peer has a coordinate for it', async () => {
     for (const agent of [real, first]) expect(await coordinate(agent, 'without')).toBeUndefined();
     for (const via of ['serf', 'reeve'] as const) {
       const { stdout, stderr, code } = await without.cli(['rtt', 'real'], { via });
@@ -132,14 +132,14 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
     expect(info.stdout).not.toContain('coordinate_resets');
   });
 
-  it('statistics tell how often coordinates started again: never', async () => {
+  it('statistics report zero coordinate resets', async () => {
     for (const agent of [real, first]) {
       const { stdout } = await agent.cli(['info'], { via: 'serf' });
       expect(stdout).toMatch(/\bcoordinate_resets = 0\n/);
     }
   });
 
-  it('nobody refused a coordinate or an ack', () => {
+  it('no agent rejected a coordinate or an ack', () => {
     for (const agent of [real, first, second, without]) {
       const complaints = agent
         .logs()

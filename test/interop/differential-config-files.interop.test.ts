@@ -212,7 +212,7 @@ describeWithSerf('configuration files, a real agent and ours', () => {
     return Promise.all([real(words, folder), ours(words, folder)]);
   };
 
-  describe('take', () => {
+  describe('accept', () => {
     it.each(ACCEPTED)('$title, and announce the same', async (given) => {
       const [theirs, mine] = await both(given);
       expect(theirs.accepted).toBe(true);
@@ -221,7 +221,7 @@ describeWithSerf('configuration files, a real agent and ours', () => {
   });
 
   describe('refuse', () => {
-    it.each(REFUSED)('$title, in the same words', async (given) => {
+    it.each(REFUSED)('$title, with the same message', async (given) => {
       const [theirs, mine] = await both(given);
       expect(theirs.accepted).toBe(false);
       expect(mine.accepted).toBe(false);

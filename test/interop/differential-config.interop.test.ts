@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 describeWithSerf('configuration, a real agent and ours', () => {
-  it('with an RPC key nothing goes before it, and a wrong one after it takes nothing back', async () => {
+  it('with an RPC key, commands require auth first, and a later wrong key does not revoke access', async () => {
     const both = await configured({ rpc_auth: 'secret' });
     const auth = (seq: number, AuthKey: unknown): Buffer => request('auth', seq, { AuthKey });
     await expectSame(

@@ -238,7 +238,7 @@ describeWithSerf('gossip, the same bytes to a real agent and to ours', () => {
     });
   });
 
-  it('intents about somebody unknown, who then appears', async () => {
+  it('intents about an unknown member that appears later', async () => {
     await same(async (bench) => {
       await bench.joined();
       await bench.steps([

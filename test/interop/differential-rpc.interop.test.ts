@@ -478,7 +478,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       await same(queried(over));
     });
 
-    it('with an early end, which a real agent takes for an unknown field and ours heeds', async () => {
+    it('with an early end, which Serf treats as an unknown field and reeve honors', async () => {
       const ask = async (ip: string): Promise<Heard[]> => {
         const client = await connected(ip);
         client.send(query(5, { Until: 'acks', RequestAck: true, Timeout: 3_600_000_000_000n }));
@@ -500,14 +500,14 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       expect(records(ours)).toEqual(['ack', 'done']);
     });
 
-    it('with an early end is over at the deadline for a real agent, and for ours without it', async () => {
+    it('with an early end runs until the deadline on Serf, as it does on reeve without the option', async () => {
       await same(async (ip) => {
         const Until = ip === twins.real.ip ? { Until: 'acks' } : {};
         return untimed(await queried({ ...Until, RequestAck: true })(ip));
       });
     });
 
-    it('join with a wish for warnings is a join to both', async () => {
+    it('a join that requests warnings is accepted by both agents', async () => {
       const join = request('join', 1, { Existing: [], Replay: false, Warn: true });
       await same(conversation(join));
     });

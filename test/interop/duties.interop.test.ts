@@ -80,7 +80,7 @@ describeWithSerf('a duty among real agents', () => {
     });
   }
 
-  it('has one owner, which the agent of Serf sees by its tag and never is', async () => {
+  it('has one owner, which the Serf agent sees by its tag; the Serf agent is never the owner', async () => {
     const name = await owner();
     expect(NAMES).toContain(name);
     const seen = await waitFor('Serf to see the owner', async () => {
@@ -90,7 +90,7 @@ describeWithSerf('a duty among real agents', () => {
     expect(seen).toMatchObject({ duties: 'vip', 'duty.vip': expect.stringMatching(/^\d{13}$/) });
   });
 
-  it('moves to another member by hand, whose program hears of it after the old one lost it', async () => {
+  it('moves to another member manually, whose program is notified after the old owner released it', async () => {
     const former = await owner();
     const next = NAMES.find((name) => name !== former) ?? '';
     const moved = await agents.get(former)?.cli(['duty', 'move', 'vip', next]);
@@ -105,7 +105,7 @@ describeWithSerf('a duty among real agents', () => {
     expect([refused?.code, refused?.stderr]).toEqual([1, expect.stringContaining('does not offer it')]);
   });
 
-  it('lets a line of cron run on the owner alone', async () => {
+  it('runs a cron job only on the owner', async () => {
     const name = await owner();
     const codes = await Promise.all(
       NAMES.map(async (one) => {
@@ -135,7 +135,7 @@ describeWithSerf('a duty among real agents', () => {
     expect(await owner()).toBe(name);
   });
 
-  it('goes to another one, with a higher epoch, when it is killed for good, and when it leaves', async () => {
+  it('fails over with a higher epoch when the owner is killed permanently or leaves', async () => {
     for (const signal of ['SIGKILL', 'SIGINT'] as const) {
       const name = await owner();
       const before = Number(heard().at(-1)?.split(' ')[2]);

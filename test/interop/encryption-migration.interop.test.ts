@@ -68,7 +68,7 @@ describeWithSerf('a plain cluster becomes an encrypted one, and plain again, wit
     startSerf({ name: 's', ip: '127.101.5.9', args: ['-profile=lan', `-join=${ips.r1}`, ...args] });
 
   it(
-    'in three steps there and three back; real agents, which know no such flags, change over between the steps',
+    'enables and disables encryption in three steps each; Serf agents, which lack these flags, switch between steps',
     async () => {
       writeKeys(file(), KEY);
       for (const name of ['r1', 'r2', 'r3'] as const) await start(name, 'plain');

@@ -395,7 +395,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
     }
   });
 
-  it('false claims about the node are refuted one above', async () => {
+  it('false claims about the node are refuted with the next incarnation number', async () => {
     const from = 'x';
     const claims: readonly (readonly [Uint8Array, number])[] = [
       [m.encodeSuspect({ node: NAME, incarnation: 7, from }), 8],
@@ -517,7 +517,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
 describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
   'a silent member beside %s',
   (_name, binary, first) => {
-    it('is pinged and told of its suspicion, gets gossip about its death only from Serf, and is told of a leave', async () => {
+    it('is pinged and notified of its suspicion, gets gossip about its death only from Serf, and is notified of a leave', async () => {
       const pair = await subjects(binary, first + 2);
       const deaths = new Map<unknown, unknown>();
       const story = await same(pair, async (subject) => {
@@ -596,7 +596,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
 describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
   'encrypted gossip beside %s',
   (_name, binary, first) => {
-    it('is answered in version 1, whichever version asks; plaintext and strangers are not', async () => {
+    it("is answered in version 1 whatever the request's version; plaintext and unknown keys get no answer", async () => {
       const keyring = new Keyring([], KEY);
       const pair = await subjects(binary, first + 3, { keys: [KEY], peer: { keyring } });
       const sealing = (key: Uint8Array, protocolVersion: number): EnvelopeConfig =>

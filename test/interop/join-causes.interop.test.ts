@@ -164,7 +164,7 @@ describeWithSerf('a join that fails', () => {
     expect([...(await joiner.members()).keys()]).toEqual([joiner.name]);
   });
 
-  it.concurrent('a node that is alone for want of the right key says so, in its health and beside its members', async () => {
+  it.concurrent('a node that is alone because it lacks the right key reports that in health and members', async () => {
     const joiner = joiners.get('other key');
     const sentence = `this node is alone: ${ip(2)} responds, but has a different encryption key`;
     const told = await waitFor('its health', async () => {
@@ -205,7 +205,7 @@ describeWithSerf('a join that fails', () => {
     },
   );
 
-  it.concurrent('a taken name is a join to a real command line, which reads what it always did', async () => {
+  it.concurrent("Serf's CLI sees a join with a conflicting name as a normal join, with unchanged output", async () => {
     const config = join(scratchFolder(), 'config.json');
     writeFileSync(config, '{"disable_name_resolution": true}');
     const owner = await startSerf({ name: 'two', ip: ip(50), args: [LAN, `-config-file=${config}`] });

@@ -163,7 +163,7 @@ describeWithSerf('keys in a mixed cluster', () => {
   );
 
   it(
-    'a member without a keyring fails every change in its own words, and encryption is not switched on',
+    'a member without a keyring fails every change with its own error, and encryption stays off',
     async () => {
       const file = join(scratchFolder(), 'keys.json');
       writeKeys(file, K1);

@@ -150,7 +150,7 @@ describeWithNamespaces('mDNS', () => {
   });
   afterAll(deleteNamespaces);
 
-  it('lets ours find a real agent', async () => {
+  it('lets reeve discover a Serf agent', async () => {
     const real = await start('serf', LEFT, '10.77.1.1', '-discover=x');
     await polled(real);
     const ours = await start('reeve', RIGHT, '10.77.2.1', '-discover=x');
@@ -218,7 +218,7 @@ describeWithNamespaces('mDNS', () => {
     for (const agent of [real, ours]) expect([...agent.members().keys()]).toEqual([agent.name]);
   });
 
-  it('does not start on an interface that cannot do what is left of it', async () => {
+  it('does not start if the interface supports none of the enabled address families', async () => {
     const flags = ['-discover=x', `-mdns-iface=${DECOY}`, '-mdns-disable-ipv6'];
     await expect(start('reeve', RIGHT, '10.77.2.1', ...flags)).rejects.toThrow(
       `==> Error starting mDNS listener: No multicast listeners could be started (IPv4: interface '${DECOY}' has no IPv4 address)`,

@@ -72,7 +72,7 @@ const SOMETIMES = [
 const isCertain = (key: string): boolean => ![...OF_GO, ...SOMETIMES].some((part) => key.includes(part));
 
 describeWithSerf('metrics, a real agent and ours', () => {
-  it('have the same keys and kinds for the same happenings, over UDP and TCP', async () => {
+  it('have the same keys and types for the same events, over UDP and TCP', async () => {
     const real = await listener('127.118.0.8');
     const ours = await listener('127.118.0.9');
     // The lan profile sends each broadcast four times instead of twice, so that it reaches both agents.

@@ -37,7 +37,7 @@ describeMixed('a real agent that one packet took to a far Lamport time', (real) 
     }
   }
 
-  it('hears ours and is heard by them, also by those that join or start again later', async () => {
+  it('exchanges messages with reeve agents, including those that join or restart later', async () => {
     const start = (kind: 'reeve' | 'serf', name: string, last: number, ...args: string[]): Promise<Daemon> =>
       startNode(real, kind, { name, ip: real.ip(96, last), args: [...handlers, ...args] });
     const state = `-snapshot=${scratchFolder()}/far-times`;

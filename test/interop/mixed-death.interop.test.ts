@@ -114,7 +114,7 @@ describeMixed('death and return among real agents and ours', (real) => {
     );
 
     it.each(KINDS)(
-      'a %s agent that returns through a newcomer does not fail by its old leave',
+      'a %s agent that rejoins through a new member is not affected by its old leave',
       async (kind) => {
         const start = (maker: Kind, name: string, host: number, seed?: Node): Promise<Node> => {
           // With the wan profile the first periodic push/pull, which would repair the state, is a minute away.
@@ -171,30 +171,33 @@ describeMixed('death and return among real agents and ours', (real) => {
       expect(victim.logs()).not.toContain('EventMemberFailed');
     });
 
-    it.each(KINDS)('a %s agent finds a failed node again that nobody told to join', async (kind) => {
-      const file = join(scratchFolder(), 'reconnect.json');
-      writeFileSync(file, JSON.stringify({ reconnect_interval: '1s' }));
-      const group = kind === 'serf' ? 17 : 18;
-      const finder = await startNode(real, kind, {
-        name: 'finder',
-        ip: real.ip(group, 1),
-        args: [`-config-file=${file}`],
-      });
-      const lost = { name: 'lost', ip: real.ip(group, 2) };
-      const first = await startNode(real, OTHER[kind], { ...lost, args: [`-join=${finder.ip}`] });
-      await waitForAll([finder, first], ['finder', 'lost'], 'alive');
-      first.kill('SIGKILL');
-      await waitForAll([finder], ['lost'], 'failed');
-      await first.gone;
-      // Only then: else it may hear of its own death first, and come back to deny it.
-      const attempt = `attempting reconnect to lost ${lost.ip}:7946`;
-      await waitFor('an attempt to reconnect', () => finder.logs().includes(attempt));
-      const second = await startNode(real, OTHER[kind], lost);
-      await waitForAll([finder, second], ['finder', 'lost'], 'alive');
-    });
+    it.each(KINDS)(
+      'a %s agent reconnects to a failed node that was restarted without a join',
+      async (kind) => {
+        const file = join(scratchFolder(), 'reconnect.json');
+        writeFileSync(file, JSON.stringify({ reconnect_interval: '1s' }));
+        const group = kind === 'serf' ? 17 : 18;
+        const finder = await startNode(real, kind, {
+          name: 'finder',
+          ip: real.ip(group, 1),
+          args: [`-config-file=${file}`],
+        });
+        const lost = { name: 'lost', ip: real.ip(group, 2) };
+        const first = await startNode(real, OTHER[kind], { ...lost, args: [`-join=${finder.ip}`] });
+        await waitForAll([finder, first], ['finder', 'lost'], 'alive');
+        first.kill('SIGKILL');
+        await waitForAll([finder], ['lost'], 'failed');
+        await first.gone;
+        // Only then: else it may hear of its own death first, and come back to deny it.
+        const attempt = `attempting reconnect to lost ${lost.ip}:7946`;
+        await waitFor('an attempt to reconnect', () => finder.logs().includes(attempt));
+        const second = await startNode(real, OTHER[kind], lost);
+        await waitForAll([finder, second], ['finder', 'lost'], 'alive');
+      },
+    );
 
     it.each(KINDS)(
-      'force-leave of a %s agent is refuted by the living, buries the failed, and prunes',
+      'force-leave of a %s agent is refuted if it is alive, marks it left if it failed, and prunes',
       async (kind) => {
         const { observers, victim, start } = await startTrio(real, kind === 'serf' ? 19 : 20, kind);
         for (const [i, node] of observers.entries()) {

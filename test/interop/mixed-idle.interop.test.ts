@@ -47,7 +47,7 @@ function kindsOfComplaint(nodes: readonly Node[]): Set<string> {
 }
 
 describeMixed('a cluster of real agents and ours at rest', (real) => {
-  it('reports nobody, complains of nothing that real agents among themselves would not, and tells ours by release', {
+  it('reports no failures, logs no warnings that a Serf-only cluster would not, and identifies reeve agents by release', {
     timeout: 2 * PUSH_PULLS_TIMEOUT_MS,
   }, async () => {
     const [baseline, mixed, encrypted] = await Promise.all([

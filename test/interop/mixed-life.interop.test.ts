@@ -145,7 +145,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     for (const text of asked) expect(bag(text)).toEqual([...lines, ...answers].sort());
   });
 
-  it('hands the payload of a query to the handlers, and drops what a failing one said', async () => {
+  it("passes a query's payload to the handlers, and discards the output of one that fails", async () => {
     const ask = (node: Daemon, ...args: string[]) =>
       succeed(node, 'query', QUERY_TIMEOUT, '-no-ack', ...args);
     await Promise.all(
@@ -206,7 +206,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     );
   });
 
-  it.concurrent('an expression that is none finds nobody, and ours says so before it asks', async () => {
+  it.concurrent('an invalid expression matches no member, and reeve reports it before sending the query', async () => {
     const flags = ['-format=json', QUERY_TIMEOUT, '-tag', 'kind=(', 'load'];
     const { Acks, Responses } = JSON.parse(await succeed(cluster.s2, 'query', ...flags));
     expect([Acks ?? [], Responses ?? {}]).toEqual([[], {}]);

@@ -12,7 +12,7 @@ afterEach(() => {
 afterAll(stopAll);
 
 describeMixed('what ends a real agent', (real) => {
-  it('is not passed on to it by ours, and what follows is', async () => {
+  it('is not forwarded to it by reeve, but later messages are', async () => {
     const ours = await startNode(real, 'reeve', {
       name: 'ours',
       ip: real.ip(95, 1),

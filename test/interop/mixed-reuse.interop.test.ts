@@ -13,7 +13,7 @@ const PAST_RECLAIM_TIME_MS = 1_500;
 
 describeMixed('names and addresses used again among real agents and ours', (real) => {
   describe.concurrent('in clusters of both kinds', () => {
-    it('a real agent that ours has reaped is found again with nobody joining', async () => {
+    it('a Serf agent that reeve has reaped is rediscovered without a join', async () => {
       const file = join(scratchFolder(), 'reap.json');
       writeFileSync(file, JSON.stringify({ reconnect_interval: '2s', reconnect_timeout: '1s' }));
       const finder = await startNode(real, 'reeve', {

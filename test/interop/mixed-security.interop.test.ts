@@ -171,7 +171,7 @@ describeMixed('real agents and ours', (real) => {
         .map((line) => line.trim().replace(/ +/, '  '))
         .sort();
 
-    it('installs, uses and removes them everywhere, by the word of a real agent', async () => {
+    it('installs, uses and removes them on all members at the request of a Serf agent', async () => {
       const { s1, r1, all } = cluster;
       expect(await listed()).toEqual([`${FIRST}  [4/4]`]);
       const change = (...args: string[]): Promise<string> => succeed(s1, 'keys', ...args);
@@ -197,7 +197,7 @@ describeMixed('real agents and ours', (real) => {
       ['-remove', SECOND, 'Removing the primary key is not allowed'],
       ['-use', FIRST, 'Requested key is not in the keyring'],
       ['-install', Buffer.alloc(17).toString('base64'), 'key size must be 16, 24 or 32 bytes'],
-    ])('refuse %s of %s with the same words', async (action, value, words) => {
+    ])('reject %s of %s with the same message', async (action, value, words) => {
       const { code, stdout } = await cluster.s1.cli(['keys', `${action}=${value}`]);
       expect(code).toBe(1);
       const failed = stdout.split('\n').filter((line) => line.startsWith('failed:'));
@@ -206,7 +206,7 @@ describeMixed('real agents and ours', (real) => {
       expect(stdout).toContain('4/4 nodes reported failure');
     });
 
-    it('admit who has the new key, and nobody with the old one', async () => {
+    it('admit nodes with the new key and reject nodes with the old key', async () => {
       const { s1, r1, all } = cluster;
       const joiner = (kind: Kind, name: string, host: number, value: string) => {
         const args = [`-encrypt=${value}`];
@@ -226,7 +226,7 @@ describeMixed('real agents and ours', (real) => {
     });
   });
 
-  it('without keys say so alike when asked for them', async () => {
+  it('report the same error for key requests when they have no keys', async () => {
     const [serf] = await startPair(real, 61, 'serf');
     for (const [args, words] of [
       [['-list'], 'Keyring is empty (encryption not enabled)'],

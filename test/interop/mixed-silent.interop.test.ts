@@ -58,7 +58,7 @@ const describeWithNamespaces = NO_NAMESPACES === undefined ? describeWithSerf : 
 if (NO_NAMESPACES !== undefined) console.warn(`Skipped: silent hosts, for no namespaces: ${NO_NAMESPACES}`);
 
 describeWithNamespaces('silent hosts among real agents and ours', () => {
-  it('fail for nobody after a short silence, and for everybody when they are dead', async () => {
+  it('are not declared failed after a short silence, and are declared failed by all members when dead', async () => {
     const at = await namespaceNetwork(HOSTS);
     net = at;
     const hosts = new Map(HOSTS.map((name) => [name, start(at, name)]));

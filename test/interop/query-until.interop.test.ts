@@ -34,7 +34,7 @@ describeMixed('queries in a mixed cluster', (real) => {
       expect(named).toMatch(/\nTotal Responses: 1\n$/);
     });
 
-    it('with nobody to wait for, naming on stderr whom nothing came from where that is asked for', async () => {
+    it('with no member to wait for, naming silent members on stderr if requested', async () => {
       const { code, stdout, stderr } = await cluster.r1.cli([
         'query',
         TIMEOUT,

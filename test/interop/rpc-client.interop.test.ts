@@ -141,7 +141,7 @@ describeWithSerf('our RPC client against a real agent', () => {
     expect(await client.coordinate('nobody')).toBeUndefined();
   });
 
-  it('errors of the agent arrive in its own words', async () => {
+  it('agent errors arrive with their original message', async () => {
     await using client = await connect(one);
     await expect(client.join(['127.83.2.9:1'])).rejects.toMatchObject({
       code: 'ERR_RPC_REMOTE',
@@ -158,7 +158,7 @@ describeWithSerf('our RPC client against a real agent', () => {
     expect(await client.members()).toHaveLength(2);
   });
 
-  it('a bad filter makes the agent hang up, which is told', async () => {
+  it('a bad filter makes the agent close the connection, and the client reports it', async () => {
     await using client = await connect(one);
     await expect(client.membersFiltered({ name: '(' })).rejects.toMatchObject({
       code: 'ERR_RPC_CLOSED',
@@ -175,7 +175,7 @@ describeWithSerf('our RPC client against a real agent', () => {
     }
   });
 
-  it('the life of a key', async () => {
+  it('the lifecycle of a key', async () => {
     await using client = await connect(one);
     const keys = (action: 'install' | 'use' | 'remove' | 'list', key = '') => client.keys({ action, key });
     expect(await keys('install', OTHER_KEY)).toMatchObject({ numNodes: 2, numResp: 2, numErr: 0 });

@@ -202,7 +202,7 @@ describeWithSerf("Serf's command line against our RPC server", () => {
     expect(backend.eventFeed.readers + backend.logFeed.readers).toBe(0);
   });
 
-  it('a key is asked for and taken', async () => {
+  it('a key is required and accepted', async () => {
     await server.close();
     server = await RpcServer.listen({
       backend,

@@ -73,7 +73,7 @@ describeWithSerf('a snapshot goes on under the other program', () => {
     ['serf', 3, true],
     ['reeve', 4, true],
   ])(
-    'written by %s (127.100.%i.x, compacted: %s): it rejoins, keeps its clocks, hears nothing old',
+    'written by %s (127.100.%i.x, compacted: %s): it rejoins, keeps its clocks, and receives no old events',
     async (writer, net, compacted) => {
       const path = newPath();
       const ip = (host: number): string => `127.100.${net}.${host}`;
@@ -135,7 +135,7 @@ describeWithSerf('a snapshot goes on under the other program', () => {
     }
   });
 
-  it('both refuse a path that cannot be opened with the same words', () => {
+  it('both reject a path that cannot be opened with the same message', () => {
     const flags = [
       '-node=x',
       '-bind=127.100.7.1',
@@ -208,7 +208,7 @@ describeWithSerf('our agent among real ones', () => {
     await waitForMember(healed, 'first', 'alive');
   });
 
-  it('starts on a file of nothing but garbage, and makes a snapshot of it', async () => {
+  it('starts with a completely corrupt file and replaces it with a valid snapshot', async () => {
     const path = newPath();
     writeFileSync(
       path,

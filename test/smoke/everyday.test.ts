@@ -44,7 +44,7 @@ function text(name: string): string {
 }
 
 function everyday(startOther: typeof startSerf, ip: (host: number) => string): void {
-  it('members meet, a handler runs, a file follows, and the command line tells', async () => {
+  it('members join, a handler runs, a file is rendered, and the CLI reports the state', async () => {
     for (const name of ['noted', 'alive']) rmSync(join(folder, name), { force: true });
     const ours = await startOurs(ip(1));
     const other = await startOther({ name: 'other', ip: ip(2), args: [`-join=${ip(1)}`] });

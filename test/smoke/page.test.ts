@@ -31,7 +31,7 @@ describeWithChromium('the page', () => {
     await stopAll();
   });
 
-  it('shows who failed, left and returned, and still knows it after a reload', async () => {
+  it('shows members that failed, left and returned, also after a reload', async () => {
     const ip = (host: number): string => `127.18.3.${host}`;
     const start = (name: string, host: number): Promise<Daemon> =>
       startReeve({ name, ip: ip(host), args: [`-join=${ip(1)}`] });
@@ -79,7 +79,7 @@ describeWithChromium('the page', () => {
     expect(complaints.filter((text) => !text.includes('status of 401'))).toEqual([]);
   });
 
-  it('lists thousands of members, found by the keyboard alone, and is small', async () => {
+  it('lists thousands of members, is searchable by keyboard, and stays small', async () => {
     const { url, cluster, publish: tell } = await standIn({ count: 3000 });
     const {
       page,
@@ -117,7 +117,7 @@ describeWithChromium('the page', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('shows marks that turn text round as escapes', async () => {
+  it('escapes bidirectional control characters', async () => {
     const evil = 'web\u202e1';
     const { url, cluster, publish: tell } = await standIn({ count: 3 });
     const { page, errors: complaints } = await visit(browser, url);
@@ -129,7 +129,7 @@ describeWithChromium('the page', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('says first that its node is cut off, also on a phone', async () => {
+  it('shows first that its node is isolated, also on a phone', async () => {
     const { url } = await standIn({ count: 40, isCutOff: true });
     const { page, errors: complaints } = await visit(browser, url, { viewport: { width: 390, height: 844 } });
     await page.locator('.row').first().waitFor();
@@ -149,7 +149,7 @@ describeWithChromium('the page', () => {
     expect(complaints).toEqual([]);
   });
 
-  it("shows all times by the agent's clock, which may be another than the browser's", async () => {
+  it("uses the agent's clock for all times, even if the browser's clock differs", async () => {
     const { url } = await standIn({ count: 3, aheadMs: 7_200_000 });
     const { page } = await visit(browser, url);
     await page.locator('.row').first().waitFor();
@@ -158,7 +158,7 @@ describeWithChromium('the page', () => {
     await expect.poll(async () => Math.abs((await ahead()) - 7_200_000)).toBeLessThan(60_000);
   });
 
-  it('says that its agent is gone, and goes on when it is back', async () => {
+  it('reports a lost connection to the agent, and resumes when the agent is back', async () => {
     const gone = await standIn({ count: 3 });
     const { page } = await visit(browser, gone.url);
     await page.locator('.row').first().waitFor();
