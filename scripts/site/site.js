@@ -8,8 +8,11 @@ let index;
 
 menu.addEventListener('toggle', () => document.body.classList.toggle('menu', menu.open));
 
-/** Whoever searches uses the program far more often than they write another one. */
-const boostDocument = (_, __, { url }) => (url.startsWith('docs/protocol/') ? 0.1 : 1);
+/** Most readers operate reeve, so the manual ranks above recipe READMEs and far above the protocol documents. */
+function boostDocument(_id, _term, { url }) {
+  if (url.startsWith('docs/protocol/')) return 0.1;
+  return url.startsWith('docs/') ? 1 : 0.5;
+}
 
 /** The texts of all pages are loaded when somebody wants to search. */
 function load() {

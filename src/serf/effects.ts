@@ -11,7 +11,7 @@ export interface QueryAnswer {
   readonly payload: Uint8Array | null;
 }
 
-/** The sorted names of query targets that did not respond. */
+/** The sorted names of a query's targets, grouped by how they responded. */
 export interface QueryTally {
   readonly answered: readonly string[];
   /** Acknowledged the query but did not respond. */
