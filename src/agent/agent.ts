@@ -13,7 +13,6 @@ import { reload } from './reload.ts';
 import { RunningAgent } from './running.ts';
 import { type SignalSource, supervise } from './signals.ts';
 
-/** State shared between the steps of one agent run. */
 interface Run {
   /** The original flags, kept so that a reload can read them again. */
   readonly flags: readonly GivenFlag[];

@@ -15,11 +15,9 @@ export interface ProcessHost {
   readonly uid: number;
   readonly out: LineWriter;
   readonly err: LineWriter;
-  /** True if `out` is the systemd journal. */
   readonly journal?: boolean | undefined;
   readonly host: ConfigHost;
   readonly now: () => Date;
-  /** Catches signals until `until` aborts. */
   readonly signals: (until: AbortSignal) => SignalSource;
   /** Resolves after `ms`, or immediately on abort. Never keeps the process alive. */
   readonly sleep: (ms: number, until?: AbortSignal) => Promise<void>;
@@ -31,7 +29,6 @@ export interface ProcessHost {
   readonly manager?: ServiceManager | undefined;
 }
 
-/** The dependencies of the agent's servers. */
 export type AgentContext = FeatureHost & { readonly processHost: ProcessHost };
 
 export function currentProcess(page?: ProcessHost['page']): ProcessHost {

@@ -8,7 +8,6 @@ import type { Announcer } from '../log/output.ts';
 import { runInSlices, type Steps, yieldToEventLoop } from '../system/time-slices.ts';
 import type { RunningAgent } from './running.ts';
 
-/** What a reload does with each key. */
 export interface ReloadPlan {
   readonly applied: readonly ConfigKey[];
   readonly needsRestart: readonly ConfigKey[];
@@ -63,11 +62,9 @@ function changedSecrets(started: AgentSettings, after: AgentSettings): readonly 
 
 export interface ReloadOptions {
   readonly agent: Pick<RunningAgent, 'settings' | 'check' | 'apply'>;
-  /** The settings at startup. */
   readonly started: AgentSettings;
   readonly log: Pick<AgentLog, 'write'>;
   readonly ui: Announcer;
-  /** Reads all sources again. */
   readonly load: () => Promise<CheckedConfig>;
 }
 

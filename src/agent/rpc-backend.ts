@@ -11,10 +11,8 @@ import type { RpcBackend } from '../rpc/backend.ts';
 import { joinAdvice } from '../rpc/client/join-advice.ts';
 import type { Features } from './features.ts';
 
-/** The components that RPC commands operate on. */
 interface Parts extends FeatureHost {
   readonly features: Features;
-  /** Counters of the node and the running servers. */
   readonly counters: () => ReadonlyMap<string, number>;
   /** Called after an RPC leave has completed and been answered, so that the agent exits. */
   readonly onLeft: () => void;
@@ -31,7 +29,6 @@ const KEY_LOG_MESSAGES = {
 /** Serf reports Go's names for operating systems and architectures. */
 const GO_NAMES: Readonly<Record<string, string>> = { win32: 'windows', x64: 'amd64', ia32: '386' };
 
-/** The agent's interface for the RPC server and the startup sequence. */
 export function agentBackend(parts: Parts): RpcBackend {
   const { cluster, log, tags, features, history } = parts;
   return {
@@ -173,7 +170,6 @@ function handlerStats(handler: HandlerSpec): readonly (readonly [string, string]
 const DROP_PREFIX = 'drop:';
 const SNAPSHOT_PREFIX = 'snapshot-';
 
-/** Dropped input, by reason. */
 function dropStats(counters: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   return new Map(countersOf(DROP_PREFIX, counters).filter(([, count]) => count !== '0'));
 }
@@ -184,7 +180,6 @@ function snapshotStats(counters: ReadonlyMap<string, number>): ReadonlyMap<strin
   return new Map(errors === 0 ? [] : countersOf(SNAPSHOT_PREFIX, counters));
 }
 
-/** The counters with this prefix, as name and string value. */
 function countersOf(prefix: string, counters: ReadonlyMap<string, number>): [string, string][] {
   return [...counters]
     .filter(([name]) => name.startsWith(prefix))

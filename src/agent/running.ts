@@ -16,17 +16,14 @@ import { readStartState, refuseConflicts, startCluster } from './start-node.ts';
 import { startRpc } from './start-rpc.ts';
 import { lockStateDirectory } from './state-dir.ts';
 
-/** The dependencies that exist before the node starts. */
 type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & { readonly ui: Announcer };
 
 /** State that lasts from the beginning of startup until the agent exits. */
 interface Lifecycle {
-  /** The settings currently in effect. */
   settings: AgentSettings;
   /** Keys that changed since startup and take effect only after a restart. */
   needsRestart: readonly string[];
   readonly ended: Promise<number>;
-  /** Stops the agent with this exit code. */
   readonly end: (code: number) => void;
   /** Registered in startup order and run in reverse. */
   readonly cleanups: (() => Promise<void> | void)[];
@@ -99,7 +96,6 @@ export class RunningAgent {
     this.#lifecycle.end(code);
   }
 
-  /** Counters and statistics, for display. */
   metrics(): ReadonlyMap<string, string | number> {
     return new Map<string, string | number>([
       ...this.cluster.stats(),
@@ -218,7 +214,6 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   const { host, operations } = features;
   const { cluster } = host;
   const context: AgentContext = { ...host, processHost: start.processHost };
-  /** Running servers that count dropped input. */
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
   const counters = () => new Map([...cluster.counters(), ...servers.flatMap((one) => [...one.counters])]);
   const backend = agentBackend({ ...host, features, counters, onLeft: () => end(0) });

@@ -4,7 +4,6 @@ import { GO_SIGNAL_NAMES } from '../system/programs.ts';
 
 /** Signal handling and agent shutdown (agent.md 10.2). */
 
-/** Maximum duration of a graceful leave after a signal. */
 const GRACEFUL_TIMEOUT_MS = 3_000;
 
 /** Maximum number of signals queued while an earlier one is handled. More would have no further effect. */
@@ -25,7 +24,6 @@ const IGNORED = ['SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU', 'SIGIO', 'SIGPWR'
 export interface SignalSource {
   /** Resolves as soon as a signal is pending. */
   arrived(): Promise<void>;
-  /** Removes and returns the oldest pending signal. */
   take(): AgentSignal | undefined;
   /** Sets the callback that prints the metrics. Requests are ignored until it is set. */
   onDumpMetrics(show: () => void): void;

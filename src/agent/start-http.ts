@@ -10,7 +10,6 @@ import { ownerOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentContext } from './process-host.ts';
 
-/** Interval between attempts to bind the port. */
 const RETRY_MS = 10_000;
 
 interface RunningHttp {

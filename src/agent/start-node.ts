@@ -20,7 +20,6 @@ const COALESCE = {
   userQuiescentMs: 1_000,
 } as const;
 
-/** The state loaded from the tags and keyring files. */
 export interface StartState {
   readonly tags: ReadonlyMap<string, string>;
   /** The first key is the primary key. An empty list disables encryption. */
@@ -65,7 +64,6 @@ export function refuseConflicts({ config, tags, encryptKey }: AgentSettings): vo
   }
 }
 
-/** Callbacks from the node to the agent. */
 export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
   Pick<ClusterOptions, 'metrics'>;
 

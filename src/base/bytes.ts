@@ -36,7 +36,6 @@ export function copyBytes(bytes: Uint8Array, from = 0, to = bytes.length): Uint8
   return out;
 }
 
-/** True when both hold the same bytes. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   if (a.length > SHORT_COMPARISON) return Buffer.compare(a, b) === 0;

@@ -16,9 +16,7 @@ export type ValueType =
   | { readonly type: 'block'; readonly fields: BlockFields }
   | { readonly type: 'blocks'; readonly blocks: BlocksFacts };
 
-/** One field of a block. */
 export type BlockField = Exclude<ValueType, { readonly type: 'blocks' }> & {
-  /** One line for the reference page. */
   readonly doc: string;
   /** Written as it would be in a configuration file. */
   readonly default?: string | number | boolean | readonly string[];
@@ -35,7 +33,6 @@ export type Block = ReadonlyMap<string, BlockValue>;
 
 export type BlockValue = string | number | boolean | readonly string[] | ReadonlyMap<string, string> | Block;
 
-/** Describes the blocks of a key whose type is `blocks`. */
 export interface BlocksFacts {
   /** The name for one block in messages, such as `handler`. */
   readonly noun: string;
@@ -116,9 +113,7 @@ interface KeyFacts<T extends ConfigType> {
   readonly flag?: string;
   /** The flag sets the opposite value of the key. */
   readonly inverted?: true;
-  /** Environment variable that is read. */
   readonly env?: string;
-  /** Applied by a reload. */
   readonly reloadable?: true;
   /** A secret: never shown, never logged. */
   readonly masked?: true;
@@ -128,7 +123,6 @@ interface KeyFacts<T extends ConfigType> {
   readonly hint?: string;
   /** One line for help and the reference page. */
   readonly doc: string;
-  /** For `blocks`: the fields of each block. */
   readonly blocks?: BlocksFacts;
 }
 
@@ -142,7 +136,6 @@ export const PERIOD = { type: 'duration', merge: 'non-zero' } as const;
 export const SWITCH = { type: 'bool', default: false, merge: 'true' } as const;
 export const SWITCHED_ON = { type: 'bool', default: true, merge: 'last' } as const;
 export const LIST = { type: 'strings', default: [] as readonly string[], merge: 'append' } as const;
-/** The preset for a key that contains named blocks. */
 export const BLOCKS = {
   type: 'blocks',
   default: new Map() as ReadonlyMap<string, Block>,
@@ -151,5 +144,4 @@ export const BLOCKS = {
   own: true,
 } as const;
 
-/** One row of the configuration table. */
 export type KeySpec = { [T in ConfigType]: KeyFacts<T> }[ConfigType];

@@ -1,6 +1,5 @@
 import type { Millis } from './machine.ts';
 
-/** The callback that runs when a deadline is due. */
 export type Deadline = (now: Millis) => void;
 
 interface Entry {
@@ -14,7 +13,6 @@ interface Entry {
 
 /** A handle to a deadline that can be set repeatedly without a lookup by name. */
 export interface DeadlineSlot {
-  /** Sets or moves it. */
   set(at: Millis): void;
   /** Removes it; false when it was not set. */
   cancel(): boolean;
@@ -37,7 +35,6 @@ export class Deadlines {
     return this.#heap.length;
   }
 
-  /** Sets or moves the deadline called `key`. */
   set(key: string, at: Millis, due: Deadline): void {
     const known = this.#byKey.get(key);
     this.#order += 1;
@@ -86,7 +83,6 @@ export class Deadlines {
     return true;
   }
 
-  /** When `key` is due, or undefined. */
   at(key: string): Millis | undefined {
     return this.#byKey.get(key)?.at;
   }

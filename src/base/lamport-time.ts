@@ -20,7 +20,6 @@ export function movedBy(time: LamportTime, ticks: number): LamportTime {
   return moved > MAX_LAMPORT_TIME ? MAX_LAMPORT_TIME : lamportTime(moved);
 }
 
-/** The index of a time in a ring buffer of this size. */
 export function slotOf(time: LamportTime, size: number): number {
   return typeof time === 'number' ? time % size : Number(time % BigInt(size));
 }

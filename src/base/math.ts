@@ -98,7 +98,6 @@ const POWERS_OF_TEN: readonly number[] = [
   1e20, 1e21, 1e22,
 ];
 
-/** Numbers in ascending order, for `quantile`. */
 export function ascending(values: Iterable<number>): number[] {
   return [...values].sort((a, b) => a - b);
 }

@@ -4,11 +4,9 @@
  * must return immediately and never call back.
  */
 export interface Metrics {
-  /** Adds `value` (occurrences or bytes) to a counter. */
   count(name: string, value: number): void;
   /** Records one sample, such as a duration, a size or a queue length. */
   sample(name: string, value: number): void;
-  /** Sets the current value. */
   gauge(name: string, value: number): void;
   /** Runs `work` and samples how long it took; only the host has a clock for that. */
   timed(name: string, work: () => void): void;

@@ -1,6 +1,5 @@
 import { hashName } from './name-hash.ts';
 
-/** The initial capacity. */
 const FIRST_ROWS = 8;
 /** Index slots per row. At most two thirds of the slots are used, which keeps searches short. */
 const SLOTS_PER_ROW = 1.5;
@@ -26,7 +25,6 @@ export class NamedRows<T extends { readonly name: string }> {
     this.#seed = seed | 0;
   }
 
-  /** Rows in use. */
   get size(): number {
     return this.#size;
   }

@@ -47,7 +47,6 @@ export function seededRandom(seed: number, name = ''): Random {
   };
 }
 
-/** Shuffles in place (Fisher and Yates). */
 export function shuffle<T>(items: T[], random: Random): void {
   for (let i = items.length - 1; i > 0; i -= 1) {
     const j = random.below(i + 1);

@@ -7,7 +7,6 @@ export const PROGRAM = 'reeve';
 /** A release as three numbers; what may follow them in its name is left out. */
 export type Release = readonly [major: number, minor: number, patch: number];
 
-/** The numbers of `VERSION`. */
 export const RELEASE: Release = releaseOf(VERSION);
 
 function releaseOf(version: string): Release {

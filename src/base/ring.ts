@@ -30,7 +30,6 @@ export class Ring<T> {
     return this.shift();
   }
 
-  /** Removes and returns the oldest entry. */
   shift(): T | undefined {
     // Most readers keep up.
     if (this.#items.length <= 1) return this.#items.pop();

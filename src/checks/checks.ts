@@ -21,7 +21,6 @@ const FIRST_RUN_MS = 1_000;
  */
 const MAX_STUCK_DOUBLINGS = 8;
 
-/** A probe result, and whether the probe left a process that cannot be killed. */
 export interface Probed extends CheckResult {
   readonly isStuck?: boolean;
 }
@@ -33,9 +32,7 @@ export interface ChecksParts {
   readonly date: () => Date;
   /** From 0 to 1. */
   readonly random: () => number;
-  /** Called when the tags change. */
   readonly onTags: (tags: ReadonlyMap<string, string>) => void;
-  /** Called when a verdict changes. */
   readonly onVerdict: (name: string, verdict: Verdict, text: string) => void;
   /** Called when a probe's result differs from the previous result. */
   readonly onRun: (spec: CheckSpec, run: CheckRun) => void;

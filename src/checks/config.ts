@@ -78,7 +78,6 @@ const CHECK_FIELDS = {
   },
 } as const satisfies BlockFields;
 
-/** A check, and the program that it runs. */
 export interface CheckSettings {
   readonly spec: CheckSpec;
   readonly program: SupervisedSpec | undefined;
@@ -187,7 +186,6 @@ function invalid(text: string): CodedError {
   return new CodedError('ERR_CHECK', text);
 }
 
-/** The first error in a check, or undefined. */
 function checkCheck(block: Block): string | undefined {
   const check = stated(CHECK_FIELDS, block);
   const { http, tcp, unit, tag } = check;

@@ -42,12 +42,10 @@ export type Arguments<F extends FlagTable> = FlagValues<F> & { readonly _: reado
 
 /** A command's access to the process; tests pass a fake. */
 export interface CommandContext {
-  /** The name this program was called by. */
   readonly program: string;
   readonly env: Environment;
   readonly out: Output;
   readonly screen: Screen;
-  /** Connects to the agent that the RPC flags, the environment or the defaults name. */
   connect(flags: FlagValues<typeof RPC_FLAGS>): Promise<AgentClient>;
   /** Shell completions for the last of `args`, one per line. */
   complete(shell: Shell, args: readonly string[]): Promise<readonly string[]>;
@@ -136,6 +134,5 @@ export const EXIT = {
   answerMissing: 4,
   /** `run-if-owner`: the owner of the duty is unknown (EX_TEMPFAIL). */
   noOwnerKnown: 75,
-  /** The command is missing or unknown. */
   noCommand: 127,
 } as const satisfies Record<string, number>;

@@ -1,14 +1,11 @@
 import type { Options } from 'yargs';
 import { CodedError } from '../base/errors.ts';
 
-/** A command option, in the form that yargs accepts. */
 export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
-  /** An `array` collects every occurrence. */
   readonly type: 'string' | 'boolean' | 'number' | 'array';
   readonly describe: string;
   /** Placeholder for the value in help, such as `key=value`. */
   readonly value?: string;
-  /** Minimum and maximum of a number. */
   readonly range?: readonly [least: number, most: number];
   /** The error message for an empty value. If absent, empty values are allowed. */
   readonly ifEmpty?: string;
@@ -16,7 +13,6 @@ export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
   readonly offer?: Offer;
 }
 
-/** The range of a count. */
 export const COUNT = [0, Number.MAX_SAFE_INTEGER] as const;
 
 /** Completion candidates, or the source to get them from. */
@@ -45,7 +41,6 @@ export interface GivenFlag {
   readonly value: string;
 }
 
-/** The flags of every command that talks to an agent. */
 export const RPC_FLAGS = {
   'rpc-addr': {
     type: 'string',

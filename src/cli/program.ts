@@ -32,7 +32,6 @@ const YARGS_MESSAGES = {
   'Not enough arguments following: %s': 'flag needs an argument: -%s',
 };
 
-/** What a help text depends on. */
 type HelpContext = Pick<CommandContext, 'program' | 'screen'>;
 
 /** Registers all commands by name. If `command` is given, also registers its flags. */
@@ -159,7 +158,6 @@ export function usageErrorIn(
   throw new Error(`yargs and its parser do not agree on: ${args.join(' ')}`);
 }
 
-/** The error message for a word that is not a command of `group`. */
 export function unknownCommand(group: string, word: string, context: HelpContext): string {
   const path = group === '' ? [] : [group];
   const known = commandsBelow(group).map(([name]) => name);

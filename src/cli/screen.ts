@@ -6,7 +6,6 @@ export interface Screen {
   readonly interactive: boolean;
   /** True when a person reads stderr. Otherwise Serf's commands write there no more than Serf does. */
   readonly showsErrors: boolean;
-  /** True when text may be coloured. */
   readonly colours: boolean;
   /** The current terminal size, or 80 by 24 if there is no terminal. */
   size(): { readonly columns: number; readonly rows: number };

@@ -5,7 +5,6 @@ import type { HandlerUser } from '../handlers/supervised.ts';
 import { resolveHost } from '../runtime/network/resolve.ts';
 import type { Lookup } from './address.ts';
 
-/** The host lookups that configuration validation needs. */
 export interface ConfigHost {
   hostName(): string;
   /** The IP addresses of an interface, possibly none; undefined if the interface does not exist. */

@@ -10,11 +10,9 @@ import { ownerNotes } from './read/permissions.ts';
 import type { AgentSettings, CheckedConfig } from './settings.ts';
 import { checkConfig } from './validate/validate.ts';
 
-/** A configuration together with all of its errors. */
 export interface ReadConfiguration {
   /** In the order they were read. Directories are replaced by their files. */
   readonly files: readonly SourceFile[];
-  /** The values of all sources that could be read. */
   readonly merged: MergedConfig;
   /** Undefined if the values are invalid. */
   readonly settings: AgentSettings | undefined;

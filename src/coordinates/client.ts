@@ -22,7 +22,6 @@ export interface CoordinateClientParts {
   readonly start?: Coordinate;
 }
 
-/** What is known of another member. */
 interface Peer {
   /** The peer's last accepted coordinate. */
   coordinate: Coordinate;
@@ -55,7 +54,6 @@ export class CoordinateClient {
     this.#own = { vec: [...vec], error, adjustment, height };
   }
 
-  /** Where this node is. */
   get coordinate(): Coordinate {
     this.#shown ??= { ...this.#own, vec: [...this.#own.vec] };
     return this.#shown;
@@ -97,7 +95,6 @@ export class CoordinateClient {
     return undefined;
   }
 
-  /** Drops what is known of a member that is forgotten. */
   forget(node: string): void {
     this.#peers.delete(node);
   }

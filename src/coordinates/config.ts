@@ -8,7 +8,6 @@ export interface CoordinateConfig {
   readonly vivaldiCE: number;
   /** Largest weight of one sample in a move. */
   readonly vivaldiCC: number;
-  /** Samples the adjustment is averaged over. */
   readonly adjustmentWindowSize: number;
   /** Seconds; the smallest height. */
   readonly heightMin: number;

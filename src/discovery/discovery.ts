@@ -22,7 +22,6 @@ import { expandSources, isSource } from './sources.ts';
 
 const chance = systemRandom();
 
-/** The agent that discovery joins to a cluster. */
 interface JoiningAgent {
   readonly cluster: Cluster;
   readonly settings: AgentSettings;

@@ -22,7 +22,6 @@ export const IDLE_CHECK_MS = 5_000;
 export interface Schedule {
   /** The first delay. If it equals `capMs`, the interval is constant. */
   readonly firstMs: number;
-  /** The maximum delay. */
   readonly capMs: number;
   /** Uniform in [0, 1). Scales each delay to between 50% and 100% of its nominal value; 1 disables this jitter. */
   readonly random: () => number;

@@ -164,7 +164,6 @@ async function readSource(path: string): Promise<string> {
   }
 }
 
-/** Maximum run time of an `exec:` command. */
 const COMMAND_TIMEOUT_MS = 10_000;
 /** How much of the end of a failed command's standard error is quoted in the message. */
 const ERROR_TAIL_CHARS = 200;

@@ -61,7 +61,6 @@ const DUTY_FIELDS = {
   },
 } as const satisfies BlockFields;
 
-/** A validated duty with all defaults filled in. */
 export interface DutySpec {
   readonly rule: DutyRule;
   /** Undefined if no program is notified; the duty is then used only through `reeve run-if-owner`. */
@@ -69,7 +68,6 @@ export interface DutySpec {
 }
 
 export interface DutySources extends SpecSources {
-  /** The probe interval of the timing profile. */
   readonly probeIntervalMs: number;
 }
 

@@ -31,7 +31,6 @@ interface Running {
 
 interface DutyEntry {
   readonly notifier: DutyNotifier;
-  /** The last recorded phase. */
   phase: DutyPhase;
 }
 

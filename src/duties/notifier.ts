@@ -20,7 +20,6 @@ export interface NotifierParts {
   readonly handlers: Pick<HandlerRunner, 'begin'>;
   /** The currently configured program. */
   readonly program: () => SupervisedSpec | undefined;
-  /** Called after the program has received a notification. */
   readonly onNotified: () => void;
 }
 
@@ -53,7 +52,6 @@ export class DutyNotifier {
     if (this.#backoffFor !== undefined && duty.pendingTransition !== this.#backoffFor) this.#wake.abort();
   }
 
-  /** Stops waiting for the program. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#run?.run.stop(ABANDON_GRACE_MS);

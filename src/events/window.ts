@@ -11,7 +11,6 @@ export class QuietWindow {
   readonly #periodMs: number;
   readonly #quiescentMs: number;
   readonly #leadMs: number;
-  /** When the last window ended. */
   #endedAt: Millis | undefined;
   #periodEnd: Millis = Number.POSITIVE_INFINITY;
   #quietEnd: Millis = Number.POSITIVE_INFINITY;

@@ -28,7 +28,6 @@ export function steadyFacts(host: Parameters<typeof clusterFacts>[0]): ClusterFa
   return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
 }
 
-/** A snapshot of the cluster. */
 export function clusterFacts({
   cluster,
   settings,

@@ -5,7 +5,6 @@ import { HANDLER_KINDS, OVERFLOW_RULES } from './supervised.ts';
 
 /** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */
 
-/** The member filter of a handler. */
 export const MEMBER_FIELDS = {
   name: { type: 'string', doc: 'Regular expression that must match the whole member name.' },
   tags: { type: 'map', doc: 'For each tag, a regular expression that must match its whole value.' },

@@ -53,7 +53,6 @@ export interface RunOutcome {
 
 export const SUCCESS = 'exit status 0';
 
-/** An outcome without output. */
 export function plainOutcome(ok: boolean, exit: string): RunOutcome {
   return { ok, exit, output: NO_BYTES, errors: NO_BYTES };
 }

@@ -14,7 +14,6 @@ import { runFile } from './record/history-file.ts';
 import { HandlerRunner } from './runner.ts';
 import { sandboxHints } from './sandbox.ts';
 
-/** File name of the run history in the state directory. */
 const HISTORY_NAME = 'handler-runs.jsonl';
 
 export function handlersFeature(host: FeatureHost, runner: HandlerRunner, renderers: Renderers) {

@@ -23,7 +23,6 @@ interface Parts extends FeatureHost {
   readonly renderers: Pick<Renderers, 'approve' | 'has'>;
 }
 
-/** Implements the RPC operations on handlers. */
 export class HandlerOperations {
   readonly #parts: Parts;
 

@@ -1,7 +1,6 @@
 import { CodedError } from '../base/errors.ts';
 import { type EventFilter, parseEventFilter } from '../events/filter.ts';
 
-/** One configured handler. */
 export interface HandlerSpec {
   /** The configured text, which identifies the handler across reloads. */
   readonly text: string;

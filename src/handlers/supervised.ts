@@ -20,7 +20,6 @@ export interface RetryRule {
   readonly jitter: number;
 }
 
-/** A user of this system that a handler runs as. */
 export interface HandlerUser {
   readonly name: string;
   readonly uid: number;

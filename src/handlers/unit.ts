@@ -22,7 +22,6 @@ export interface DryRun {
   readonly runs: boolean;
   /** Variables besides the inherited ones. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Standard input. */
   readonly input: Uint8Array;
 }
 
@@ -36,7 +35,6 @@ export function notConcerned(event: ClusterEvent | undefined): string {
   return event === undefined ? 'no event is given' : `its filters do not select this ${describeEvent(event)}`;
 }
 
-/** One handler under supervision. */
 export interface HandlerUnit {
   readonly spec: UnitSpec;
   readonly status: HandlerStatus;
@@ -58,7 +56,6 @@ export interface HandlerUnit {
   stop(graceMs: number): void;
 }
 
-/** The dependencies shared by all units. */
 export interface UnitParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;

@@ -9,7 +9,6 @@ import type { NetworkMonitor } from './network-monitor.ts';
 
 export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'settings' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
-  /** The problems that the other features report. */
   readonly featureProblems: () => readonly HealthProblem[];
 }
 

@@ -8,7 +8,6 @@ import type { Renderers } from '../render/feature.ts';
 import { Expressions } from '../system/expressions.ts';
 import { examineMember, explainMember } from './operations.ts';
 
-/** History entries that are shown with a member. */
 const MAX_MEMBER_HISTORY = 200;
 
 interface Sources {

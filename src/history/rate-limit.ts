@@ -1,6 +1,5 @@
 import { startTimer, type Timer } from '../system/timers.ts';
 
-/** The number of entries of one kind that are kept per window. */
 const PER_WINDOW = 100;
 const WINDOW_MS = 10_000;
 
@@ -26,7 +25,6 @@ export class HistoryRateLimiter {
     return window.entries <= PER_WINDOW;
   }
 
-  /** Ends all windows now. */
   close(): void {
     for (const kind of [...this.#windows.keys()]) this.#end(kind);
   }

@@ -47,7 +47,6 @@ export interface History {
   /** No entry is missing from this id onward. 0 if there are no entries. */
   readonly first: number;
   readonly last: number;
-  /** Subscribes to new entries. */
   follow(options: BufferOptions<HistoryEntry>): Subscription<HistoryEntry>;
   /** The `join`, `leave` or `failed` entry that set the member's current status, regardless of its age. */
   statusOf(node: string): HistoryEntry | undefined;

@@ -13,7 +13,6 @@ import { clock } from './format.ts';
 import { type Fact, Journal } from './journal.ts';
 import { HistoryRateLimiter } from './rate-limit.ts';
 
-/** Relative to the state directory. */
 const FILE = 'history.jsonl';
 /** Known members that are rediscovered within this time after a restart are not recorded as joins. */
 const RETURN_MS = 60_000;
@@ -38,7 +37,6 @@ export class HistoryRecorder {
   readonly #now: () => Date;
   readonly #startedAt: number;
   readonly #rateLimiter = new HistoryRateLimiter();
-  /** Handlers and renderers that a guard holds. */
   readonly #held = new Set<string>();
   #hasLeft = false;
   readonly #conflicts = new Map<string, number>();
@@ -64,7 +62,6 @@ export class HistoryRecorder {
     await this.journal.close();
   }
 
-  /** The node's callback for findings. */
   readonly finding = (finding: Finding): void => {
     switch (finding.type) {
       case 'join':
@@ -149,7 +146,6 @@ export class HistoryRecorder {
     this.#add({ type: 'maint', node: this.#self, text, ...(by !== undefined && { by }) });
   }
 
-  /** Records that this node acquired or lost a duty. */
   duty(name: string, text: string): void {
     this.#add({ type: 'duty', node: this.#self, name, text });
   }
@@ -165,7 +161,6 @@ export class HistoryRecorder {
     });
   }
 
-  /** Records that this node's own network failed or recovered. */
   network(isWell: boolean, text: string): void {
     this.#add({ type: isWell ? 'network-ok' : 'network', text });
   }

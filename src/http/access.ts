@@ -18,7 +18,6 @@ export interface AccessRules {
  */
 const OPEN_PATHS = /^\/(?:livez|readyz|assets\/.*)?(?:\?|$)/;
 
-/** The reason to reject a request, or undefined if it is allowed. */
 export async function refusalOf(request: IncomingMessage, rules: AccessRules): Promise<Refusal | undefined> {
   const { method = '', headers, url = '' } = request;
   if (method !== 'GET' && method !== 'HEAD') {

@@ -108,7 +108,6 @@ export async function streamEvents(
   }
 }
 
-/** The event that reports missing entries after this id. */
 function gapText(after: number): string {
   return `event: gap\ndata: {"after":${after}}\n\n`;
 }

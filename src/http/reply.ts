@@ -25,7 +25,6 @@ export const HEADERS: Readonly<Record<string, string>> = {
   'x-frame-options': 'DENY',
 };
 
-/** An error response. */
 export interface Refusal {
   /** The reason under which the refusal is counted. */
   readonly reason?: string;

@@ -21,7 +21,6 @@ export interface RouteParts {
   readonly histograms: readonly Histogram[];
   /** Reads the web UI's files, keyed by path. */
   readonly page: () => ReadonlyMap<string, Uint8Array>;
-  /** The port of this server. */
   readonly port: () => number;
 }
 

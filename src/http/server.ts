@@ -19,7 +19,6 @@ const MAX_CLIENTS = 256;
 /** Request line and headers; a browser sends about 1 KiB. */
 const MAX_HEADER_BYTES = 8 * 1024;
 
-/** Timeouts for receiving the headers and the whole request. */
 const HEADERS_MS = 10_000;
 const REQUEST_MS = 15_000;
 
@@ -52,7 +51,6 @@ interface Client extends LimitedClient {
   idleSince: Millis | undefined;
 }
 
-/** The read-only HTTP server. */
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
@@ -103,7 +101,6 @@ export class HttpServer {
     return this.#counters.values;
   }
 
-  /** Stops listening and closes all connections. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeAllConnections();

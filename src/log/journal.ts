@@ -3,7 +3,6 @@ import type { TraceLevel } from '../base/trace.ts';
 
 /** If standard output is the systemd journal, each line starts with a priority prefix, which the journal strips. */
 
-/** The journal priority of each log level. */
 const PRIORITIES = { TRACE: 7, DEBUG: 7, INFO: 6, WARN: 4, ERR: 3 } as const satisfies Readonly<
   Record<TraceLevel, number>
 >;

@@ -119,7 +119,6 @@ export interface Announcer {
   error(text: string): void;
 }
 
-/** Headings and details go to `out`, errors to `err`. */
 export function announcer(out: LineWriter, err: LineWriter): Announcer {
   return {
     heading: (text) => void out.line(`==> ${text}`),

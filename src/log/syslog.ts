@@ -62,7 +62,6 @@ export interface SyslogOptions {
   readonly socket?: string;
   /** The first delay before `logger` is restarted. It doubles up to one minute. */
   readonly firstPauseMs?: number;
-  /** Overrides `STDERR_WAIT_MS`. */
   readonly stderrWaitMs?: number;
 }
 

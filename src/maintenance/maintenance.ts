@@ -16,7 +16,6 @@ export interface MaintenanceParts {
   /** The state file; empty if maintenance is not persisted. */
   readonly path: string;
   readonly now: () => Date;
-  /** The tags of this node. */
   readonly tags: {
     readonly current: ReadonlyMap<string, string>;
     /** Throws if the tags do not fit. */
@@ -29,7 +28,6 @@ export interface MaintenanceParts {
   readonly warn: (text: string) => void;
 }
 
-/** The format of the state file. */
 interface Kept {
   readonly reason: string;
   readonly by: string;

@@ -3,11 +3,9 @@ import type { Millis } from '../base/machine.ts';
 /** A number of members, or a share of them (0 to 1). */
 export type Amount = { readonly count: number } | { readonly share: number };
 
-/** Flap damping settings. */
 export interface FlapConfig {
   /** How many returns make a node count as flapping; older returns count less. */
   readonly threshold: number;
-  /** The time in which the penalty for a return decays by half. */
   readonly halfLifeMs: Millis;
   /** The longest time that a node is left out after its last change. */
   readonly holdMs: Millis;
@@ -41,7 +39,6 @@ export interface WaitConfig {
   readonly maxMs: Millis;
 }
 
-/** The backoff for failed attempts. */
 export interface RetryConfig {
   /** The first delay. It doubles with each failure. */
   readonly firstMs: Millis;
@@ -51,7 +48,6 @@ export interface RetryConfig {
 /** Caps the exponent of the backoff, which keeps the power of two finite. */
 const MAX_DOUBLINGS = 30;
 
-/** The delay after this many consecutive failures. */
 export function retryBackoff({ firstMs, maxMs }: RetryConfig, failures: number): Millis {
   return Math.min(firstMs * 2 ** Math.min(failures - 1, MAX_DOUBLINGS), maxMs);
 }

@@ -9,7 +9,6 @@ export class Debounce {
   #first: Millis | undefined;
   #last: Millis = 0;
 
-  /** Records a change. */
   touch(now: Millis): void {
     this.#first ??= now;
     this.#last = now;

@@ -7,7 +7,6 @@ import type { View, ViewChange, ViewFilter } from './view.ts';
 
 /** The input and output types of `Governor`. */
 
-/** Why an action is due. */
 export type ActionReason = 'start' | 'change' | 'reload' | 'resync' | 'retry' | 'approve';
 
 /** When a handler or renderer acts, and what holds it back. */
@@ -19,9 +18,7 @@ export interface ActingRules {
   readonly resyncMs: Millis;
 }
 
-/** The settings of one handler or renderer. */
 export interface GovernorOptions extends ActingRules {
-  /** This node's name. */
   readonly self: string;
   /** The handler's or renderer's name. Together with the node name, it determines the splay. */
   readonly name: string;
@@ -35,11 +32,9 @@ export interface ClusterFacts extends SeenCluster {
   readonly exchanges: number;
   /** True if there is no configured or remembered address to join. */
   readonly nobodyToJoin: boolean;
-  /** Finds unreachable members. */
   readonly reachability: ReachabilitySweep;
 }
 
-/** An action to perform now, with the complete view. */
 export interface Action {
   readonly reason: ActionReason;
   readonly view: View;
@@ -51,7 +46,6 @@ export interface Action {
   readonly attempt: number;
 }
 
-/** The state of a governor, for display. */
 export interface GovernorStatus {
   /** `starting` before the first action, `waiting` while a change is debounced. */
   readonly state: 'starting' | 'idle' | 'waiting' | 'held' | 'running' | 'retrying';
@@ -64,7 +58,6 @@ export interface GovernorStatus {
   readonly kept: readonly string[];
 }
 
-/** Guard state that persists across restarts. */
 export interface GuardState {
   /** Names in the view that was last acted on successfully. */
   readonly applied: readonly string[];
@@ -73,7 +66,6 @@ export interface GuardState {
   readonly agoMs: Millis;
 }
 
-/** The state as stored on disk. */
 export interface SavedGuardState extends GuardState {
   /** The renderer's file, and how many lines outside the block it had after the last render. */
   readonly foreign?: { readonly target: string; readonly lines: number } | undefined;

@@ -20,17 +20,14 @@ export interface Hold {
   readonly text: string;
 }
 
-/** The inputs of the guards. */
 export interface GuardFacts {
   readonly now: Millis;
-  /** When the governor started. */
   readonly startedAt: Millis;
   /** A push/pull with another member was completed. */
   readonly synced: boolean;
   /** True if there is no configured or remembered address to join, so this node is the whole cluster. */
   readonly nobodyToJoin: boolean;
   readonly cluster: ClusterSize;
-  /** The number of members in the view. */
   readonly size: number;
   /** The number of members excluded from the view only because their checks fail. */
   readonly failing: number;

@@ -35,7 +35,6 @@ export class HoldCooldown {
     this.#since = undefined;
   }
 
-  /** Records a change of the view. */
   changed(now: Millis): void {
     this.#changedAt = now;
   }
@@ -64,12 +63,10 @@ export class HoldCooldown {
     ];
   }
 
-  /** Ends the cooldown. */
   clear(): void {
     this.#guards.clear();
     this.#since = undefined;
   }
 }
 
-/** Guards that hold when this node is isolated. */
 const ISOLATING: readonly GuardName[] = ['hold_when_isolated', 'require_quorum'];

@@ -20,9 +20,7 @@ export interface Clock {
   readonly wakeAt: (at: Millis, wake: () => void) => () => void;
 }
 
-/** What the loop needs from the agent. */
 export interface LoopContext {
-  /** The cluster as it is now. */
   facts(): ClusterFacts;
   /** False once the agent is leaving, because its view of the cluster must not be applied after that. */
   isStaying?(): boolean;
@@ -36,7 +34,6 @@ export interface LoopContext {
   readonly memory?: GuardStateStore | undefined;
 }
 
-/** A handler or renderer, as the loop sees it. */
 export interface Governed {
   readonly kind: 'handler' | 'renderer';
   options(): GovernorOptions;

@@ -38,7 +38,6 @@ export class Missing {
   }
 }
 
-/** Whether suspicions matter to a guard. */
 function usesSuspicions({ maxRemoved, requireQuorum, holdWhenIsolated }: GuardConfig): boolean {
   return maxRemoved !== undefined || requireQuorum > 0 || holdWhenIsolated;
 }

@@ -4,7 +4,6 @@ import type { MemberInfo } from '../events/event.ts';
 /** The most names that are remembered. In a larger cluster the quorum is not exact. */
 const MAX_RECENT_MEMBERS = 100_000;
 
-/** What guards know of the whole cluster. */
 export interface ClusterSize {
   /** Members alive now, this node and suspected ones included. */
   readonly alive: number;
@@ -30,11 +29,9 @@ export function parseRecentlySeen(found: readonly unknown[], olderMs: Millis): R
   });
 }
 
-/** The cluster as this node sees it now. */
 export interface SeenCluster {
   /** Every member of every status. */
   readonly members: readonly MemberInfo[];
-  /** Names of live members that are suspected of having failed. */
   readonly suspects: ReadonlySet<string>;
   /**
    * True if other members count as alive, but none has sent anything for longer than a live member would stay silent.

@@ -15,9 +15,7 @@ export interface View {
   readonly leftOut: readonly LeftOut[];
 }
 
-/** Which members belong in a view. */
 export interface ViewFilter {
-  /** Statuses that are listed. */
   readonly statuses: ReadonlySet<MemberStatus>;
   /** Tests the name. If absent, any name matches. */
   readonly name?: ((name: string) => boolean) | undefined;
@@ -34,11 +32,9 @@ export interface ViewFilter {
   readonly refuse?: ((member: MemberInfo) => string | undefined) | undefined;
 }
 
-/** The values of `members.self` in a configuration. */
 export const SELF_RULES = ['include', 'only', 'exclude'] as const;
 const SELF_FILTERS = { include: 'any', only: 'only', exclude: 'except' } as const;
 
-/** The values of `members.service`. */
 export const SERVICE_RULES = ['any', 'in'] as const;
 
 /** Compiling a long expression is expensive, and realistic expressions are far shorter than this. */
@@ -88,11 +84,9 @@ function matching(field: string, text: string): (value: string) => boolean {
   }
 }
 
-/** The result of applying a filter to all members. */
 export interface Selection extends Pick<View, 'members' | 'leftOut'> {
   /** How many are left out because their checks fail. */
   readonly failing: number;
-  /** The members excluded because they are in maintenance. */
   readonly inMaintenance: ReadonlySet<string>;
 }
 
@@ -143,7 +137,6 @@ export interface ViewChange {
   readonly changed: readonly MemberInfo[];
 }
 
-/** The difference between two lists of members. */
 export function changeBetween(before: readonly MemberInfo[], after: readonly MemberInfo[]): ViewChange {
   const old = new Map(before.map((member) => [member.name, member]));
   const names = new Set(after.map(({ name }) => name));

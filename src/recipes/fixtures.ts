@@ -27,7 +27,6 @@ export const REQUIRED_FIXTURES: readonly string[] = [
 /** The required fixtures of a duty recipe, whose program receives duty transitions instead of member events. */
 const DUTY_FIXTURES: readonly string[] = ['acquired', 'lost', 'twice'];
 
-/** The fixtures that this recipe must have. */
 export function requiredFixtures({ duty }: Recipe): readonly string[] {
   return duty === undefined ? REQUIRED_FIXTURES : DUTY_FIXTURES;
 }
@@ -41,13 +40,11 @@ export interface FixtureEvent {
 
 export interface Fixture {
   readonly name: string;
-  /** A one-line description. */
   readonly what: string;
   readonly self: MemberInfo;
   readonly members: readonly MemberInfo[];
   /** For recipes with a handler or a duty: the events, in order. */
   readonly events: readonly FixtureEvent[];
-  /** What the operator chose. */
   readonly choice: Choice;
   /** The members that must be left out, each with a substring of the expected reason. */
   readonly leftOut: ReadonlyMap<string, string>;
@@ -57,7 +54,6 @@ export interface Fixture {
   readonly mask: RegExp | undefined;
   /** The initial content; undefined if the file does not exist. */
   readonly before: Buffer | undefined;
-  /** The file with the expected result. */
   readonly expectedPath: string;
 }
 

@@ -12,7 +12,6 @@ import { digest, type Installed, readRecord, recordPath, recordText } from './re
 
 /** Installs a recipe in a configuration directory. */
 
-/** The current state of a file that is about to be written. */
 export type InstallState =
   | 'new'
   /** It has the new content already. */
@@ -30,11 +29,9 @@ export interface PlannedFile {
   readonly bytes: Buffer;
   readonly mode: number;
   readonly standing: InstallState;
-  /** The current content. */
   readonly present: Buffer | undefined;
 }
 
-/** Everything `add` would do. */
 export interface InstallPlan {
   readonly recipe: Recipe;
   readonly name: string;

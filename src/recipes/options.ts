@@ -102,10 +102,8 @@ export function installedPath(directory: string, name: string, file: string): st
   return join(directory, name + extname(file));
 }
 
-/** What the configuration of a recipe is made from. */
 export interface FragmentRequest {
   readonly recipe: Recipe;
-  /** The name of the renderer or handler. */
   readonly name: string;
   /** The absolute path of the directory for its files. */
   readonly directory: string;

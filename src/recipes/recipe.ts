@@ -28,7 +28,6 @@ export type JsonObject = Readonly<Record<string, JsonValue>>;
 
 /** Something an operator may set with `-set NAME=VALUE`. */
 export interface RecipeOption {
-  /** A one-line description. */
   readonly what: string;
   /** `path`, `command`, `number`, another grammar of renderers, or a regular expression between slashes. */
   readonly grammar: string;
@@ -42,11 +41,9 @@ export interface RecipeNote {
   readonly unless: string | undefined;
 }
 
-/** The command that validates a rendered file. */
 export interface Checker {
   /** `{staged}` is the rendered file, `{wrap}` the file `wrap`, `{work}` an empty directory, `{folder}` the recipe. */
   readonly argv: readonly string[];
-  /** The Debian package that provides the command. */
   readonly package: string;
   /** A file of the recipe that includes the rendered one. `{staged}` and `{work}` in it are filled in. */
   readonly wrap: string | undefined;
@@ -59,7 +56,6 @@ export interface Recipe {
   readonly folder: string;
   /** One line, for lists. */
   readonly summary: string;
-  /** Which members it lists by status, and why those. */
   readonly lists: { readonly statuses: readonly MemberStatus[]; readonly why: string };
   readonly options: ReadonlyMap<string, RecipeOption>;
   /** The files to install, keyed by the placeholder for their path in the configuration (`$template`). */

@@ -14,7 +14,6 @@ import type { Choice } from './options.ts';
 const RECORD_EXTENSION = '.recipe';
 
 export interface Installed {
-  /** The name it is installed under. */
   readonly name: string;
   /** The name of its recipe, or the path of the recipe's folder if it is not from the package. */
   readonly recipe: string;
@@ -96,7 +95,6 @@ function namesIn(directory: string): readonly string[] {
   }
 }
 
-/** The installed files that were edited since. */
 export function editedFiles({ files }: Installed): readonly string[] {
   return [...files]
     .filter(([path, hash]) => existsSync(path) && digest(readFileSync(path)) !== hash)

@@ -15,7 +15,6 @@ import { editedFiles, type Installed, recordPath } from './record.ts';
 
 /** Removes a recipe from a configuration directory. */
 
-/** What `remove` would do. */
 export interface RemovalPlan {
   /** In the order they are removed: the configuration first. */
   readonly files: readonly string[];

@@ -14,7 +14,6 @@ import type { JsonObject, Recipe } from './recipe.ts';
 /** Loads the renderer `name` from a configuration fragment, as an agent would. */
 export type RendererLoader = (fragment: JsonObject, name: string) => RendererSpec;
 
-/** The result of running a renderer or handler on a fixture. */
 export interface Outcome {
   readonly bytes: Buffer;
   readonly leftOut: readonly LeftOut[];
@@ -50,7 +49,6 @@ export function masked({ mask }: Fixture, outcome: Outcome): Outcome {
   return { ...outcome, bytes: Buffer.from(outcome.bytes.toString().replace(mask, '…')) };
 }
 
-/** Compares an outcome with what the fixture expects. */
 export function compareOutcome(fixture: Fixture, outcome: Outcome): readonly string[] {
   const problems: string[] = [];
   if (outcome.held !== fixture.held) {
@@ -85,7 +83,6 @@ function leftOutProblems({ leftOut: expected }: Fixture, leftOut: readonly LeftO
   return problems;
 }
 
-/** The text of the recipe's template. */
 export function templateText(recipe: Recipe): string {
   const file = recipe.files.get('template');
   if (file === undefined)

@@ -30,7 +30,6 @@ const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 /** Handler scripts are expected to finish quickly. */
 const RUN_TIMEOUT_MS = 20_000;
 
-/** A handler to test, and the real location of its files. */
 export interface HandlerTrial {
   readonly spec: SupervisedSpec;
   /** The configured target, which is never touched. */

@@ -23,11 +23,9 @@ export interface Loader {
   readonly handler: HandlerLoader;
 }
 
-/** What `recipe test` is given. */
 export interface TestRequest {
   readonly recipe: Recipe;
   readonly load: Loader;
-  /** The search path for programs. */
   readonly path: string | undefined;
   /** Rewrites the golden files with the actual results instead of comparing. */
   readonly update?: boolean;
@@ -35,7 +33,6 @@ export interface TestRequest {
   readonly isOwn?: boolean;
 }
 
-/** The result of one fixture. */
 export interface FixtureReport {
   readonly fixture: string;
   readonly what: string;
@@ -43,9 +40,7 @@ export interface FixtureReport {
   readonly problems: readonly string[];
 }
 
-/** The results of a recipe or an installed copy. */
 export interface TestReport {
-  /** The recipe, or the name it is installed under. */
   readonly name: string;
   /** Which recipe an installed copy came from; undefined for the recipe itself. */
   readonly installed: string | undefined;

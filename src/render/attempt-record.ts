@@ -7,7 +7,6 @@ import type { Action, ActionReason } from '../policy/governor-types.ts';
 const MAX_NAMES = 8;
 
 export interface AttemptStart {
-  /** The renderer's name. */
   readonly name: string;
   readonly reason: ActionReason;
   /** Counts from 1; higher after failed attempts. */

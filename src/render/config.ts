@@ -18,7 +18,6 @@ export function rendererSpecs(blocks: ReadonlyMap<string, Block>): readonly Rend
   return runAtOnce(rendererSpecSteps(blocks));
 }
 
-/** `rendererSpecs` as an interruptible computation. */
 export function* rendererSpecSteps(blocks: ReadonlyMap<string, Block>): Steps<readonly RendererSpec[]> {
   const specs = yield* mapSteps(blocks, ([name, block]) => {
     try {

@@ -14,7 +14,6 @@ export interface RenderContext extends LoopContext {
   /** All configured renderers, some of which may share a file. */
   specs(): readonly RendererSpec[];
   readonly ownWrites: OwnWrites;
-  /** The environment of commands. */
   readonly env: Readonly<Record<string, string>>;
   /** Persists attempts across restarts of the agent. */
   readonly recorder?: AttemptRecorder | undefined;

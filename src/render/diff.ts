@@ -1,6 +1,5 @@
 import { type StructuredPatchHunk, structuredPatch } from 'diff';
 
-/** Unchanged lines shown around a change. */
 const CONTEXT_LINES = 3;
 
 /**

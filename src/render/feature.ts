@@ -106,7 +106,6 @@ export class Renderers implements Feature {
     for (const runner of fresh) await runner.start();
   }
 
-  /** One summary line per renderer, by name, for `stats`. */
   summaries(): ReadonlyMap<string, string> {
     return new Map(this.reports().map((report) => [report.name, summaryOf(report)]));
   }
@@ -134,7 +133,6 @@ export class Renderers implements Feature {
     return this.#runners.some((runner) => runner.spec.name === name);
   }
 
-  /** What a render would do. */
   async #preview(name: string): Promise<PreviewRecord> {
     const runner = this.find(name);
     const found = await runner.preview();

@@ -58,7 +58,6 @@ export function attemptOf({ at, durationMs, action, result }: AttemptFacts): Ren
   return { ...common, outcome: 'failed', code: result.error.code, error: result.error.message };
 }
 
-/** A one-line summary of a renderer: its state, its holds and its last error. */
 export function summaryOf({ state, members, holds, attempts, leftOut }: RendererRecord): string {
   const parts = [`${state}, ${plural(members, 'member')}`];
   if (leftOut.length > 0) parts.push(`${leftOut.length} left out`);

@@ -29,7 +29,6 @@ export class RendererReporter {
     this.#loggedFailure = '';
   }
 
-  /** Logs the result of an attempt. */
   attempt(action: Action, result: RenderResult): void {
     const { name, target } = this.#spec();
     for (const note of result.notes) this.#log('WARN', `renderer '${name}': ${note}`);

@@ -34,12 +34,9 @@ export interface ManagedBlock extends BlockSpec {
   readonly domain?: string | undefined;
 }
 
-/** One renderer, checked and with every default filled in. */
 export interface RendererSpec {
   readonly name: string;
-  /** Path of the template. */
   readonly template: string;
-  /** Path of the generated file. */
   readonly target: string;
   /** Mode of a file that is new; an existing one keeps its own. */
   readonly mode: number;
@@ -56,7 +53,6 @@ export interface RendererSpec {
   readonly commands: { readonly [S in Step]: readonly string[] | undefined };
   /** If the check fails because of a few members, they are left out and the file is written for the others. */
   readonly leaveOutRejected?: boolean;
-  /** The timeout of each command. */
   readonly timeoutMs: Millis;
   /** Which members are listed, when the file is written, and which guards apply. */
   readonly policy: Omit<GovernorOptions, 'self' | 'name'>;
@@ -92,7 +88,6 @@ function argumentError(step: Step, argument: string): string | undefined {
   return undefined;
 }
 
-/** The arguments with their placeholders filled in. */
 export function fillArguments(
   argv: readonly string[],
   values: Readonly<Record<Placeholder, string>>,

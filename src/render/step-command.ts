@@ -51,7 +51,6 @@ export function checkFailure(record: CommandRecord): CodedError {
   return new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
 }
 
-/** Describes a command's outcome, with the last line that it printed. */
 export function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
   const lastLine = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
   return `${argv[0]}: ${outcome}${lastLine === '' ? '' : `: ${lastLine}`}`;

@@ -59,19 +59,16 @@ export interface Transaction {
   readonly begins?: (() => Promise<void>) | undefined;
 }
 
-/** The result of a successful render. */
 export interface Rendered {
   /** `confirmed`: the file was up to date, and the reload that an earlier run did not finish was done. */
   readonly outcome: 'unchanged' | 'confirmed' | SwapKind;
   readonly leftOut: readonly LeftOut[];
-  /** Lines outside the block. */
   readonly foreignLines: number;
   /** For the next render. */
   readonly overwritten: Overwritten | undefined;
   /** The file after the render. */
   readonly stats: Stats | undefined;
   readonly commands: readonly CommandRecord[];
-  /** Warnings for the log. */
   readonly notes: readonly string[];
 }
 

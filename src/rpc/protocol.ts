@@ -128,7 +128,6 @@ export interface StreamGap {
   readonly dropped: number;
 }
 
-/** What an event stream delivers. */
 export type StreamedEvent = MemberEvent | UserEvent | StreamedQuery | StreamGap;
 
 /** The `Event` of a `StreamGap`. No event of Serf has this name. */

@@ -16,7 +16,6 @@ import { codeOf } from '../system/errors.ts';
 
 /** Determines the path of an agent's unix socket, and the paths that a local client tries. */
 
-/** The default RPC address of an agent. */
 export const DEFAULT_RPC_ADDRESS = '127.0.0.1:7373';
 
 /** The name of the socket inside a state or runtime directory that belongs to one agent. */

@@ -67,7 +67,6 @@ export function keyRequest(request: KeyRequest): KeyRequest {
   return request;
 }
 
-/** Throws ERR_ARGUMENT: what must be what, and what it is. */
 export function refuse(what: string, expected: string, value: unknown): never {
   throw new CodedError('ERR_ARGUMENT', `${what} must be ${expected}, not ${shown(value)}`);
 }

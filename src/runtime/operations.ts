@@ -11,7 +11,6 @@ export class Operations {
   readonly #pending = new Map<OperationId, Pending>();
   #last: OperationId = 0;
 
-  /** A number no operation of this node has had. */
   nextId(): OperationId {
     this.#last += 1;
     return this.#last;

@@ -16,7 +16,6 @@ const QUIET_MS = 50;
 /** Bytes of an input shown when it broke an invariant; a whole gossip datagram. */
 const MAX_SHOWN_BYTES = 1_400;
 
-/** A machine as the pump drives it. */
 export interface PumpedMachine extends Machine {
   start(now: Millis): void;
   /** Called before a tick that comes `lateMs` after its deadline. The machine decides whether the delay matters. */

@@ -4,7 +4,6 @@ import type { Random } from '../base/random.ts';
 
 /** The clock and the chance of this host. */
 
-/** Reads a monotonic clock. */
 export type Clock = () => Millis;
 
 /** Monotonic milliseconds since the process started; never steps when the wall clock is set. */

@@ -44,7 +44,6 @@ export class SerfContext {
   readonly clocks: SerfClocks;
   readonly operations = new SwimOperations();
   state: SerfState = 'alive';
-  /** Our own tags. */
   tags: ReadonlyMap<string, string>;
   #swim: SwimPort | undefined;
 
@@ -59,7 +58,6 @@ export class SerfContext {
     this.tags = config.tags;
   }
 
-  /** Our own name. */
   get self(): string {
     return this.config.swim.name;
   }
@@ -124,7 +122,6 @@ export interface SwimPort extends Machine {
   readonly counters: ReadonlyMap<string, number>;
 }
 
-/** Receives the outcome of one SWIM operation. */
 export type SwimSettled = (now: Millis, outcome: SwimOutcome) => void;
 
 /** Assigns IDs to SWIM operations and keeps the callback of each. */

@@ -38,10 +38,8 @@ export const SerfType = {
   relay: 9,
 } as const satisfies Readonly<Record<string, number>>;
 
-/** Flags of queries and their responses. */
 export const QueryFlag = { ack: 1, noBroadcast: 2 } as const satisfies Readonly<Record<string, number>>;
 
-/** Both directions of one message. */
 export interface MessageCodec<T> {
   encode(message: T): Uint8Array;
   /** Throws WireError when the body is damaged, or the type byte is missing or another one. */
@@ -79,7 +77,6 @@ export type JoinIntent = MessageIn<typeof joinCodec>;
 const eventBody = structOf({ name: ['Name', text], payload: ['Payload', bytesOrNull] });
 export type EventBody = typeof eventBody.zero;
 
-/** The events of one Lamport time. */
 const eventSlot = structOf({ ltime: ['LTime', u64], events: ['Events', arrayOf(eventBody)] });
 export type EventSlot = typeof eventSlot.zero;
 
@@ -109,7 +106,6 @@ export const userEventCodec = codec(
     ltime: ['LTime', u64],
     name: ['Name', text],
     payload: ['Payload', bytesOrNull],
-    /** May be coalesced. */
     coalesce: ['CC', bool],
   }),
 );
@@ -157,7 +153,6 @@ export const STATUS_NUMBERS = [
   'failed',
 ] as const satisfies MemberStatus[];
 
-/** A member as a conflict response carries it. */
 const conflictMember = structOf({
   name: ['Name', text],
   addr: ['Addr', bytes],

@@ -58,7 +58,6 @@ export class Serf implements Machine {
     context.connect(swim);
   }
 
-  /** Where this node is in its life. */
   get state(): SerfState {
     return this.#context.state;
   }
@@ -68,7 +67,6 @@ export class Serf implements Machine {
     return new Map([...this.#context.swim.counters, ...this.#context.counters.values]);
   }
 
-  /** Milliseconds a query runs that leaves its timeout to us. */
   get defaultQueryTimeoutMs(): number {
     return this.#parts.outgoing.defaultTimeoutMs();
   }

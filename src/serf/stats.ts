@@ -39,7 +39,6 @@ export interface PeerHealth {
   readonly heardAt: Millis | undefined;
   /** Members that have neither failed nor left, this node included. */
   readonly live: number;
-  /** Live members that are suspected of having failed. */
   readonly suspects: ReadonlySet<string>;
   /** Members that do not answer our pings, and live: others reach them, or only TCP does. */
   readonly detours: ReadonlyMap<string, Detour>;

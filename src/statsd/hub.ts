@@ -1,6 +1,5 @@
 import type { Metrics } from '../base/metrics.ts';
 
-/** A destination for formatted metric lines. */
 export interface MetricsSink {
   /** Accepts one line, including its newline. Never throws or blocks. */
   line(text: string): void;

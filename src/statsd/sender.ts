@@ -26,7 +26,6 @@ export interface SenderOptions {
   readonly firstPauseMs?: number;
 }
 
-/** A socket to a metrics server. */
 interface Connection {
   readonly isOpen: boolean;
   /** Bytes accepted but not yet sent. */
@@ -179,7 +178,6 @@ function datagramsTo(host: string, port: number, events: ConnectionEvents): Conn
   };
 }
 
-/** One TCP connection. */
 function connectionTo(host: string, port: number, events: ConnectionEvents): Connection {
   const socket = connect({ host, port }).unref();
   // The server should send nothing. Discard any input so that it cannot use up memory.

@@ -16,7 +16,6 @@ import { isReeve } from './members/versions.ts';
 /** What most parts of the gossip layer work with. A part is given this and the few other parts it calls. */
 export interface SwimContext {
   readonly config: SwimConfig;
-  /** The part of the configuration that the packet codec needs. */
   readonly envelope: EnvelopeConfig;
   readonly random: Random;
   readonly effects: NetworkEffects;

@@ -64,7 +64,6 @@ export interface JoinTarget {
   readonly allowsReplacement?: boolean;
 }
 
-/** How an operation ended. */
 export type SwimOutcome =
   | { readonly type: 'joined'; readonly contacted: number; readonly failures: readonly JoinFailure[] }
   /** A leave or update broadcast completed all its retransmissions, or there was no peer to send it to. */
@@ -73,7 +72,6 @@ export type SwimOutcome =
   /** A message over a stream that could not be written; `text` is a whole sentence. */
   | { readonly type: 'undelivered'; readonly code: string; readonly text: string };
 
-/** Where a peer's state comes from. */
 export interface StateSource {
   readonly address: Address;
   /** This node requested the state. Unsolicited state may come from any host. */

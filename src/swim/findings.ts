@@ -35,7 +35,6 @@ export type SwimFinding =
       /** Set if this node raised the suspicion. Otherwise another member reported the member as suspect or failed. */
       readonly unanswered?: Unanswered | undefined;
     }
-  /** A suspected member refuted the suspicion. */
   | { readonly type: 'refute'; readonly node: string }
   /** This process did not run for this long: the host is overloaded, or the process or host was paused. */
   | { readonly type: 'stalled'; readonly lateMs: Millis }

@@ -28,7 +28,6 @@ import type { Sender } from './sender.ts';
 /** Messages of one datagram that each of its two queues holds, as in memberlist. */
 export const MAX_HANDOFF_DEPTH = 1_024;
 
-/** The parts that messages are handed to. */
 export interface ReceiverParts {
   readonly membership: Membership;
   readonly pings: PingResponder;

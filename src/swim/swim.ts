@@ -261,7 +261,6 @@ export class Swim implements Machine {
     this.#tombstones.addTombstone(now, name, lastKnown, keepMs);
   }
 
-  /** Sends one user message as one unacknowledged datagram. */
   sendUser(to: Address, payload: Uint8Array, peer?: string): void {
     const known = peer === undefined ? undefined : this.#context.members.get(peer);
     this.#sender.send(to, frameUser(payload), known === undefined ? undefined : protocolMax(known.facts.vsn));

@@ -4,7 +4,6 @@ import { startTimer } from './timers.ts';
 
 /** Process groups: a program and everything it has started. */
 
-/** How often a terminating group is polled. */
 const POLL_INTERVAL_MS = 20;
 /** The wait after KILL. Only a process stuck in the kernel survives this long, and it is abandoned. */
 const KILL_WAIT_MS = 1_000;
@@ -28,11 +27,9 @@ export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** A process group that is being terminated. */
 export interface GroupTermination {
   /** Resolves when the group is empty, or with false if it survived KILL. */
   readonly gone: Promise<boolean>;
-  /** Caps the remaining grace period. */
   shortenGrace(graceMs: number): void;
 }
 

@@ -2,7 +2,6 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { repeat } from './timers.ts';
 
-/** How often to check whether the process is idle. */
 const POLL_INTERVAL_MS = 5000;
 
 /** The process is busy if it uses more CPU time than this between two polls (3%). */

@@ -19,7 +19,6 @@ export interface Pipe {
   readonly fd: number;
 }
 
-/** The ends of a pipe that carries a script's input. */
 export interface InputEnds {
   /** For the script; blocking, as scripts expect. */
   readonly reader: number;
@@ -29,7 +28,6 @@ export interface InputEnds {
   readonly writer?: Writable;
 }
 
-/** The ends of a pipe that carries a script's output. */
 export interface OutputEnds {
   readonly writer: number;
   /** Non-blocking, for the agent's event loop. */

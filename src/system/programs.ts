@@ -12,7 +12,6 @@ import { startTimer, within } from './timers.ts';
 /** Delay between TERM and KILL for a program that timed out. */
 const KILL_GRACE_MS = 2_000;
 
-/** How a program ended. */
 export type ProgramExit =
   | { readonly type: 'code'; readonly code: number }
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
@@ -107,7 +106,6 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
   return ended(exit);
 }
 
-/** Resolves with the exit status of a child process. */
 export function exitOf(child: ChildProcess, whyNot: (error: Error) => string): Promise<ProgramExit> {
   return new Promise((resolve) => {
     child.once('error', (error) => resolve({ type: 'error', message: whyNot(error) }));

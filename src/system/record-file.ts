@@ -11,7 +11,6 @@ const MAX_PENDING_BYTES = 4 << 20;
 /** The backoff after a failed write is this multiple of its duration, because each retry rewrites the whole file. */
 const RETRY_FACTOR = 20;
 
-/** Persists records across restarts of the agent. */
 export interface RecordStore<T> {
   /** The stored records, oldest first. Never throws. */
   load(): readonly T[];

@@ -41,7 +41,6 @@ export interface ServiceManagerOptions {
   readonly retryMs?: number;
 }
 
-/** Reports to systemd. */
 export class ServiceManager {
   readonly #options: ServiceManagerOptions;
   #isPinging = false;

@@ -15,7 +15,6 @@ export const MAX_STATE_FILE_BYTES = 64 << 20;
 /** Only the agent's user may read state: it can contain the output of handlers. */
 const STATE_FILE_MODE = 0o600;
 
-/** A state file that a newer release wrote. */
 export interface NewerFile {
   readonly path: string;
   readonly version: number;
@@ -43,7 +42,6 @@ export function versionOf(json: unknown): number {
   return Number.isNaN(version) ? STATE_VERSION : version;
 }
 
-/** One line of JSON with the current format version. */
 export function versionedLine(content: object): string {
   return `${JSON.stringify({ version: STATE_VERSION, ...content })}\n`;
 }
@@ -106,7 +104,6 @@ export class StateFile {
     return bytes.length;
   }
 
-  /** Removes the file unless it is newer. */
   remove(): void {
     if (!this.isNewer()) removeIfThere(this.path);
   }

@@ -72,7 +72,6 @@ export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Pr
   });
 }
 
-/** The result of `work`, or undefined if it takes longer than `ms`. */
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = startTimer(() => resolve(undefined), ms);

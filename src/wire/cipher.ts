@@ -16,12 +16,10 @@ const HEAD_BYTES = 1 + NONCE_BYTES;
 /** Bytes a block may exceed its plaintext by, which is also the length of the shortest block, by version. */
 export const BLOCK_OVERHEAD = { 0: 45, 1: 29 } as const satisfies Readonly<Record<CipherVersion, number>>;
 
-/** What nodes speaking `protocolVersion` encrypt with. */
 export function cipherVersion(protocolVersion: number): CipherVersion {
   return protocolVersion === 1 ? 0 : 1;
 }
 
-/** The exact length of the block for a plaintext of `length` bytes. */
 export function blockLength(version: CipherVersion, length: number): number {
   return HEAD_BYTES + length + padLength(version, length) + TAG_BYTES;
 }

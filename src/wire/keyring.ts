@@ -32,7 +32,6 @@ export class Keyring {
     for (const key of keys) this.add(key);
   }
 
-  /** How many keys are installed. */
   get size(): number {
     return this.#keys.length;
   }

@@ -7,7 +7,6 @@ import { MessageType } from './message-type.ts';
 
 /** The length is one byte. */
 export const MAX_LABEL_BYTES = 255;
-/** Bytes of a label header besides the label. */
 const HEADER_BYTES = 2;
 
 /** Bytes the header of `label` takes: none for an empty one. */

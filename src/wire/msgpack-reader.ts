@@ -9,7 +9,6 @@ const NIL = 0xc0;
 const WORD = 0x1_0000_0000;
 const SIGN_BIT = 0x8000_0000;
 
-/** Shorthand for the codec's own failures. */
 function fail(code: string, message: string): never {
   throw new WireError(code, message);
 }
@@ -131,7 +130,6 @@ export class Reader {
     return this.#wrongType('a map', head);
   }
 
-  /** True when the next value is an array. */
   isArray(): boolean {
     const head = this.#bytes[this.#at] ?? 0;
     return (head & 0xf0) === 0x90 || head === 0xdc || head === 0xdd;

@@ -20,18 +20,15 @@ export class Writer {
   #page = new Uint8Array(0);
   #pageAt = PAGE_BYTES;
 
-  /** Starts over with nothing written. */
   reset(): void {
     this.#at = 0;
     if (this.#buffer.length > KEPT_CAPACITY) this.#buffer = Buffer.allocUnsafe(FIRST_CAPACITY);
   }
 
-  /** Bytes written so far. */
   get length(): number {
     return this.#at;
   }
 
-  /** A copy of everything written. */
   result(): Uint8Array {
     return copyBytes(this.#buffer, 0, this.#at);
   }
@@ -54,13 +51,11 @@ export class Writer {
     return out;
   }
 
-  /** One byte as it is. */
   byte(value: number): void {
     this.#reserve(1);
     this.#buffer[this.#at++] = value;
   }
 
-  /** Bytes as they are, without a header. */
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
     this.#reserve(length);
@@ -71,17 +66,14 @@ export class Writer {
     this.#at = at + length;
   }
 
-  /** The value of absent things. */
   nil(): void {
     this.byte(0xc0);
   }
 
-  /** One byte for either. */
   boolean(value: boolean): void {
     this.byte(value ? 0xc3 : 0xc2);
   }
 
-  /** A safe integer. */
   integer(value: number): void {
     if (!Number.isSafeInteger(value)) assert(false, `${value} is not an integer the wire can carry`);
     if (value >= -0x20 && value < 0x80) {

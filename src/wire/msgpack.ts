@@ -13,7 +13,6 @@ import { Writer } from './msgpack-writer.ts';
  *     decode(join, bytes, 1);
  */
 
-/** How one sort of value looks on the wire. */
 export interface Kind<T> {
   /** What an absent or nil field means. */
   readonly zero: T;
@@ -59,7 +58,6 @@ export const bytesOrNull: Kind<Uint8Array | null> = {
   isEmpty: (value) => value === null || value.length === 0,
 };
 
-/** A boolean. */
 export const bool: Kind<boolean> = {
   zero: false,
   read: (from) => from.boolean(),
@@ -91,9 +89,7 @@ function unsigned(max: number): Kind<number> {
 
 /** One byte; see `unsigned`. */
 export const u8: Kind<number> = unsigned(0xff);
-/** Sixteen bits. */
 export const u16: Kind<number> = unsigned(0xffff);
-/** Thirty-two bits. */
 export const u32: Kind<number> = unsigned(0xffff_ffff);
 
 /** A Lamport time: sixty-four bits, all of them exact. */

@@ -34,7 +34,6 @@ export async function inspectSources(
   return { ...read, faults: byFile(diagnostics, files), notes };
 }
 
-/** Warnings about input in a file that is ignored. */
 function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {
   if (isYaml(path) || 'error' in read) return [];
   const lineAt = lineFinder(text);

@@ -22,7 +22,6 @@ export class ResponseReader {
   /** Bytes left in the body or in the current chunk. */
   #remaining = Number.POSITIVE_INFINITY;
 
-  /** True once the headers of the final response have ended. */
   get hasHeaders(): boolean {
     return this.status !== undefined && this.#state !== 'headers';
   }

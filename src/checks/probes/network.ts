@@ -8,7 +8,6 @@ import type { CheckSpec } from '../spec.ts';
 
 /** TCP checks, and the name resolution and timeout that they share with HTTP checks. */
 
-/** A result keeps this many bytes from the end of the output. */
 export const OUTPUT_BYTES = 2_048;
 
 const LOOPBACK = [

@@ -7,7 +7,6 @@ import { readText } from '../../system/read-text.ts';
 
 /** The certificate authorities that HTTPS checks trust. Node.js 20 does not read the host's store itself. */
 
-/** Where distributions keep their authorities. */
 export interface StoreLocations {
   /** Only the first bundle that exists is read. */
   readonly bundles: readonly string[];

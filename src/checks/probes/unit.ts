@@ -5,7 +5,6 @@ import { OUTPUT_BYTES } from './network.ts';
 
 const HEALTHY_STATES = ['active', 'reloading', 'refreshing'];
 
-/** Passes if the systemd unit is active. */
 export async function unitProbe(
   { target, timeoutMs }: Pick<CheckSpec, 'target' | 'timeoutMs'>,
   env: Environment,

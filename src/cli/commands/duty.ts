@@ -51,7 +51,6 @@ export const command = defineCommand({
   },
 });
 
-/** Returns the agent's current view of the duties. */
 export function askDuties(client: Pick<AgentClient, 'call'>): Promise<DutyList> {
   return explained('Error querying agent', client.call('duties'));
 }

@@ -44,13 +44,11 @@ export const COMMANDS = {
   readonly [describe: string, load: () => Promise<{ readonly command: Command }>]
 >;
 
-/** Returns undefined for an unknown command. */
 export async function loadCommand(name: string): Promise<Command | undefined> {
   const row = Object.entries(COMMANDS).find(([each]) => each === name)?.[1];
   return row && (await row[1]()).command;
 }
 
-/** The summary of each command group. */
 export const GROUPS: Readonly<Record<string, string>> = {
   config: 'Check and show a configuration',
   recipe: 'Install and manage ready-made integrations',

@@ -3,7 +3,6 @@ import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, sortedByBytes } from '../format.ts';
 
-/** Prints the result of the `stats` RPC. */
 export const command = defineCommand({
   command: 'info',
   examples: [

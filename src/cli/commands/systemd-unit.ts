@@ -7,7 +7,6 @@ const UNITS = [
   '/lib/systemd/system/reeve.service',
 ];
 
-/** True if systemd is running and the reeve unit is installed. */
 export function hasServiceUnit(): boolean {
   return existsSync('/run/systemd/system') && UNITS.some((path) => existsSync(path));
 }

@@ -44,7 +44,6 @@ const GROUPS = new Set(
   CONFIG_KEYS.filter((key) => key.includes('.')).map((key) => key.slice(0, key.indexOf('.'))),
 );
 
-/** The values of a file, or all of its errors. */
 export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
 
 /**
@@ -55,7 +54,6 @@ export function readConfig(path: string, text: string, syntax: Syntax = JSON_SYN
   return runAtOnce(readConfigSteps(path, text, syntax));
 }
 
-/** `readConfig` as an interruptible computation. */
 export function* readConfigSteps(path: string, text: string, syntax: Syntax): Steps<ReadConfig> {
   const file = new FileReader(path, text, syntax);
   const root = yield* file.root();

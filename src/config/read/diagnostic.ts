@@ -34,7 +34,6 @@ export function inOrder(diagnostics: readonly Diagnostic[]): readonly Diagnostic
 /** A string, or a run of characters up to the next JSON punctuation or whitespace. */
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^\s,:[\]{}]+|[\s\S]|$/uy;
 
-/** The position of the token at `offset` in a file's text. */
 export function positionAt(path: string, text: string, offset: number): SourcePosition {
   return placeFinder(path, text)(offset);
 }
@@ -66,7 +65,6 @@ export function positionText({ path, line, column }: SourcePosition): string {
   return `${path}:${line}:${column}`;
 }
 
-/** Context lines shown before the marked line. */
 const LINES_BEFORE = 2;
 /** Maximum characters shown per line. Longer lines are cropped around the marked position. */
 const LINE_CHARS = 100;

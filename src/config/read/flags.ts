@@ -63,7 +63,6 @@ export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
   );
 }
 
-/** The layer for keys that have an environment variable. */
 export function layerFromEnvironment(env: Environment): ConfigLayer {
   return CONFIG_KEYS.flatMap((key) => {
     const name = specOf(key).env;

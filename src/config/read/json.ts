@@ -20,7 +20,6 @@ export interface JsonEntry {
 /** No configuration nests deeper than three; the bound keeps a hostile file from exhausting the stack. */
 export const MAX_DEPTH = 32;
 
-/** A syntax error with its offset. */
 export class JsonError extends CodedError {
   readonly reason: string;
   readonly offset: number;
@@ -53,12 +52,10 @@ export function parseJson(text: string): JsonNode {
   return runAtOnce(parseJsonSteps(text));
 }
 
-/** `parseJson` as an interruptible computation. */
 export function parseJsonSteps(text: string): Steps<JsonNode> {
   return new JsonReader(text, true).root();
 }
 
-/** Input that the parser silently ignores. */
 export interface IgnoredInput {
   readonly offset: number;
   readonly text: string;

@@ -4,7 +4,6 @@ import type { CodedError } from '../../base/errors.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../table/table.ts';
 import type { Diagnostic, SourcePosition } from './diagnostic.ts';
 
-/** The merged values, and the sources that each value came from. */
 export interface MergedConfig {
   readonly values: ConfigValues;
   /** The winning source, or all contributing sources for lists and maps. */
@@ -13,7 +12,6 @@ export interface MergedConfig {
 
 const DEFAULT_ORIGIN: Origin = { source: 'default', at: '' };
 
-/** The built-in value of every key. */
 export function defaultValues(): ConfigValues {
   return Object.fromEntries(CONFIG_KEYS.map((key) => [key, specOf(key).default])) as unknown as ConfigValues;
 }
@@ -91,7 +89,6 @@ export interface Origin {
 
 export type ConfigValue = BlockValue;
 
-/** One value from one source. */
 export interface LayerEntry {
   readonly key: ConfigKey;
   readonly value: ConfigValue;

@@ -17,7 +17,6 @@ import type { JsonEntry, JsonNode } from './json.ts';
 
 /** Decodes configuration values from files, flags and the environment. */
 
-/** A value that is invalid for its key or field. */
 export interface DecodeError {
   readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';
   /** Offset in the file. */
@@ -152,7 +151,6 @@ function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
   return '';
 }
 
-/** Decodes an object of named blocks, such as `handlers`. */
 export function* decodeBlocks(
   where: string,
   { noun, fields, check }: BlocksFacts,

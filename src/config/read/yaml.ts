@@ -84,7 +84,6 @@ function yamlError(message: string, offset: number): JsonError {
   return new JsonError(plain ?? message.charAt(0).toLowerCase() + message.slice(1), offset, '');
 }
 
-/** An anchored value and its expanded size. */
 interface Anchored {
   readonly value: JsonNode;
   readonly nodes: number;

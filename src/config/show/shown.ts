@@ -21,7 +21,6 @@ export type ShownValue =
 
 const MASK = '***';
 
-/** The value of `key`, as JSON. */
 export function shownValue(key: ConfigKey, value: ConfigValue): ShownValue {
   const spec = specOf(key);
   if (spec.masked === true && value !== '') return MASK;

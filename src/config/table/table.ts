@@ -44,7 +44,6 @@ const CONFIG_TABLE = {
 
 export type ConfigKey = keyof typeof CONFIG_TABLE;
 
-/** A whole configuration: each key with a value of its type. */
 export type ConfigValues = { readonly [K in ConfigKey]: ConfigTypes[(typeof CONFIG_TABLE)[K]['type']] };
 
 /** Every key, in the order of the table. */
@@ -64,7 +63,6 @@ export function valueTypeOf(key: ConfigKey): ValueType {
   return { type, blocks };
 }
 
-/** The help heading for `key`. */
 export function groupOf(key: ConfigKey): string {
   return Object.entries(GROUPS).find(([, keys]) => Object.hasOwn(keys, key))?.[0] ?? '';
 }

@@ -39,7 +39,6 @@ import {
   tagsOf,
 } from './values.ts';
 
-/** The settings, or all validation errors. */
 export type CheckResult = CheckedConfig | (Refusal & { readonly notes: readonly string[] });
 
 const UNBOUND: Address = { ip: '0.0.0.0', port: 0 };

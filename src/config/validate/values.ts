@@ -24,7 +24,6 @@ const LOG_FORMATS = ['text', 'json'] as const satisfies readonly LogFormat[];
 /** Serf's floor for `retry_interval` and `broadcast_timeout`. */
 const MIN_INTERVAL_MS = 1_000;
 
-/** The file name of the snapshot in the state directory. */
 const SNAPSHOT_NAME = 'serf.snapshot';
 
 /** The wire format stores a label's length in one byte. */

@@ -25,7 +25,6 @@ const MAX_TEXT_BYTES = 255;
 const HEADER_BYTES = 12;
 /** Bits of the header's second word. */
 const Flag = { response: 0x8000, authoritative: 0x0400, truncated: 0x0200 } as const;
-/** The Internet class. */
 const CLASS_IN = 1;
 /** In a question's class, requests a unicast response. */
 const CLASS_TOP_BIT = 0x8000;
@@ -111,7 +110,6 @@ function encodeName(name: string): Uint8Array {
   return Buffer.concat([...labels.map((label) => counted(label, MAX_LABEL_BYTES)), Uint8Array.of(0)]);
 }
 
-/** Bytes of `name` on the wire. */
 export function nameSize(name: string): number {
   return bytesOfText(name).length + 2;
 }
@@ -197,7 +195,6 @@ function readData(reader: Reader, name: string, type: number, end: number): DnsR
   }
 }
 
-/** Reads values sequentially. */
 class Reader {
   readonly #bytes: Uint8Array;
   at = 0;

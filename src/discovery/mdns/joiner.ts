@@ -42,7 +42,6 @@ export class Joiner {
     return [...this.#seen].filter((address) => !this.#batch.includes(address)).slice(-MAX_BATCH);
   }
 
-  /** Adds a discovered address. */
   offer(address: Address): void {
     if (this.#closed) return;
     const text = hostPort(address);

@@ -13,7 +13,6 @@ import { type Family, GROUPS, type MdnsNetwork, type MdnsSocket, systemNetwork }
 import { type Announcement, agentsIn, createZone, pollQuery, responsesTo, type Zone } from './zone.ts';
 
 export const POLL_INTERVAL_MS = 60_000;
-/** How long a poll listens for answers. */
 export const POLL_LISTEN_MS = 1_000;
 /** High enough for the polls of a large cluster, but too low to flood a spoofed source address. */
 export const MAX_ANSWERS_PER_SECOND = 200;

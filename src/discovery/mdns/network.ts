@@ -7,7 +7,6 @@ import type { Address } from '../../base/machine.ts';
 
 export type Family = 'IPv4' | 'IPv6';
 
-/** The multicast DNS group addresses. */
 export const GROUPS: Readonly<Record<Family, Address>> = {
   IPv4: { ip: '224.0.0.251', port: 5353 },
   IPv6: { ip: 'ff02::fb', port: 5353 },
@@ -17,7 +16,6 @@ export const GROUPS: Readonly<Record<Family, Address>> = {
 export type Receive = (from: Address, bytes: Uint8Array) => void;
 
 export interface MdnsSocket {
-  /** Rejects with the system's error. */
   send(to: Address, bytes: Uint8Array): Promise<void>;
   /** Stops delivery immediately, and resolves when the port is free. */
   close(): Promise<void>;

@@ -17,7 +17,6 @@ import {
 /** Service browsers query this name first (RFC 6763, 9). */
 const ENUMERATION = '_services._dns-sd._udp.local';
 
-/** The identity and cluster that an agent announces. */
 export interface Announcement {
   /** The value of `-discover`. */
   readonly cluster: string;

@@ -17,14 +17,11 @@ const SWEEP_GRACES = 3;
 /** How often to call `evaluate`. It must also be called on every membership change. */
 export const POLL_INTERVAL_MS: Millis = 1_000;
 
-/** The input of one evaluation. */
 export interface ClusterView extends ClusterFacts {
   readonly self: string;
-  /** The wall clock in milliseconds. */
   readonly wall: Millis;
 }
 
-/** The state that is persisted across restarts. */
 export interface DutyState {
   /** Duties that this node owns or claims, with their epochs. */
   readonly held: ReadonlyMap<string, number>;
@@ -78,7 +75,6 @@ export class Duties {
     return { held: this.#held, seen: this.#recentMembers.recentlySeen(now) };
   }
 
-  /** Applies a changed configuration. */
   configure(now: Millis, rules: readonly DutyRule[]): void {
     for (const duty of this.all) {
       const rule = rules.find(({ name }) => name === duty.rule.name);

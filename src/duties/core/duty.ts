@@ -3,7 +3,6 @@ import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 import { type ClusterState, type DutyRule, hasQuorum, type Ownership, ownershipOf } from './ownership.ts';
 
-/** The notification that a duty's program receives. */
 export type DutyTransition = 'acquired' | 'lost';
 
 /** How long a claim is announced before it takes effect. A concurrent claim arrives within this time. */
@@ -74,7 +73,6 @@ export class Duty {
     return this.#why;
   }
 
-  /** The notification that the program has yet to receive. */
   get pendingTransition(): DutyTransition | undefined {
     if (this.#phase === 'claiming') return undefined;
     const transition = this.#phase === 'owning' ? 'acquired' : 'lost';
@@ -103,7 +101,6 @@ export class Duty {
     this.#notified = undefined;
   }
 
-  /** Marks the notification as delivered. */
   endNotify(transition: DutyTransition): void {
     this.#notified = transition;
     if (transition === 'lost' && this.#phase === 'releasing') this.#become('free', 0, this.#why);
@@ -128,7 +125,6 @@ export class Duty {
     if (this.#phase === 'claiming') this.#giveUp(why);
   }
 
-  /** Updates the phase according to the current cluster state. */
   evaluate(cluster: ClusterState, confidence: ViewConfidence): void {
     const { graceMs } = this.#rule;
     const { sleptMs, settledAt } = confidence;

@@ -26,7 +26,6 @@ export interface DutyRule {
   readonly graceMs: Millis;
 }
 
-/** The cluster state that all duties of a node share. */
 export interface ClusterState {
   readonly now: Millis;
   /** The wall clock in milliseconds, from which epochs are derived. */
@@ -38,7 +37,6 @@ export interface ClusterState {
   readonly failedAt: (name: string) => Millis | undefined;
 }
 
-/** One duty as a node sees it. */
 export interface Ownership {
   /** True if this node is eligible to own the duty. */
   readonly isFit: boolean;

@@ -4,7 +4,6 @@ import { handlerInput } from './stdin.ts';
 
 /** A transition that a duty's program must be notified of. */
 export interface DutyCall {
-  /** The name of the duty. */
   readonly name: string;
   readonly transition: 'acquired' | 'lost';
   /** 0 if this node has never held the duty. */

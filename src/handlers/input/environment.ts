@@ -21,7 +21,6 @@ export interface EnvironmentSource {
   readonly self: HandlerSelf;
 }
 
-/** The variables that a handler's process starts with. */
 export type HandlerEnvironment = Readonly<Record<string, string>>;
 
 const SCRIPT_RULE: EnvironmentRule = { inherit: undefined, set: new Map() };
@@ -31,7 +30,6 @@ export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSourc
   return supervisedEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
 }
 
-/** The variables that are specific to a supervised handler. */
 export interface SupervisedVariables {
   readonly rule: EnvironmentRule;
   readonly user: HandlerUser | undefined;

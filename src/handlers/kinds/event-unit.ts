@@ -17,7 +17,6 @@ import {
 import { BacklogNotice } from './backlog.ts';
 import { backoffAfter, triesAgain } from './retry.ts';
 
-/** One event for one handler. */
 export interface Job {
   readonly event: ClusterEvent;
   readonly cause: RunCause;
@@ -25,7 +24,6 @@ export interface Job {
   readonly settled?: (outcome: RunOutcome | undefined) => void;
 }
 
-/** The behaviour that differs between kinds of event handlers. */
 export interface EventWork {
   readonly spec: UnitSpec & Pick<SupervisedSpec, 'queue' | 'concurrency' | 'retry'>;
   /** Returns one event for each run to start (possibly none), narrowed to the part that the handler selects. */

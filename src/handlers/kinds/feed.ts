@@ -82,7 +82,6 @@ export class Feed {
     return true;
   }
 
-  /** Removes and returns the handle of the query that was sent under this id. */
   takeQuery(id: number): number | undefined {
     const handle = this.#queries.get(id);
     this.#queries.delete(id);
@@ -101,7 +100,6 @@ export class Feed {
     this.#again = [...again, ...this.#again].sort((a, b) => a.id - b.id);
   }
 
-  /** Discards the queued events and returns their number. */
   clear(): number {
     const lost = this.queued;
     while (this.#waiting.size > 0) this.#waiting.shift();
@@ -125,11 +123,8 @@ export class Feed {
   }
 }
 
-/** A persistent handler's reply to an event. */
 export interface Acknowledgement {
-  /** The event's id. */
   readonly ack: number;
-  /** The answer to a query. */
   readonly answer: string | undefined;
 }
 

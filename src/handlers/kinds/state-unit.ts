@@ -12,7 +12,6 @@ import { type StateInput, stateInput, viewText } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { type DryRun, type HandlerUnit, recordedRun, type UnitParts } from '../unit.ts';
 
-/** Starts one run on an action. */
 type StartRun = (action: Action, spec: SupervisedSpec) => HandlerRun | Promise<HandlerRun>;
 
 /**

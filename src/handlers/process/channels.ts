@@ -16,7 +16,6 @@ import {
 import { exitOf, type ProgramExit } from '../../system/programs.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
-/** A started program and its standard streams. */
 export interface StartedProgram {
   readonly exited: Promise<ProgramExit>;
   /** Its process group. Undefined if it could not be started; `exited` then gives the reason. */
@@ -27,7 +26,6 @@ export interface StartedProgram {
   readonly input: Writable | undefined;
 }
 
-/** Standard input and output for one run. */
 export interface Channels {
   /** Starts a program in its own process group. Throws if the system cannot start it. */
   spawn(launch: SpawnSpec): StartedProgram;

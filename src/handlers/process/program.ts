@@ -9,7 +9,6 @@ import type { UnitParts } from '../unit.ts';
 import { MAX_OUTPUT_BYTES, ScriptProcess, type ScriptResult } from './script.ts';
 import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 
-/** One run of a handler's program. */
 export interface ProgramOptions {
   readonly parts: UnitParts;
   /** The handler's name in log lines, such as `Script 'notify.sh'`. */
@@ -20,12 +19,10 @@ export interface ProgramOptions {
   readonly command: string;
   /** Called when the run starts. If it throws, the run fails with that error. */
   readonly launch: () => SpawnSpec;
-  /** Standard input. */
   readonly input: Uint8Array;
   readonly timeoutMs: number;
   readonly termGraceMs: number;
   readonly onSlow?: (() => void) | undefined;
-  /** Logs the program's output. */
   readonly logOutput: (result: ScriptResult) => void;
   /** Receives stdout if the run succeeded and printed something. */
   readonly answer: (output: Uint8Array) => void;
@@ -91,7 +88,6 @@ export function lastLine(errors: Uint8Array): string {
   return line === '' ? '' : `: ${line.slice(-MAX_EXCERPT)}`;
 }
 
-/** The subject of one run of a supervised handler. */
 export interface SupervisedWork {
   readonly input: Uint8Array;
   /** Environment variables that describe the subject. */

@@ -21,7 +21,6 @@ const orAbsent =
   (value: unknown): boolean =>
     value === undefined || fits(value);
 
-/** A validator for each field of a record. */
 const FIELDS: Readonly<Record<keyof RunRecord, (value: unknown) => boolean>> = {
   id: Number.isSafeInteger,
   handler: isText,

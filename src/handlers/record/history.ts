@@ -6,7 +6,6 @@ import { within } from '../../system/timers.ts';
 import type { RunOutcome } from '../context.ts';
 import { eventJson } from './event-json.ts';
 
-/** Runs kept for each handler and each renderer. */
 export const MAX_RUNS_PER_HANDLER = 50;
 /** Maximum number of handlers and renderers in the history. Those removed longest ago are evicted first. */
 const MAX_HANDLERS = 256;
@@ -33,14 +32,12 @@ export interface RunEnd extends RunOutcome {
   readonly interrupted?: boolean;
 }
 
-/** Persists runs across restarts of the agent. */
 export type RunStore = RecordStore<RunRecord>;
 
 export interface RunHistoryOptions {
   /** If absent, runs are kept in memory only. */
   readonly store?: RunStore;
   readonly now?: () => Date;
-  /** Called for each finished run. */
   readonly onOver?: (record: RunRecord) => void;
   /** Receives a run's output and may return an extra line that explains it. */
   readonly explain?: (printed: string) => string | undefined;
@@ -71,7 +68,6 @@ export class RunHistory {
     for (const record of this.interrupted) void this.#save(record);
   }
 
-  /** A handler's runs, newest first. */
   of(handler: string, kind?: RunKind): readonly RunRecord[] {
     return [...(this.#runs.get(keyOf(handler, kind)) ?? [])].reverse();
   }
@@ -104,7 +100,6 @@ export class RunHistory {
     return { id: record.id, saved: saving && within(SAVE_WAIT_MS, saving) };
   }
 
-  /** Records a run that has already finished. */
   note(start: Pick<RunStart, 'handler' | 'kind' | 'about' | 'at'>, outcome: RunEnd): void {
     const { id } = this.begin({ ...start, cause: 'event', attempt: 1 });
     this.end(start.handler, id, outcome, start.kind);

@@ -28,7 +28,6 @@ const REJOIN_WINDOW_MS = 3_000;
 
 const NOTHING: PartialExplanation = { sentences: [], next: [] };
 
-/** Explains an alive member, including suspicions of it and suspicions raised by it. */
 export function explainLiving(facts: WhyContext, member: KnownMember): Explanation {
   const { node, self, now, history } = facts;
   const joined = history.statusOf(node);
@@ -60,7 +59,6 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   };
 }
 
-/** Reports a suspicion that is still open. */
 function suspectedNow(
   { node, self, memberHistory, now }: WhyContext,
   { address }: KnownMember,
@@ -115,7 +113,6 @@ function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
   };
 }
 
-/** Reports a recent restart of this agent. */
 function restarts({ node, self, history, now }: WhyContext): PartialExplanation {
   const runs = node === self ? history.entries({ types: ['start', 'stop'] }) : [];
   const last = runs.findLast(({ type }) => type === 'start');
@@ -148,7 +145,6 @@ function explainOwnSuspicions(facts: WhyContext, { address }: KnownMember): Part
   };
 }
 
-/** Reports that the member failed and rejoined. */
 function returns(
   { node, self, memberHistory, now }: WhyContext,
   { address }: KnownMember,
@@ -197,7 +193,6 @@ function explainRefutations(facts: WhyContext): PartialExplanation {
   return { sentences: [text + problem], next: [] };
 }
 
-/** Suspicions in the last hour that were refuted in time. */
 function refutedSuspicions({ history, now }: WhyContext): readonly HistoryEntry[] {
   const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found: HistoryEntry[] = [];

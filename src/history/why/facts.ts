@@ -2,7 +2,6 @@ import type { HistoryEntry } from '../../api/history.ts';
 import type { MemberStatus } from '../../events/event.ts';
 import type { History } from '../reader.ts';
 
-/** A member as currently listed. */
 export interface KnownMember {
   readonly name: string;
   readonly status: MemberStatus;
@@ -14,9 +13,7 @@ export interface KnownMember {
 }
 
 export interface WhyFacts {
-  /** The member to explain. */
   readonly node: string;
-  /** This node. */
   readonly self: string;
   readonly now: Date;
   readonly members: readonly KnownMember[];
@@ -36,7 +33,6 @@ export interface WhyContext extends WhyFacts {
   readonly memberHistory: readonly HistoryEntry[];
 }
 
-/** One rule's contribution to an explanation. */
 export interface PartialExplanation {
   readonly verdict?: string;
   readonly sentences: readonly string[];
@@ -54,7 +50,6 @@ export function askThere(address: string): string {
   return `On ${hostOf(address)}: reeve health. It reports why that agent is isolated, such as a different encryption key`;
 }
 
-/** The address without its port. */
 export function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 }

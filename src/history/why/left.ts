@@ -63,7 +63,6 @@ export function explainLeaving({ node }: WhyContext): Explanation {
   };
 }
 
-/** Explains a name that no current member has. */
 export function explainUnknown({ node, memberHistory, members, now }: WhyContext): Explanation {
   const last = memberHistory.at(-1);
   if (last === undefined) {

@@ -50,7 +50,6 @@ function byStatus(facts: WhyContext): Explanation {
   }
 }
 
-/** The latest name conflict entry for this name, if it is recent. */
 export function lastConflictOf(
   node: string,
   history: WhyFacts['history'],

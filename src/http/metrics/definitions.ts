@@ -200,7 +200,6 @@ function protocolMetrics({ counters, stats, loads }: NodeMetrics): readonly Metr
   ];
 }
 
-/** Handlers and renderers. */
 function workMetrics(
   handlers: readonly PublicHandlerStatus[],
   renderers: readonly PublicRendererStatus[],
@@ -257,7 +256,6 @@ function workMetrics(
   ];
 }
 
-/** The standard process metrics that dashboards expect. */
 function processMetrics(): readonly MetricFamily[] {
   const { user, system } = process.cpuUsage();
   const startedAt = Date.now() / MS_PER_SECOND - process.uptime();

@@ -4,7 +4,6 @@ import { type ProgramEnd, type ProgramOptions, runProgram } from '../../system/p
 /** Bytes kept of each of stdout and stderr, the last ones. */
 export const OUTPUT_TAIL_BYTES = 8_192;
 
-/** A command to run. */
 export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'needsAll' | 'realPipes'> {
   /** What it is for, in records: `check`, `reload`, `verify`. */
   readonly step: string;

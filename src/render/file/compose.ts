@@ -18,7 +18,6 @@ import {
 } from './block.ts';
 import { withoutOddMembers } from './odd-members.ts';
 
-/** What the content of a file is made from. */
 export interface ComposeInput {
   readonly spec: Pick<RendererSpec, 'target' | 'block' | 'unique' | 'domain' | 'vars' | 'policy'>;
   readonly template: Template;
@@ -34,7 +33,6 @@ export interface Composed {
   readonly bytes: Buffer;
   /** Members left out because their name is taken, or their values break the render. */
   readonly leftOut: readonly LeftOut[];
-  /** Lines outside the block. */
   readonly foreignLines: number;
 }
 
@@ -47,7 +45,6 @@ export function compose(input: ComposeInput): Composed {
   return runAtOnce(composeInSteps(input));
 }
 
-/** The same as `compose`, in steps. */
 export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   const { spec, template, self, present } = input;
   const { block, vars } = spec;

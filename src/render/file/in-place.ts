@@ -29,7 +29,6 @@ interface Journal {
   readonly after: Buffer;
 }
 
-/** The result of recovering from an earlier write. */
 export type Recovery =
   /** No journal: nothing was interrupted. */
   | 'none'

@@ -48,7 +48,6 @@ export function* withoutOddMembers(
   }
 }
 
-/** The error of a render, or undefined if it succeeds. */
 function* failureOf(members: readonly MemberInfo[], render: Render): Steps<unknown> {
   yield;
   try {

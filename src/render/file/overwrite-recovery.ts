@@ -36,7 +36,6 @@ export function asContinued(
   return Buffer.concat([theirs, now.subarray(from, endOfLine(now, end - 1))]);
 }
 
-/** The offset of the line after the one that contains `at`. */
 function endOfLine(text: Buffer, at: number): number {
   const end = text.indexOf(LINE_END, at);
   return end < 0 ? text.length : end + 1;

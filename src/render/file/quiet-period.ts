@@ -15,7 +15,6 @@ const CUT_QUIET_MS: Millis = 30_000;
  */
 const MAX_WAIT_MS: Millis = 5 * 60_000;
 
-/** A file at one moment. */
 export interface FileSample {
   /** Differs after each change. */
   readonly identity: string;

@@ -4,7 +4,6 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
 import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
-/** The maximum size of a target file. */
 const MAX_FILE_BYTES = 64 << 20;
 
 /**
@@ -135,7 +134,6 @@ export function fileOf({ dev, ino }: Stats): string {
   return `${dev} ${ino}`;
 }
 
-/** Identifies one version of a file. */
 export function identityOf(stats: Stats): string {
   return `${fileOf(stats)} ${stats.size} ${stats.mtimeMs}`;
 }

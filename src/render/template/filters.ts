@@ -7,14 +7,12 @@ import { addressAndPort } from './values.ts';
 
 /** Filters that templates have in addition to Liquid's: addresses, order, quoting. A wrong use is an error. */
 
-/** A member as templates see it: an object with an address and tags. */
 interface HasAddress {
   readonly addr: string;
   readonly name: string;
   readonly status: MemberStatus;
 }
 
-/** Every filter, by the name templates use. */
 export const FILTERS = {
   /** `fd00::7` → `[fd00::7]`; an IPv4 address or a name stays as it is. */
   bracket: (value: unknown): string => {

@@ -29,7 +29,6 @@ export interface Grammar {
   readonly test: (text: string) => boolean;
 }
 
-/** Grammars by the names configurations use. */
 export const GRAMMARS = {
   hostname: {
     means: "a host name (letters, digits, '-' and '.'; not localhost or its kin)",
@@ -58,7 +57,6 @@ export const GRAMMARS = {
   line: { means: 'one line of printable text', test: (text) => /^[^\p{C}\p{Zl}\p{Zp}]+$/u.test(text) },
 } as const satisfies Readonly<Record<string, Grammar>>;
 
-/** A field and the grammar its value has to fit. */
 export interface FieldRule extends Grammar {
   /** `name`, `addr`, `status`, `port` or `tags.NAME`. */
   readonly field: string;

@@ -64,7 +64,6 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 }
 
-/** A node of which only the name is known. */
 export function placeholderMember(name: string): MemberInfo {
   return {
     name,

@@ -2,7 +2,6 @@ import { type Template, type Token, TypeGuards, Value } from 'liquidjs';
 import type { Steps } from '../../system/time-slices.ts';
 import { evaluate } from './evaluate.ts';
 
-/** A variable that a template reads. */
 export interface NameUse {
   readonly name: string;
   readonly token: Token;

@@ -26,7 +26,6 @@ const MAX_LIQUID_NESTING = 8;
 /** An expression is parsed in one step. Quoted strings are cheap and do not count. */
 const MAX_EXPRESSION_LENGTH = 64 << 10;
 
-/** The `elsif` and `when` branches that are parsed in one step. */
 const BRANCHES_PER_STEP = 500;
 
 /** Tags that are closed by `end` plus their name. */

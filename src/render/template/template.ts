@@ -11,7 +11,6 @@ import type { TemplateValues } from './values.ts';
 /** Maximum template length in characters, about a thousand pages of configuration. */
 export const MAX_TEMPLATE_LENGTH = 1 << 20;
 
-/** Maximum output length in characters. */
 const MAX_OUTPUT_LENGTH = 16 << 20;
 
 /** The CPU time that a render may use, and the extra time for a template of the maximum length. */
@@ -45,7 +44,6 @@ const TAGS = [
   '#',
 ];
 
-/** The names of `TemplateValues`. */
 const VALUES = ['self', 'members', 'vars'];
 
 /** Filters that depend on more than their input: the clock, randomness, or expressions in strings. */
@@ -59,7 +57,6 @@ export interface Template {
    * @throws CodedError `ERR_TEMPLATE` with line and column
    */
   render(values: TemplateValues): string;
-  /** The same as `render`, in steps. */
   renderInSteps(values: TemplateValues): Steps<string>;
 }
 
@@ -74,7 +71,6 @@ export function compileTemplate(name: string, text: string): Template {
   return runAtOnce(compileInSteps(name, text));
 }
 
-/** The same as `compileTemplate`, in steps. */
 export function* compileInSteps(name: string, text: string): Steps<Template> {
   if (text.length > MAX_TEMPLATE_LENGTH) {
     throw new CodedError('ERR_TEMPLATE', `${name}: longer than ${MAX_TEMPLATE_LENGTH} characters`);

@@ -5,7 +5,6 @@ import type { MemberInfo } from '../../events/event.ts';
 
 /** The values available to templates. These objects have no prototype, so templates cannot reach anything else. */
 
-/** One member, in a template. */
 export interface MemberValues {
   readonly name: string;
   readonly status: string;
@@ -22,14 +21,12 @@ export interface MemberValues {
   readonly tags: Readonly<Record<string, string | null>>;
 }
 
-/** Everything a template may name. */
 export interface TemplateValues {
   readonly self: MemberValues;
   readonly members: readonly MemberValues[];
   readonly vars: Readonly<Record<string, string>>;
 }
 
-/** The inputs of a render. */
 export interface ValueSources {
   readonly self: MemberInfo;
   /** In the order the template sees them. */

@@ -57,7 +57,6 @@ export class Connection {
     socket.once('close', () => this.#finish(closedError()));
   }
 
-  /** The number of a request that will be sent. */
   nextSeq(): bigint {
     this.#lastSeq += 1n;
     return this.#lastSeq;

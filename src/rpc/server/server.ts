@@ -23,7 +23,6 @@ import { UnprivilegedThrottle } from './throttle.ts';
  */
 export const MAX_CLIENTS = 512;
 
-/** Time to complete handshake and authentication. */
 const HANDSHAKE_TIMEOUT_MS = 30_000;
 
 export interface RpcServerOptions {
@@ -49,7 +48,6 @@ export interface RpcServerOptions {
 
 interface Client extends LimitedClient {
   readonly session: Session;
-  /** The client's name in log lines. */
   readonly name: string;
   readonly served: Promise<void>;
 }
@@ -105,7 +103,6 @@ export class RpcServer {
     return socket === undefined ? undefined : resolve(socket.path);
   }
 
-  /** How many clients are connected. */
   get clients(): number {
     return this.#remote.size + this.#local.size;
   }

@@ -39,10 +39,8 @@ const REQUESTS_PER_TICK = 4;
 /** How long `leave` waits for its answer to reach the system. */
 const FLUSH_MS = 1000;
 
-/** What a server gives each connection. */
 export interface SessionOptions {
   readonly socket: Socket;
-  /** How logs name the client. */
   readonly name: string;
   readonly backend: RpcBackend;
   /** The key that a client must present; empty for none. Undefined for a unix socket, which only its owner can open. */
@@ -61,7 +59,6 @@ export interface SessionOptions {
   readonly handshakeTimeoutMs: number;
   /** Called when something is dropped or refused. `reason` is the suffix of the counter's name. */
   readonly onDropped: (reason: string) => void;
-  /** A command has come in. */
   readonly onCommand: () => void;
 }
 
@@ -131,7 +128,6 @@ export class Session {
     this.close();
   }
 
-  /** Closes the connection immediately. */
   drop(): void {
     this.#socket.destroy();
   }

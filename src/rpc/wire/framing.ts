@@ -5,7 +5,6 @@ import { decodeValue } from './codec.ts';
 
 /** Limits on one value, enforced before it is decoded. */
 export interface FrameLimits {
-  /** Nesting depth of arrays and maps. */
   readonly depth: number;
   /** Size of the whole value. */
   readonly bytes: number;
@@ -46,7 +45,6 @@ export class FrameReader {
     this.#scan = new ValueScan(0, 1, limits);
   }
 
-  /** Sets the limits for subsequent values. */
   limit(limits: FrameLimits): void {
     this.#limits = limits;
     if (this.#used === 0) this.#scan = new ValueScan(0, 1, limits);

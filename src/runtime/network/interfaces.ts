@@ -6,7 +6,6 @@ import { CodedError } from '../../base/errors.ts';
 
 /** Which of this host's addresses to announce when it listens on all of them (memberlist.md 6.1). */
 
-/** One address of an interface of this host. */
 export interface InterfaceAddress {
   readonly name: string;
   readonly ip: string;

@@ -1,7 +1,6 @@
 import { hostPort } from '../../base/address.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 
-/** Addresses whose failure is remembered. */
 const MAX_FAILURES = 64;
 
 /** The result of contacting addresses where members are expected. */

@@ -30,7 +30,6 @@ export interface JoinEntry {
   readonly port: number;
 }
 
-/** Finds the addresses of a host name. */
 export type Lookup = (host: string) => Promise<readonly string[]>;
 
 export interface ResolveOptions {
@@ -129,7 +128,6 @@ export async function resolveJoinEntries(
   return all;
 }
 
-/** The targets of one entry, or why there are none. */
 async function resolveEntry(text: string, options: ResolveOptions): Promise<ResolvedEntry> {
   if (isCloudAutoJoin(text)) return cloudAutoJoinError(text);
   try {

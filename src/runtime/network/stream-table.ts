@@ -52,7 +52,6 @@ export class StreamTable {
     return this.#entries.size;
   }
 
-  /** Takes over an accepted connection. */
   accept(socket: Socket): void {
     const { remoteAddress, remotePort } = socket;
     if (remoteAddress === undefined || remotePort === undefined) {

@@ -45,7 +45,6 @@ const UNREACHABLE = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'ENETDOWN', 'EHOSTDO
 /** This host has no descriptor or no memory left. */
 const NOTHING_FREE = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']);
 
-/** Why a datagram did not leave. */
 export function datagramFailure(code: string): DatagramFailure {
   if (UNREACHABLE.has(code)) return 'unreachable';
   return code === 'ECONNREFUSED' ? 'refused' : 'local';

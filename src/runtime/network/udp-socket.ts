@@ -20,7 +20,6 @@ const BURST_MS = 2_000;
 /** How a socket is bound: `dual` is IPv6 that also carries IPv4 as mapped addresses. */
 export type SocketFamily = 'v4' | 'v6' | 'dual';
 
-/** Where datagrams and their failures go. */
 export interface DatagramSink {
   datagram(from: Address, bytes: Uint8Array): void;
   undeliverable(to: Address, why: DatagramFailure): void;

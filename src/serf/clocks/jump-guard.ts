@@ -102,7 +102,6 @@ export class ClockJumpGuard {
     );
   }
 
-  /** Finds the member that gossips from an address. */
   #gossiper(now: Millis, from: Address): SwimMember | undefined {
     if (now >= this.#listedAt + LIST_MS) {
       this.#names = new Map(this.#others().map(({ facts }) => [hostPort(facts.address), facts.name]));

@@ -19,7 +19,6 @@ export class LamportClock {
     return this.#time;
   }
 
-  /** Moves on by one and returns the new time. */
   increment(): LamportTime {
     this.#time = movedBy(this.#time, 1);
     return this.#time;

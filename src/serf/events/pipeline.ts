@@ -5,7 +5,6 @@ import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
 import { FlappingMembers } from './flapping.ts';
 
-/** An internal observer of events. */
 export interface EventWatcher {
   see(now: Millis, event: ClusterEvent): void;
 }

@@ -49,7 +49,6 @@ export class SerfQueues {
     this.#context.every(now, 'queue-check', config.queueCheckIntervalMs, () => this.check());
   }
 
-  /** True when some message waits. */
   get waiting(): boolean {
     return this.urgent || this.events.size > 0;
   }
@@ -59,7 +58,6 @@ export class SerfQueues {
     return this.intents.size > 0 || this.queries.size > 0;
   }
 
-  /** How full the queues are. */
   get loads(): QueueUsage[] {
     const limit = FLOOD_FACTOR * this.#limit;
     return [

@@ -31,7 +31,6 @@ interface JoinResult {
   readonly failures: JoinFailure[];
 }
 
-/** Joins that the host asks for. */
 export class Joins {
   readonly #context: SerfContext;
   readonly #statuses: Pick<MemberStatuses, 'members' | 'announceJoin'>;

@@ -27,7 +27,6 @@ const MINUTE_MS = 60 * SECOND_MS;
 interface RetrySchedule {
   /** Beyond this limit, the oldest target is evicted. */
   readonly limit: number;
-  /** How long a target is kept. */
   readonly keepMs: Millis;
   readonly everyMs: Millis;
   /** How many nodes of the cluster try the same member in that time, on average. */
@@ -89,7 +88,6 @@ export class ReconnectTargets {
     if (list.size > limit && first !== undefined) list.delete(first);
   }
 
-  /** Returns all targets with this reason. */
   all(now: Millis, why: ReconnectReason): ReconnectTarget[] {
     const list = this.#lists[why];
     for (const [name, { since }] of list) if (now - since > RETRY_SCHEDULES[why].keepMs) list.delete(name);

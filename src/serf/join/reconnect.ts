@@ -12,12 +12,10 @@ import {
   type ReconnectTargets,
 } from './reconnect-targets.ts';
 
-/** How often due targets are pinged. */
 export const PING_TICK_MS = 1_000;
 /** Beyond this limit, a member that answers a ping is pinged again later instead of being joined. */
 const MAX_CONCURRENT_JOINS = 4;
 
-/** What the log says of a member that answered. */
 const ANSWERED = {
   failed: 'Lost member answers, joining',
   lost: 'Lost member answers, joining',

@@ -8,7 +8,6 @@ const SHOWN_NAMES = 10;
 export interface RemovalFacts {
   /** The key to be removed everywhere. */
   readonly removed: string;
-  /** The key this node encrypts with. */
   readonly primary: string;
   /** Members and their status, ourselves included. */
   readonly members: Iterable<{ readonly name: string; readonly status: MemberStatus }>;
@@ -36,7 +35,6 @@ export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   return reasons;
 }
 
-/** The refusal in one line. */
 export function lockOutText(reasons: ReadonlyMap<string, string>): string {
   const names = [...reasons.keys()].sort();
   const more = names.length > SHOWN_NAMES ? ` and ${names.length - SHOWN_NAMES} more` : '';

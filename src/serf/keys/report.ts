@@ -9,7 +9,6 @@ export function unsentReport(error: string): KeyReport {
   return { numNodes: 0, numResp: 0, numErr: 0, messages: none, keys: none, primaryKeys: none, error };
 }
 
-/** Counts the answers to one key query. */
 export class KeyTally {
   readonly #context: Pick<SerfContext, 'log'>;
   readonly #asked: (name: string) => boolean;

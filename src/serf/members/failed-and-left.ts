@@ -18,12 +18,10 @@ export class GoneMembers<T extends { readonly facts: MemberFacts }> {
     return oldest;
   }
 
-  /** Failed members that had this address. */
   failedAt(address: Address): readonly T[] {
     return [...(this.#failedAt.get(hostPort(address)) ?? [])];
   }
 
-  /** Moves a member to the list for its status. */
   put(member: T, status: MemberStatus): void {
     if (status === 'left') this.left.add(member);
     else this.left.delete(member);

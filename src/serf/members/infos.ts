@@ -8,7 +8,6 @@ export function sortedInfos(members: Pick<SerfMemberView, 'values'>): MemberInfo
   return infos.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
 }
 
-/** A member's address as text, for log lines. */
 export function addressOf({ facts }: SerfMember): string {
   return ipText(facts.addr) ?? '?';
 }

@@ -48,7 +48,6 @@ export class RecentIntents {
     return known;
   }
 
-  /** Forgets intents older than `timeoutMs`. */
   expire(now: Millis, timeoutMs: number): void {
     for (const [name, intent] of this.#byName) {
       if (now - intent.at > timeoutMs) this.#delete(name);
@@ -71,7 +70,6 @@ export class RecentIntents {
   }
 }
 
-/** The member fields that decide how an intent is handled. */
 export interface IntentSubject {
   readonly status: MemberStatus;
   readonly statusLTime: LamportTime;
@@ -122,7 +120,6 @@ export function evaluateLeave(
 /** What a join intent means (serf.md 6.4); `accept` notes its time and turns leaving into alive. */
 export type JoinVerdict = 'buffer' | 'stale' | 'accept';
 
-/** Decides on a join intent. */
 export function evaluateJoin(member: IntentSubject | undefined, ltime: LamportTime): JoinVerdict {
   if (member === undefined) return 'buffer';
   return ltime <= member.statusLTime ? 'stale' : 'accept';

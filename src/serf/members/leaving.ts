@@ -19,7 +19,6 @@ const AT_ONCE = Number.NEGATIVE_INFINITY;
  */
 const HEAD_START_ROUNDS = 3;
 
-/** The steps of a leave that wait for something. */
 type LeaveStep = 'intent' | 'head-start' | 'swim' | 'propagate';
 
 /** Our own leave (serf.md 8.2) and leaves we declare for others (8.3). Nothing here sleeps: every wait is a deadline. */

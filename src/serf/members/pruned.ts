@@ -27,7 +27,6 @@ export class PrunedMembers {
     this.#context = context;
   }
 
-  /** A member is about to be forgotten. */
   reaped({ name, facts, incarnation }: MemberRecord): void {
     keepNewest(this.#reaped, name, { facts, incarnation }, MAX_PRUNED_MEMBERS);
   }
@@ -57,7 +56,6 @@ export class PrunedMembers {
     return false;
   }
 
-  /** The member is here again. */
   back(name: string): void {
     this.#reaped.delete(name);
     this.#pruned.delete(name);

@@ -67,7 +67,6 @@ export class MemberStatuses {
     return this.#table;
   }
 
-  /** SWIM saw a member come. */
   joined(now: Millis, facts: MemberFacts): void {
     this.#retirePredecessors(now, facts);
     this.#pruned.back(facts.name);
@@ -276,7 +275,6 @@ export class MemberStatuses {
     if (record.name !== this.#context.self) this.#recheckLeaveLater(now + this.#maxLeaveMs, record.name);
   }
 
-  /** The longest that a leave takes. */
   get #maxLeaveMs(): Millis {
     const { broadcastTimeoutMs, leavePropagateDelayMs } = this.#context.config;
     return 2 * broadcastTimeoutMs + leavePropagateDelayMs;

@@ -22,7 +22,6 @@ export interface SerfMember {
 
 /** A record as its owner sees it; of use until it is erased. */
 export interface MemberRecord extends SerfMember {
-  /** Its place in the table. */
   readonly row: number;
   facts: MemberFacts;
   /** Setting this clears `isSecondHand`. */
@@ -34,7 +33,6 @@ export interface MemberRecord extends SerfMember {
   incarnation: number;
 }
 
-/** A read-only view of the member table. */
 export interface SerfMemberView {
   /** Members of every status. */
   readonly size: number;
@@ -202,7 +200,6 @@ export class SerfMembers implements SerfMemberView {
     for (const facts of members) if (rows.find(facts.name) < 0) this.add(facts, 'alive');
   }
 
-  /** Adds an unknown member. */
   add(facts: MemberFacts, status: MemberStatus): MemberRecord {
     const columns = this.#columns;
     const row = columns.rows.add(facts);
@@ -275,7 +272,6 @@ export function memberInfo(
   };
 }
 
-/** True if any member other than `self` is alive. */
 export function hasAlivePeer(members: SerfMemberView, self: string): boolean {
   for (const { name, status } of members.values()) if (status === 'alive' && name !== self) return true;
   return false;
@@ -289,7 +285,6 @@ export const EVENT_COUNTERS = {
   'member-update': 'serf.member.update',
 } as const satisfies Partial<Record<MemberEventType, string>>;
 
-/** The member as it is now. */
 export function infoOf(member: SerfMember): MemberInfo {
   return memberInfo(member.facts, member.tags, member.status);
 }

@@ -22,7 +22,6 @@ const ID_BOUND = 0x8000_0000;
 const MAX_RELAY_FACTOR = 255;
 const NANOS_PER_MILLI = 1_000_000;
 
-/** A query that was started. */
 export interface RunningQuery {
   /** Names it among our running queries. */
   readonly ltime: LamportTime;
@@ -149,7 +148,6 @@ export class OutgoingQueries {
     }
   }
 
-  /** Ends every query: the node stops. */
   endAll(now: Millis): void {
     for (const ltime of [...this.#running.keys()]) this.over(now, ltime);
   }

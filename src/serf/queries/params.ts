@@ -18,7 +18,6 @@ export const InternalQuery = {
 /** Keys of 32 bytes that surely fit one listing. Serf 0.9.4 agents panic when theirs do not fit (serf.md 11.2). */
 export const LISTABLE_KEYS = 17;
 
-/** The targets of a query, according to the sender's view. */
 export interface QueryTargets {
   /** Alive members that every filter lets through. */
   readonly alive: ReadonlySet<string>;

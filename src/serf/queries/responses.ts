@@ -82,7 +82,6 @@ export class ResponseCollector {
     return 'delivered';
   }
 
-  /** Ends the stream of answers. */
   close(now: Millis): void {
     this.#sink(now, undefined, this.#tally());
   }

@@ -20,7 +20,6 @@ export class LineReader {
     this.#take = take;
   }
 
-  /** Bytes read up to the last newline. */
   get completeBytes(): number {
     return this.#completeBytes;
   }

@@ -15,7 +15,6 @@ const CLOCK_CHECK_MS = 500;
 export class Recorder {
   readonly #context: SerfContext;
   readonly #members: Pick<SerfMemberView, 'get'>;
-  /** The last times written. */
   readonly #written: Record<ClockName, LamportTime>;
   #hasLeft = false;
   #isCheckDue = false;
@@ -74,7 +73,6 @@ export class Recorder {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.notAlive(name));
   }
 
-  /** Records whether a failed member is in the member list. */
   failedState(name: string, state: FailedState): void {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.failedState(name, state));
   }

@@ -13,7 +13,6 @@ export interface SimClusterOptions {
   readonly settings?: NodeSettings;
   /** If true, watchers receive the nodes' log lines. */
   readonly log?: boolean;
-  /** What the world keeps of what waits. */
   readonly limits?: WorldLimits;
 }
 

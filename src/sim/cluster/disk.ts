@@ -18,7 +18,6 @@ const FLUSH_MS = 500;
 /** Unix time at the world's beginning; any date does. */
 const EPOCH_SECONDS = 1_700_000_000;
 
-/** What is left of a disk after a crash. */
 export type CrashOutcome = 'kept' | 'lost' | 'torn';
 
 /** The snapshot file of one node: lines that were written, lines that still wait, and what they add up to. */

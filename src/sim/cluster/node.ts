@@ -60,7 +60,6 @@ export class SimNode {
     return this.#isPaused;
   }
 
-  /** Processes so far. */
   get startCount(): number {
     return this.#startCount;
   }
@@ -70,7 +69,6 @@ export class SimNode {
     return this.#keys;
   }
 
-  /** The running machine. */
   get serf(): Serf {
     assert(this.#serf !== undefined, `${this.name} is not running`);
     return this.#serf;
@@ -257,7 +255,6 @@ function isSound(name: string, value: number): void {
   if (!(value >= 0 && value < Number.POSITIVE_INFINITY)) throw new Error(`measured ${name}: ${value}`);
 }
 
-/** How a node's process ended. */
 export type NodeEnd = 'crashed' | 'left' | 'evicted';
 
 /**
@@ -276,7 +273,6 @@ export interface Watcher {
   logged?(node: SimNode, record: TraceRecord): void;
 }
 
-/** What a node needs of the cluster it is in. */
 export interface ClusterContext {
   readonly world: World;
   readonly seed: number;

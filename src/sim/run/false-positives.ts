@@ -10,7 +10,6 @@ import type { Cut } from '../world/network/conditions.ts';
  */
 export type FailureClass = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
 
-/** Announcements of one kind. */
 export interface FailureCount {
   announcements: number;
   readonly members: Set<string>;
@@ -33,7 +32,6 @@ export class FalsePositives {
   readonly #past: Separation[] = [];
   readonly #pausedUntil = new Map<string, Millis>();
   readonly #pausedNow = new Set<string>();
-  /** When the last of these faults ended. */
   #faultsEndedAt = Number.NEGATIVE_INFINITY;
 
   /** For `graceMs` after two nodes could not reach each other an announcement may come of that: the longest suspicion. */
@@ -80,7 +78,6 @@ export class FalsePositives {
     this.#leavers.add(name);
   }
 
-  /** A node has announced that a member failed. */
   announced(by: SimNode, member: SimNode, now: Millis): FailureClass {
     const isLeaver = this.#leavers.has(member.name);
     if (!member.isRunning && !isLeaver) return 'right';

@@ -50,7 +50,6 @@ export class MembershipViews {
     return this.#known[node] ?? 0;
   }
 
-  /** Running nodes that believe this member alive. */
   aliveCount(member: number): number {
     return this.#aliveCounts[member] ?? 0;
   }

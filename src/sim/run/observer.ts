@@ -9,7 +9,6 @@ import { EventDeliveries, MemberPropagation } from './propagation.ts';
 /** How many members the running nodes believed alive at one instant. */
 export interface KnownPoint {
   readonly at: Millis;
-  /** Nodes that ran. */
   readonly running: number;
   readonly least: number;
   readonly mean: number;
@@ -46,7 +45,6 @@ export class Observer implements Watcher {
     cluster.watch(this);
   }
 
-  /** The place of a node in `views`. */
   indexOf(node: SimNode): number {
     const known = this.#indexes.get(node.name);
     if (known !== undefined) return known;

@@ -47,10 +47,8 @@ export class MemberPropagation {
   }
 }
 
-/** The name prefix of simulated user events. */
 const PREFIX = 'rehearsal-';
 
-/** One user event on its way. */
 export interface SentEvent {
   readonly at: Millis;
   /** Which life each node was in that ran when it was sent; its sender is not among them. */
@@ -60,7 +58,6 @@ export interface SentEvent {
   readonly reached: Set<number>;
 }
 
-/** Tracks the delivery of simulated user events. */
 export class EventDeliveries {
   readonly sent: SentEvent[] = [];
 
@@ -70,7 +67,6 @@ export class EventDeliveries {
     return `${PREFIX}${this.sent.length}`;
   }
 
-  /** A node in this life has published a user event. */
   published(node: number, life: number, event: UserEvent, now: Millis): void {
     const sent = event.name.startsWith(PREFIX)
       ? this.sent[Number(event.name.slice(PREFIX.length)) - 1]

@@ -130,7 +130,6 @@ export class Simulation {
   }
 }
 
-/** The gossip timings of a plan's nodes. */
 export function timingsOf(plan: Plan): SwimProfile {
   return { ...PROFILES[plan.settings.profile ?? 'lan'], ...SWIM_DEFAULTS, ...plan.settings.swim };
 }

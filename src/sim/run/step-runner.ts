@@ -19,7 +19,6 @@ import type { Observer } from './observer.ts';
 const RETRY_JOIN_MS = 5_000;
 const CUTS = { both: separate, in: blockInbound, out: blockOutbound } as const;
 
-/** A step as it was carried out. */
 export interface DoneStep {
   readonly step: PlanStep;
   /** World time. */
@@ -32,7 +31,6 @@ export interface DoneStep {
   agreedMs: Millis | undefined;
 }
 
-/** Carries out the steps of a plan. */
 export class StepRunner implements Watcher {
   readonly done: DoneStep[] = [];
   readonly #plan: Plan;

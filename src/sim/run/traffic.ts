@@ -45,7 +45,6 @@ export class TrafficMeter {
     this.#windowFrom = now;
   }
 
-  /** Counts a node from now on. */
   add(node: SimNode, now: Millis): void {
     const from = { ...noTraffic(), ...node.traffic };
     this.#watched.push({ node, since: now, from, last: sentBytes(from) });

@@ -35,7 +35,6 @@ export type FaultName = keyof typeof FAULTS;
 /** Every fault's name, in the order of the table. */
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[];
 
-/** How often each fault has fired. */
 export type FaultCounts = Readonly<Record<FaultName, number>>;
 
 /** Counts faults, so that a run can prove that they happened. */
@@ -50,7 +49,6 @@ export class FaultTally {
     this.#counts[name] += 1;
   }
 
-  /** A copy of the counts. */
   get counts(): FaultCounts {
     return { ...this.#counts };
   }

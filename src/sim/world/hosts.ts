@@ -17,12 +17,10 @@ const MAX_OUTBOX_DATAGRAMS = 10_000;
 const KIND = { start: 1, command: 2, datagram: 3, tick: 4, stream: 5 } as const;
 const STREAM_KIND = { accepted: 0, opened: 1, data: 2, ended: 3, failed: 4 } as const;
 
-/** What the parts of a world share. */
 export interface WorldContext {
   readonly seed: number;
   readonly timeline: Timeline;
   readonly hash: TraceHash;
-  /** Counts a fault and notifies the observer. */
   fault(fault: FaultName, from: Address, to?: Address): void;
   observer(): WorldObserver | undefined;
 }
@@ -137,7 +135,6 @@ export class Hosts {
     }
   }
 
-  /** The wake of a host has come. */
   tick(host: Host): void {
     const due = host.armed;
     host.armed = Number.NaN;

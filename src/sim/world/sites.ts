@@ -1,7 +1,6 @@
 import type { Address, Machine, Millis, StreamId, StreamInput } from '../../base/machine.ts';
 import { NodeClock } from './time/timeline.ts';
 
-/** A machine a world can host. */
 export interface Startable extends Machine {
   start(now: Millis): void;
   /** Called before a tick that comes `lateMs` after its deadline, as on a real host. */
@@ -73,7 +72,6 @@ export interface Site {
   isPoweredOff: boolean;
 }
 
-/** Addresses interned to sites. */
 export class Sites {
   readonly #byIp = new Map<string, Site[]>();
   #count = 0;
@@ -103,7 +101,6 @@ export class Sites {
   }
 }
 
-/** Traffic of nothing. */
 export function noTraffic(): Traffic {
   return {
     datagramsOut: 0,

@@ -64,7 +64,6 @@ export class World {
     return this.#network.conditions;
   }
 
-  /** How often each fault has fired. */
   get faults(): FaultCounts {
     return this.#tally.counts;
   }
@@ -74,7 +73,6 @@ export class World {
     return this.#hash.digest;
   }
 
-  /** Adds a machine's output to the digest. */
   addToDigest(text: string): void {
     this.#hash.text(text);
   }
@@ -192,7 +190,6 @@ export class World {
     this.#connections.resetAll(this.#find(address));
   }
 
-  /** Bytes and messages of an address so far. */
   traffic(address: Address): Readonly<Traffic> {
     return this.#sites.intern(address).traffic;
   }
@@ -202,7 +199,6 @@ export class World {
     this.#timeline.push(this.now + Math.max(0, delayMs), action);
   }
 
-  /** Lets `ms` of virtual time pass. */
   run(ms: Millis): void {
     this.#timeline.runTo(this.now + ms);
   }

@@ -14,7 +14,6 @@ export class DatagramDedup {
   /** The newest first. */
   readonly #known: { readonly bytes: Uint8Array; readonly events: readonly Broadcast[] }[] = [];
 
-  /** Returns the queued broadcasts for the events in a cached datagram, or undefined on a cache miss. */
   find(datagram: Uint8Array): readonly Broadcast[] | undefined {
     return this.#known.find(({ bytes }) => equalBytes(bytes, datagram))?.events;
   }

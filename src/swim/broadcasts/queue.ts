@@ -4,7 +4,6 @@ import { BroadcastTier, type Ranked } from './tier.ts';
 /** Beyond this limit, the most often transmitted messages are dropped; push/pull repairs the loss. */
 export const MAX_BROADCASTS = 16_384;
 
-/** A message waiting to be gossiped. */
 export interface Broadcast extends Ranked {
   readonly bytes: Uint8Array;
   readonly name: string | undefined;
@@ -31,7 +30,6 @@ const ENOUGH_ECHOES_IN_BACKLOG = 2;
 /** A queue of this length is a backlog: it holds more small events than a ping and an ack can carry. */
 const BACKLOG_THRESHOLD = 64;
 
-/** The maximum framing overhead of one message in a datagram. */
 const FRAME_BYTES = 3;
 
 /**

@@ -35,7 +35,6 @@ export class SendBudget {
     this.#phase = phaseOf(config.name);
   }
 
-  /** The earliest time at which some budget is available. */
   get availableAt(): Millis {
     return this.#fullAt - (this.#gathers ? BURST - this.#phase : BURST) * this.#config.gossipIntervalMs;
   }

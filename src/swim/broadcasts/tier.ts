@@ -1,6 +1,5 @@
 /** The sort key within a tier: the longest entry is sent first, and among equal lengths the newest. */
 export interface Ranked {
-  /** Bytes of the message. */
   readonly length: number;
   /** Newer entries have higher IDs. */
   readonly id: number;
@@ -63,7 +62,6 @@ export class BroadcastTier<T extends Ranked> {
     }
   }
 
-  /** Keeps only the entries for which `keeps` is true. */
   filter(keeps: (entry: T) => boolean): void {
     let left = 0;
     for (const run of this.#runs) left += run.filter(keeps);

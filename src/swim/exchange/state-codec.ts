@@ -12,7 +12,6 @@ export const STATE_NUMBERS = { alive: 0, suspect: 1, dead: 2, left: 3 } as const
   number
 >;
 
-/** A member as a peer sees it. */
 export interface RemoteMember {
   readonly facts: MemberFacts;
   readonly incarnation: number;
@@ -20,7 +19,6 @@ export interface RemoteMember {
   readonly state: number;
 }
 
-/** A peer's whole state. */
 export interface RemoteState {
   readonly join: boolean;
   readonly members: readonly RemoteMember[];

@@ -24,9 +24,7 @@ import { decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
 /** What the streams of a node are used for, seen from either end. */
 
-/** Callbacks for inbound streams. */
 export interface Inbound {
-  /** A node has joined this one. */
   joined(now: Millis): void;
   /** A member has pinged this node. Returns true if the stream is kept as a liveness connection. */
   pinged(now: Millis, stream: StreamHandle, member: string): boolean;
@@ -141,7 +139,6 @@ export function previewRole(
   };
 }
 
-/** Callbacks for the outcome of a TCP ping. */
 export interface StreamPing {
   /** The expected node acknowledged the expected sequence number. The stream is still open. */
   answered(now: Millis, stream: StreamHandle): void;

@@ -25,7 +25,6 @@ export interface StreamError {
   readonly answer?: boolean;
 }
 
-/** One stream as its role sees it. */
 export interface StreamHandle {
   readonly id: StreamId;
   readonly peer: Address;
@@ -62,7 +61,6 @@ interface Entry {
 /** Bookkeeping of streams: who they belong to, when they are given up, what they may cost (memberlist.md 2). */
 export class Streams {
   readonly #context: SwimContext;
-  /** The role of a stream that a peer opened. */
   readonly #accepting: StreamRole;
   readonly #entries = new Map<StreamId, Entry>();
   #inbound = 0;
@@ -124,7 +122,6 @@ export class Streams {
     }
   }
 
-  /** A stream took too long. */
   #expired(now: Millis, id: StreamId): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;

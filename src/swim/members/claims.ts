@@ -114,7 +114,6 @@ function isSame(a: FactFields, b: FactFields): boolean {
   return equalBytes(a.meta, b.meta) && equalBytes(a.vsn, b.vsn);
 }
 
-/** Builds the facts that this node advertises. */
 export function ownFacts(config: SwimConfig, meta: Uint8Array): MemberFacts {
   const { name, addr, port } = config;
   const ip = ipText(addr);

@@ -16,7 +16,6 @@ export type Verdict =
   | { readonly type: 'refute'; readonly above: number }
   | { readonly type: 'adopt'; readonly status: SwimStatus };
 
-/** The node that evaluates the claim. */
 export interface LocalNode {
   readonly name: string;
   /** The node has begun to leave and no longer refutes claims about itself. */

@@ -8,7 +8,6 @@ const MODULUS = 2 ** 32;
 /** The size of the wraparound zone at each end of the range. No member reaches the upper zone by counting. */
 const EDGE = 2 ** 16;
 
-/** Whether `a` was declared after `b`. */
 export function isLater(a: number, b: number): boolean {
   if (a < EDGE && b >= MODULUS - EDGE) return true;
   if (b < EDGE && a >= MODULUS - EDGE) return false;

@@ -4,7 +4,6 @@ import { encodeAlive, encodeSuspect } from '../messages/messages.ts';
 import type { FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
 
-/** The number of confirmed suspicions that are remembered. */
 const MAX_CONFIRMED = 4_096;
 
 /**

@@ -4,7 +4,6 @@ import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
 
 /** A record that may be changed; other layers get the read-only `SwimMember`. Valid until the member is forgotten. */
 export interface MemberRecord extends SwimMember {
-  /** Its place in the table. */
   readonly row: number;
   facts: MemberFacts;
   incarnation: number;

@@ -2,10 +2,8 @@ import type { Millis } from '../../base/machine.ts';
 import { log, log10 } from '../../base/math.ts';
 import type { SwimProfile } from '../config.ts';
 
-/** The number of confirming nodes that are reported by name. */
 const MAX_NAMED_CONFIRMERS = 8;
 
-/** Limits of a suspicion timer. */
 export interface SuspicionBounds {
   readonly minMs: number;
   readonly maxMs: number;
@@ -54,12 +52,10 @@ export class Suspicion {
     this.#confirmers = new Set([suspectingNode]);
   }
 
-  /** The shortest time that such a suspicion lasts. */
   get minMs(): Millis {
     return this.#bounds.minMs;
   }
 
-  /** Independent confirmations heard so far. */
   get confirmations(): number {
     return this.#confirmations;
   }

@@ -11,7 +11,6 @@ import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from
 
 export type { MemberRecord };
 
-/** A live, read-only view of the table. */
 export interface MemberView {
   /** All records: self, dead and left included. The N of every formula. */
   readonly size: number;
@@ -34,7 +33,6 @@ const DRAWS_PER_MEMBER = 3;
 /** Tombstones kept; one more removes the oldest. */
 export const MAX_TOMBSTONES = 128;
 
-/** True for the statuses an application counts as members. */
 export function isLive(member: SwimMember): boolean {
   return member.status === 'alive' || member.status === 'suspect';
 }
@@ -183,7 +181,6 @@ export class MemberTable implements MemberView {
     keepNewest(this.#tombstones, facts.name, now + keepMs, MAX_TOMBSTONES);
   }
 
-  /** True while a tombstone of this name is kept. */
   hasTombstone(name: string, now: Millis): boolean {
     return (this.#tombstones.get(name) ?? Number.NEGATIVE_INFINITY) >= now;
   }

@@ -7,7 +7,6 @@ import type { AliveClaim } from './claims.ts';
 import { isLater, laterOf } from './incarnation.ts';
 import { MAX_TOMBSTONES } from './table.ts';
 
-/** What was last known of a member that is gone. */
 export interface LastKnown {
   readonly facts: MemberFacts;
   readonly incarnation: number;

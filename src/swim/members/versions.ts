@@ -24,7 +24,6 @@ const OUR_PROTOCOL = 1;
 /** Features a peer has from this protocol maximum on. */
 export const FEATURE = { tcpPing: 3, nack: 4, crc: 5 } as const;
 
-/** Our own version bytes. */
 export function ownVersions({ release, protocolVersion, delegateVersion }: SwimConfig): Uint8Array {
   const current = release === undefined ? protocolVersion : OUR_PROTOCOL;
   return Uint8Array.of(MIN_PROTOCOL, MAX_PROTOCOL, current, ...delegateVersion, ...(release ?? []));

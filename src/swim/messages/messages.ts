@@ -55,7 +55,6 @@ export interface IndirectPing {
   readonly sourceNode: string;
 }
 
-/** The answer to a ping. */
 export interface Ack {
   readonly seqNo: number;
   readonly payload: Uint8Array | null;
@@ -109,14 +108,12 @@ export interface PushPullNode {
   readonly vsn: Uint8Array;
 }
 
-/** A node's whole state. */
 export interface PushPull {
   readonly join: boolean;
   readonly nodes: readonly PushPullNode[];
   readonly userState: Uint8Array;
 }
 
-/** What stands before the nodes of a push/pull. */
 export interface PushPullHeader {
   readonly nodes: number;
   readonly userStateLen: number;
@@ -168,7 +165,6 @@ const headerKind = struct<PushPullHeader>({
   join: ['Join', bool],
 });
 
-/** One entry of a push/pull. */
 const nodeKind = struct<PushPullNode>({
   name: ['Name', text],
   addr: ['Addr', bytes],

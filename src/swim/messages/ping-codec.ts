@@ -40,7 +40,6 @@ export function encodePing(ping: Ping): Uint8Array {
   });
 }
 
-/** An ack, as `encodePing` makes a ping. */
 export function encodeAck({ seqNo, payload }: Ack): Uint8Array {
   return encodePooled((to) => {
     to.byte(general.MessageType.ack);

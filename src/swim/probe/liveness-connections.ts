@@ -14,7 +14,6 @@ const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 600_000;
 
 export interface LivenessParts {
-  /** Pings a member over a stream. */
   readonly open: (now: Millis, target: MemberFacts, ping: StreamPing) => StreamId;
   readonly abandon: (id: StreamId) => void;
   /** A member's liveness connection has closed, so its process may have exited. */

@@ -95,7 +95,6 @@ export class PingResponder {
   }
 }
 
-/** A ping from us to `node`. */
 export function pingFor(config: SwimConfig, node: string, seqNo: number): Ping {
   return { seqNo, node, sourceAddr: config.addr, sourcePort: config.port, sourceNode: config.name };
 }

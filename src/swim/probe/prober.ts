@@ -10,7 +10,6 @@ import { FEATURE, protocolMax } from '../members/versions.ts';
 import { encodeIndirectPing, encodePing, encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
-/** The parts that the prober calls. */
 export interface ProberParts {
   readonly membership: Membership;
   readonly acks: AckTable;
@@ -18,13 +17,11 @@ export interface ProberParts {
   /** Starts a ping over a stream; the answer comes back as `streamContact`. */
   readonly openPingStream: (target: MemberFacts, seq: number, until: Millis) => StreamId;
   readonly abandonStream: (id: StreamId) => void;
-  /** A probe interval has passed. */
   readonly onInterval: (now: Millis) => void;
   /** A member has not answered, and is suspected. */
   readonly failed: (now: Millis, name: string) => void;
 }
 
-/** One round of failure detection. */
 interface Probe {
   /** In the table for as long as the round lasts: records are forgotten between rounds only. */
   readonly member: SwimMember;

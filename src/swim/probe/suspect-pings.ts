@@ -8,7 +8,6 @@ import { encodePing, encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
 
-/** Members asked at one time. */
 const MAX_QUESTIONS = 1_024;
 /** How often a member is asked before its silence counts. */
 const TRIES = 2;

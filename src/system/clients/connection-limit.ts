@@ -15,7 +15,6 @@ const MAX_UNREAD_BYTES = 128 * 1024 * 1024;
 /** Why a client was dropped: it connected last, was evicted while idle, or had the most unread output. */
 export type DropReason = 'newest' | 'idle' | 'unread';
 
-/** One connection to a server. */
 export interface LimitedClient {
   readonly socket: Socket;
   /** The peer's user id, if it can be determined. The lookup is slow, so it is done only when needed. */
@@ -24,7 +23,6 @@ export interface LimitedClient {
   readonly idleSince: Millis | undefined;
 }
 
-/** Tracks the connected clients and evicts those over the limit. */
 export class ConnectionLimiter<C extends LimitedClient> {
   readonly #clients = new Set<C>();
   readonly #limit: number;

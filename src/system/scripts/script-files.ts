@@ -11,7 +11,6 @@ import { statsOf } from './script-diagnostics.ts';
 
 /** Programs whose first argument is a script. */
 const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;
-/** Characters that end the first command of a shell line. */
 const COMMAND_END = /[;&|<>()\n]/;
 /** Words that may precede the program: `A=1`, `exec`. */
 const BEFORE_PROGRAM = /^(?:[A-Za-z_]\w*=.*|exec)$/;

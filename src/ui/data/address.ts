@@ -1,7 +1,6 @@
 import { effect } from '@preact/signals';
 import { hours, query, selected, status } from './state.ts';
 
-/** The selectable time ranges, in hours. */
 export const HOURS: readonly number[] = [1, 6, 24, 168];
 const USUAL_HOURS = 6;
 

@@ -39,7 +39,6 @@ function errorIn(text: string): string {
   }
 }
 
-/** Reads JSON. */
 export async function read<T>(path: string): Promise<T> {
   const response = await request(path, 'application/json', AbortSignal.timeout(TIMEOUT_MS));
   return (await response.json()) as T;

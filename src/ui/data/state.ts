@@ -39,7 +39,6 @@ export const selected = signal('');
 export const members = computed<readonly MemberRecord[]>(() => inOrder(answer.value?.members ?? []));
 export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
 
-/** The shortest time range shown. */
 const MIN_SPAN_MS = 5 * 60_000;
 
 /** The time range of the lanes: the selected range, limited to the period for which there is data. */

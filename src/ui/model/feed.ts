@@ -14,7 +14,6 @@ export interface ActivityGroup {
 /** Entries this close together belong to one burst. */
 const BURST_MS = 5000;
 
-/** The most recent activity, grouped into bursts. */
 export function activityOf(entries: readonly HistoryEntry[], max: number): ActivityGroup[] {
   const found: { group: ActivityGroup; subjects: string[]; oldest: number }[] = [];
   for (let index = entries.length - 1; index >= 0; index -= 1) {

@@ -66,7 +66,6 @@ export function listOf(names: readonly string[], max = 3): string {
   return `${shown.join(', ')} and ${last}`;
 }
 
-/** The state of the cluster in one line. */
 export interface Headline {
   /** The problem that needs attention; absent if the cluster is healthy. */
   readonly problem?: string;

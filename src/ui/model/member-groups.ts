@@ -7,7 +7,6 @@ export interface MemberGroup {
    */
   readonly label: string;
   readonly members: readonly MemberRecord[];
-  /** The center of the group, in milliseconds. */
   readonly at: readonly [number, number];
   /** The mean round-trip time from this node; absent for this node's own group. */
   readonly rttMs?: number;

@@ -21,7 +21,6 @@ function unquoted(text: string): string {
   return text.replaceAll('"', '');
 }
 
-/** A predicate for members that match every term of the search. */
 export function finder(text: string): (member: MemberRecord) => boolean {
   const conditions = conditionsOf(text);
   return (member) =>
@@ -40,7 +39,6 @@ function textOf({ name, address, agent, tags }: MemberRecord): string {
   return unquoted(`${name} ${address} ${agent} ${Object.values(tags).join(' ')}`.toLowerCase());
 }
 
-/** The search term that matches this tag. */
 export function wordFor(key: string, value: string): string {
   const plain = unquoted(value);
   if (/\s/.test(key)) return `"${key}=${plain}"`;

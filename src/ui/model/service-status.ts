@@ -5,7 +5,6 @@ import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
 /** A problem that an alive member announces. All except `warning` take it out of service. */
 export type ServiceStatus = 'maintenance' | 'failing' | 'warning';
 
-/** Short labels for the member list. */
 export const SERVICE_STATUS_LABELS: Readonly<Record<ServiceStatus, string>> = {
   maintenance: 'maintenance',
   failing: 'checks fail',

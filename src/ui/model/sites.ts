@@ -19,16 +19,13 @@ export interface Chart {
   readonly height: number;
   readonly sites: readonly Site[];
   readonly dots: readonly Dot[];
-  /** The radius of one dot. */
   readonly radius: number;
   /** Members whose coordinate is not known yet. */
   readonly unplaced: number;
 }
 
-/** Space for the label below each disc. */
 const LABEL_HEIGHT = 32;
 const LABEL_HALF_WIDTH = 38;
-/** Space for the ring around a disc. */
 const EDGE = 5;
 
 const MIN_RADIUS = 0.8;

@@ -32,7 +32,6 @@ const SYMBOLS: Partial<Record<HistoryEntry['type'], string>> = {
   check: 'changed',
 };
 
-/** Recent activity, newest first. */
 export function Activity(): JSX.Element {
   const list = activityOf(recent.value, MAX_LINES);
   return (
@@ -64,7 +63,6 @@ function Line({ group }: { group: ActivityGroup }): JSX.Element {
   );
 }
 
-/** The description of an entry, with member names as links. */
 function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonly string[] }): JSX.Element {
   const { node } = entry;
   const who = listOf(subjects);

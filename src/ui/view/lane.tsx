@@ -4,7 +4,6 @@ import { memberHistories, stretch } from '../data/state.ts';
 import { spanOf, timeOf } from '../model/format.ts';
 import { type Lane, laneOf, type Stretch } from '../model/lanes.ts';
 
-/** The position of a time within a range, as a percentage. */
 export function percent(at: number, { from, to }: Stretch): string {
   return `${((100 * (at - from)) / (to - from)).toFixed(3)}%`;
 }

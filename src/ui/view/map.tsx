@@ -89,7 +89,6 @@ function describe({ sites }: Chart): string {
   return `By round-trip time: ${sites.map(({ label, members: { length }, rttMs }) => `${label || 'a site'} with ${countOf(length, 'member')}${rttMs === undefined ? ', where this node is' : `, ${rttOf(rttMs)} away`}`).join('; ')}`;
 }
 
-/** Lines from this node's site to the others. */
 function SiteLinks({ sites }: { sites: readonly Site[] }): JSX.Element | null {
   const home = sites.find(({ rttMs }) => rttMs === undefined);
   if (home === undefined) return null;

@@ -10,7 +10,6 @@ import { serviceStatusOf } from '../model/service-status.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
-/** A member's details and the explanation of its status. */
 export function MemberView({ name }: { name: string }): JSX.Element {
   const box = useRef<HTMLElement>(null);
   const member = members.value.find((each) => each.name === name);

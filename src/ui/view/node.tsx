@@ -4,7 +4,6 @@ import { sentence } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
-/** The health of the agent that serves the UI. */
 export function ThisNode(): JSX.Element {
   const well = health.value;
   const self = answer.value?.members.find((member) => member.self);

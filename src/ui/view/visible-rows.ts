@@ -15,7 +15,6 @@ export interface VisibleRows {
   readonly first: number;
   readonly last: number;
   readonly height: number;
-  /** Scrolls the row into view. */
   readonly reveal: (index: number) => void;
 }
 

@@ -10,7 +10,6 @@ import { commandsBelow, loadCommand, nameOf } from '../index.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import type { Shell } from './scripts.ts';
 
-/** Completions for the last word of a command line. */
 export type Completion =
   | { readonly type: 'words'; readonly candidates: readonly Candidate[] }
   /** Paths are left to the shell's own completion. */
@@ -150,7 +149,6 @@ function beginningWith(typed: string, candidates: readonly Candidate[], start = 
   return { type: 'words', candidates: fitting.map(({ word, doc }) => ({ word: start + word, doc })) };
 }
 
-/** A completion and its description. */
 export interface Candidate {
   readonly word: string;
   readonly doc: string;
@@ -160,7 +158,6 @@ export type Sources = Readonly<
   Record<SourceName, (given: readonly GivenFlag[]) => Promise<readonly Candidate[]>>
 >;
 
-/** How long completion waits for the agent. */
 const ANSWER_MS = 500;
 /** Peers choose their own names, so names with shell metacharacters are not offered. */
 const SAFE = /^[A-Za-z0-9_.@+][A-Za-z0-9_.@+-]*$/;
@@ -190,7 +187,6 @@ function sourcesOf(context: CommandContext): Sources {
   };
 }
 
-/** Returns the agent's response, or nothing on a timeout. */
 async function asked(
   given: readonly GivenFlag[],
   context: CommandContext,

@@ -6,7 +6,6 @@
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
 
-/** Returns the script that registers completion for the given program names. */
 export function completionScript(shell: Shell, names: readonly string[]): string {
   switch (shell) {
     case 'bash':

@@ -35,7 +35,6 @@ export function showDiagnostics(
     out.error(`${diagnosticLines(diagnostic, files, paint, width).join('\n')}\n`);
 }
 
-/** Formats one diagnostic: location, message, and the source lines with a pointer. */
 function diagnosticLines(
   diagnostic: Diagnostic,
   files: readonly SourceFile[],
@@ -57,7 +56,6 @@ function diagnosticLines(
   return [...lines, ...source, `  ${caret}`];
 }
 
-/** A diagnostic as JSON. */
 export function diagnosticRecord({
   code,
   text,
@@ -81,7 +79,6 @@ export const JSON_FLAG = {
   json: { type: 'boolean', describe: 'Print JSON.' },
 } as const satisfies FlagTable;
 
-/** The flags of `run` plus the command's own. */
 export function configFlags<F extends FlagTable>(own: F): F & FlagTable {
   return { ...runFlags(), ...own };
 }

@@ -1,7 +1,6 @@
 import { configSchema } from '../../../config/show/schema.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 
-/** The schema is generated from the configuration table. */
 export const command = defineCommand({
   command: 'config schema',
   examples: [['> reeve.schema.json', 'Save the schema for your editor']],

@@ -19,7 +19,6 @@ const FLAGS = {
   changed: { type: 'boolean', describe: 'Show only keys that are set explicitly.' },
 } as const satisfies FlagTable;
 
-/** One key of the effective configuration. */
 interface Row {
   readonly key: ConfigKey;
   readonly value: ShownValue;

@@ -51,7 +51,6 @@ const FLAGS = {
   ...RPC_FLAGS,
 } as const;
 
-/** The inputs of an action. */
 interface Work {
   readonly client: AgentClient;
   readonly context: CommandContext;
@@ -181,7 +180,6 @@ function show(
   out.line(text({ paint: palette(screen.colours), width, now: Date.now() }));
 }
 
-/** An event written on a command line. */
 export type WrittenEvent = { readonly run: number } | { readonly event: string };
 
 /**

@@ -18,7 +18,6 @@ export interface TextOptions {
   readonly now: number;
 }
 
-/** One line per handler, followed by its holds. */
 export function handlersText(handlers: readonly HandlerRecord[], options: TextOptions): string {
   if (handlers.length === 0) return 'This agent has no handlers.';
   const { paint, width } = options;
@@ -96,7 +95,6 @@ export function ageText(ms: number): string {
   return `${Math.floor(seconds / 86_400)}d`;
 }
 
-/** Formats runs, newest first, each with its output. */
 export function runsText(runs: readonly RunRecord[], { paint, now }: TextOptions): string {
   if (runs.length === 0) return 'No runs recorded.';
   return runs.map((run) => runText(run, paint, now)).join('\n\n');

@@ -18,7 +18,6 @@ import { HistoryText } from './text.ts';
 
 /** Number of entries shown if no time is given. */
 const DEFAULT_LIMIT = 100;
-/** Poll interval of `-follow`. */
 const FOLLOW_MS = 500;
 
 export const command = defineCommand({

@@ -73,7 +73,6 @@ const FRAME_ROWS = 5;
 /** In a list that does not fit, those that need attention are shown first. */
 const URGENCY: readonly MemberStatus[] = ['failed', 'leaving', 'none', 'left', 'alive'];
 
-/** The lines of the live list. */
 export function drawMembers(state: WatchState, detailed: boolean, size: Size, colours: boolean): string[] {
   const paint = palette(colours);
   const { members, lost, since } = state;

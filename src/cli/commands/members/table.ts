@@ -52,7 +52,6 @@ export function memberJson(member: MemberInfo): Json {
   };
 }
 
-/** An extra table column. */
 export interface Note {
   readonly title: string;
   readonly cell: (member: MemberInfo) => string;

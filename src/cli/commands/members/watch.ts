@@ -15,7 +15,6 @@ import { membersJson, membersText } from './table.ts';
 const REFRESH_MS = 1000;
 /** Minimum interval between two updates. */
 const QUIET_MS = 100;
-/** Interval between reconnection attempts. */
 const RETRY_MS = 1000;
 
 export interface WatchRequest {
@@ -98,7 +97,6 @@ async function follow(
   await ended;
 }
 
-/** Remembers when a status changed. */
 class StatusChanges {
   readonly #status = new Map<string, MemberStatus>();
   readonly #since = new Map<string, number>();

@@ -10,7 +10,6 @@ import { startTimer } from '../../../system/timers.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
 import { untilAborted } from '../../until-aborted.ts';
 
-/** A query's responses, compared with its targets. */
 export interface QueryOutcome {
   readonly acks: readonly string[];
   /** Each member's last response, ordered by its first. */
@@ -23,7 +22,6 @@ export interface QueryOutcome {
   readonly nobodyAsked: boolean;
 }
 
-/** Collects the records of one query. */
 export class QueryTally {
   readonly #acks: string[] = [];
   readonly #answers = new Map<string, Uint8Array>();

@@ -7,7 +7,6 @@ import { compactJson, goJson, payloadJson } from '../../format.ts';
 import { nameText, palette } from '../../style.ts';
 import type { QueryOutcome } from './outcome.ts';
 
-/** An output format for a query and its responses. */
 export interface QueryReport {
   started(): void;
   record(record: ClientQueryRecord): void;

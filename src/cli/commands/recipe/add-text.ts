@@ -15,7 +15,6 @@ const STATE_LABELS = {
   foreign: 'overwritten',
 } as const;
 
-/** The result of `recipe add`. */
 export interface AddReport {
   readonly plan: InstallPlan;
   readonly choice: Choice;
@@ -29,7 +28,6 @@ export interface AddReport {
   readonly next: NextStep;
 }
 
-/** Describes the files that were written. */
 export function addText({ plan, choice, written, missing, isSandboxed, sandbox }: AddReport): string {
   const { recipe, target } = plan;
   if (written.length === 0) {
@@ -85,7 +83,6 @@ function showing({ recipe }: InstallPlan): string {
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }
 
-/** The JSON output. */
 export function addRecord({ plan, choice, written, missing, next }: AddReport): string {
   const record: Json = {
     name: plan.name,

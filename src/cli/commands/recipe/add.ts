@@ -61,7 +61,6 @@ const FLAGS = {
   'dry-run': { type: 'boolean', describe: 'Only show what would be written.' },
 } as const;
 
-/** The drop-in directory of the packaged systemd unit. */
 const DROP_INS = '/etc/systemd/system/reeve.service.d';
 
 /** Directories that the unit's sandbox makes writable by default. */

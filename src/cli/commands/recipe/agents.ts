@@ -15,11 +15,9 @@ import { DEFAULT_CONFIG_DIR } from './flags.ts';
 
 /** Finds the local agents that read a configuration directory, by inspecting their command lines. */
 
-/** A process as `/proc` shows it. */
 export interface ProcessEntry {
   readonly pid: number;
   readonly parent: number;
-  /** Its command line. */
   readonly words: readonly string[];
   /** Its working directory, or `/` if that is not readable. */
   readonly directory: string;
@@ -102,7 +100,6 @@ function isClosedTo(pid: number, path: string): boolean {
 /** A systemd drop-in that makes a path writable in the service's sandbox. */
 export interface DropIn {
   readonly path: string;
-  /** The file or directory that it lets the agent write. */
   readonly opened: string;
 }
 

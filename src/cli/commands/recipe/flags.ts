@@ -1,9 +1,7 @@
 import { type FlagTable, FORMAT_FLAGS } from '../../flags.ts';
 
-/** The configuration directory of the packaged systemd unit. */
 export const DEFAULT_CONFIG_DIR = '/etc/reeve';
 
-/** The flags of every recipe command. */
 export const RECIPE_FLAGS = {
   'config-dir': {
     type: 'string',

@@ -18,7 +18,6 @@ import type { Environment } from '../../../system/programs.ts';
 
 /** Reads the configuration that a recipe adds, as an agent would. */
 
-/** Configuration keys that a recipe can add to. */
 const KEYS = ['renderers', 'handlers', 'duties'] as const;
 
 /** Reads a renderer as the agent does. */

@@ -13,7 +13,6 @@ import { columns } from '../../format.ts';
 /** Limits a failed command's output in the list, so that it does not crowd out other renderers. */
 const LISTED_LINES = 20;
 
-/** A table of renderers, followed by their problems. */
 export function renderersText(renderers: readonly RendererRecord[]): string {
   if (renderers.length === 0)
     return "No renderers: add 'renderers' to the configuration, see docs/renderers.md.";

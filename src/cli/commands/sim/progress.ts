@@ -5,7 +5,6 @@ import { isInteractive } from '../../screen.ts';
 const REDRAW_MS = 200;
 const LINE_EVERY_MS = 5_000;
 
-/** The progress of a simulation, in virtual milliseconds. */
 export interface SimState {
   readonly now: number;
   readonly expectedEnd: number;
@@ -42,7 +41,6 @@ export class SimProgress {
     this.#hasLine = true;
   }
 
-  /** Removes the line. */
   clear(): void {
     if (this.#hasLine) process.stderr.write('\r\u001b[2K');
     this.#hasLine = false;

@@ -4,7 +4,6 @@ import type { WireStruct, WireValue } from '../../protocol.ts';
 import type { Fields } from '../../wire/fields.ts';
 import type { StreamTable } from '../streams/table.ts';
 
-/** The server facilities available to a command. */
 export interface CommandContext {
   readonly backend: RpcBackend;
   /** The request's number, under which streams send their records. */
@@ -36,7 +35,6 @@ export interface Command {
   readonly emptyBody?: WireStruct;
 }
 
-/** A command whose reply has no body. */
 export function plain(work: (context: CommandContext, body: Fields) => unknown): Command {
   return {
     run: async (context, body) => {

@@ -18,7 +18,6 @@ import { type Command, refusal } from './command.ts';
 
 const NANOSECONDS_PER_MS = 1e6;
 
-/** Subscribes to events. */
 export const stream: Command = {
   run({ seq, streams }, body) {
     const filters = parseEventFilter(textField(body, 'Type'));

@@ -57,7 +57,6 @@ function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct | U
   }
 }
 
-/** What a stream needs of the connection it writes to. */
 export interface StreamHost {
   readonly backend: RpcBackend;
   /** Sends one record of the stream `seq`; it may be encoded already. */
@@ -69,7 +68,6 @@ export interface StreamHost {
   ready(): Promise<void> | void;
   /** One record was lost because the client is slow. This is counted and logged, but not in a way that makes more log records. */
   dropped(what: 'event' | 'logs'): void;
-  /** A stream failed on the server's side. */
   failed(error: unknown): void;
 }
 
@@ -87,7 +85,6 @@ export class Gaps {
     this.#capacity = capacity;
   }
 
-  /** One item was lost now. */
   lost(): void {
     const behind = this.#taken + this.#capacity;
     const last = this.#gaps.at(-1);

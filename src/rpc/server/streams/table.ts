@@ -101,7 +101,6 @@ export class StreamTable {
   }
 }
 
-/** A query whose records go to a client. */
 interface PumpedQuery {
   readonly host: StreamHost;
   readonly seq: bigint;

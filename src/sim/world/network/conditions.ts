@@ -2,7 +2,6 @@ import type { Address, Millis } from '../../../base/machine.ts';
 
 /** What the network does to traffic; may be changed while a world runs. Probabilities are 0..1. */
 export interface NetworkConditions {
-  /** Least delay one way, milliseconds. */
   latencyMs: Millis;
   /** The maximum of a uniformly distributed extra delay, which can reorder datagrams. */
   jitterMs: Millis;
@@ -55,13 +54,11 @@ export function separate(addresses: readonly Address[]): Cut {
   return (from, to) => side.has(from.ip) !== side.has(to.ip);
 }
 
-/** Blocks traffic from all other addresses to these. */
 export function blockInbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(to.ip) && !side.has(from.ip);
 }
 
-/** Blocks traffic from these addresses to all others. */
 export function blockOutbound(addresses: readonly Address[]): Cut {
   const side = ipsOf(addresses);
   return (from, to) => side.has(from.ip) && !side.has(to.ip);

@@ -6,7 +6,6 @@ import type { Hosts, WorldContext } from '../hosts.ts';
 import type { Site } from '../sites.ts';
 import { type Cut, IDEAL_CONDITIONS, type NetworkConditions } from './conditions.ts';
 
-/** Most bytes flipped in one corrupted datagram. */
 const MAX_FLIPS = 4;
 /** More sites than a world can hold; two site numbers then make one exact number. */
 const MAX_SITES = 67_108_864;
@@ -76,7 +75,6 @@ export class Network {
     return false;
   }
 
-  /** The conditions for one direction of one link. */
   conditionsOf(from: Site, to: Site): Readonly<NetworkConditions> {
     if (this.#links.size === 0) return this.conditions;
     const own = this.#links.get(linkOf(from, to));
@@ -90,7 +88,6 @@ export class Network {
     return wait + this.#drawDelay(this.conditionsOf(from, to), from, to);
   }
 
-  /** A datagram sets out. */
   send(now: Millis, from: Site, to: Site, bytes: Uint8Array): void {
     if (this.isCut(from.address, to.address)) {
       this.#fault(this.isCut(to.address, from.address) ? 'partition' : 'one-way', from, to);
@@ -182,7 +179,6 @@ export class Network {
   }
 }
 
-/** A draw from the exponential distribution of this mean. */
 export function exponential(mean: number, random: Random): number {
   return -mean * log(1 - random.float());
 }

@@ -15,7 +15,6 @@ export class Timeline {
     return this.#deadlines.next();
   }
 
-  /** Has something happen once. */
   push(at: Millis, action: () => void): void {
     this.#deadlines.once(at, action);
   }
