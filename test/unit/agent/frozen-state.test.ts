@@ -28,7 +28,7 @@ function rig(release: string) {
 }
 
 describe.each(RELEASES)('the state directory of release %s', (release) => {
-  it('yields every run', () => {
+  it('loads every run', () => {
     const { directory, warnings, warn } = rig(release);
     const path = join(directory, 'handler-runs.jsonl');
     expect([runFile(path, warn).load(), warnings]).toEqual([recordsIn(path), []]);
@@ -37,7 +37,7 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
   it.each([
     ['renderer', 'hosts'],
     ['handler', 'view'],
-  ] as const)('yields all that the guards of %s %s had seen', (kind, name) => {
+  ] as const)('loads the complete guard state of %s %s', (kind, name) => {
     const { warnings, open } = rig(release);
     const { content, context } = open(`guards/${kind}-${name}.json`);
     expect([new GuardStateFile(context, kind).restore(name), warnings]).toEqual([

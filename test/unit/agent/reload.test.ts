@@ -35,7 +35,7 @@ function tagsOf(start: Record<string, string>, file = '') {
 }
 
 describe('tags at run time', () => {
-  it('lose the deleted, then gain the set: a key in both is set; unknown deletions are fine', async () => {
+  it('apply deletions before additions, so a key in both is set, and ignore unknown deletions', async () => {
     const { tags, published } = tagsOf({ a: '1', b: '2' });
     await tags.update(map({ a: 'new', c: '3' }), ['a', 'b', 'nope']);
     expect(published).toEqual([{ a: 'new', c: '3' }]);
@@ -52,7 +52,7 @@ describe('tags at run time', () => {
     expect([existsSync(file), published, [...tags.current]]).toEqual([false, [], [['a', '1']]]);
   });
 
-  it('are written to the tags file before they are told', async () => {
+  it('are written to the tags file before they are announced', async () => {
     const file = join(directory, 'tags.json');
     const { tags } = tagsOf({}, file);
     await tags.update(map({ a: '1' }), []);
@@ -74,7 +74,7 @@ describe('tags at run time', () => {
 describe('a reload', () => {
   const load = (...words: string[]) => loadConfig(givenFlags(words), {}, systemHost);
 
-  it('tells what is applied from what needs a restart', async () => {
+  it('reports which changes were applied and which need a restart', async () => {
     const before = defaultValues();
     const after = {
       ...before,
@@ -90,7 +90,7 @@ describe('a reload', () => {
     expect((await planReload(before, before, before)).unchanged).toEqual(CONFIG_KEYS);
   });
 
-  it('tells at every further reload what still needs a restart', async () => {
+  it('reports changes that still need a restart at every later reload', async () => {
     const started = defaultValues();
     const changed = { ...started, log_level: 'DEBUG', bind: '127.0.0.1' };
     expect(await planReload(started, changed, changed)).toMatchObject({
@@ -103,7 +103,7 @@ describe('a reload', () => {
     });
   });
 
-  it('tells of a secret whose file has another content now', async () => {
+  it('reports a secret whose file content has changed', async () => {
     const path = join(directory, 'auth');
     writeFileSync(path, 'one', { mode: 0o600 });
     const { settings } = await load(`-rpc-auth-file=${path}`);
@@ -177,7 +177,7 @@ describe('a reload', () => {
     ]);
   });
 
-  it('tells when the tags could not be changed', async () => {
+  it('reports a failure to change the tags', async () => {
     const ui = memoryAnnouncer();
     await reload({
       started: (await load()).settings,

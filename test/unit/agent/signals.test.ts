@@ -77,7 +77,7 @@ describe('signals', () => {
     expect(run.code()).toBe(1);
   });
 
-  it('a leave that fails is told, and the three seconds still pass', async () => {
+  it('a failed leave is reported, and the agent still waits three seconds', async () => {
     const run = harness();
     await run.send('SIGINT');
     run.leave.reject(new Error('Leave already in progress'));
@@ -134,14 +134,14 @@ describe('signals', () => {
     expect(run.calls).toEqual(['leave']);
   });
 
-  it('USR1 shows the figures and changes nothing', async () => {
+  it('USR1 prints the metrics and changes nothing', async () => {
     const run = harness();
     run.signals.requestMetrics();
     expect(run.calls).toEqual(['metrics']);
     expect(run.ui.lines).toEqual([]);
   });
 
-  it('USR1 during a graceful leave shows the figures and does not cut the leave short', async () => {
+  it('USR1 during a graceful leave prints the metrics and does not interrupt the leave', async () => {
     const run = harness();
     await run.send('SIGINT');
     run.signals.requestMetrics();
@@ -153,7 +153,7 @@ describe('signals', () => {
     expect(run.code()).toBe(0);
   });
 
-  it('an agent that ends of itself gives its own exit code', async () => {
+  it('an agent that exits on its own returns its own exit code', async () => {
     for (const code of [0, 1]) {
       const run = harness();
       run.ended.resolve(code);
@@ -164,7 +164,7 @@ describe('signals', () => {
 });
 
 describe('a queue of signals', () => {
-  it('keeps what came before anyone asked, in order, and no more than four', async () => {
+  it('buffers up to four signals in order until they are read', async () => {
     const queue = new SignalQueue();
     for (const name of ['SIGHUP', 'SIGINT', 'SIGTERM', 'SIGINT', 'SIGTERM'] as const) queue.push(name);
     await queue.arrived();
@@ -172,7 +172,7 @@ describe('a queue of signals', () => {
     expect(taken).toEqual(['SIGHUP', 'SIGINT', 'SIGTERM', 'SIGINT', undefined]);
   });
 
-  it('holds one reload however many are asked for, so that they never cost an INT', () => {
+  it('coalesces reload requests so that they never displace an INT', () => {
     const queue = new SignalQueue();
     for (let i = 0; i < 10; i += 1) queue.push('SIGHUP');
     queue.push('SIGINT');

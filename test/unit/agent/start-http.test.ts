@@ -20,7 +20,7 @@ function context(port: number, listener: { listener?: unknown } = {}) {
   return { logged, parts: parts as unknown as Parameters<typeof startHttp>[0] };
 }
 
-it('a port that is taken stops nothing, is told once, and is used as soon as it is free', async () => {
+it('a port in use does not stop the agent, is logged once, and is bound as soon as it is free', async () => {
   const other = createServer();
   await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
   const { port } = other.address() as AddressInfo;
@@ -49,7 +49,7 @@ it('a port that is taken stops nothing, is told once, and is used as soon as it 
   }
 });
 
-it('hears measurements once it is loaded', async () => {
+it('receives measurements once it is loaded', async () => {
   const hub: { listener?: unknown } = {};
   const { logged, parts } = context(0, hub);
   const http = startHttp(parts, new FakeBackend());

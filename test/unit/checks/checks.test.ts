@@ -77,14 +77,14 @@ function rig(specs: readonly CheckSpec[], presumed: Verdict | undefined = undefi
 const BAD: Probed = { verdict: 'failing', text: 'HTTP 503', output: 'no database' };
 
 describe('checks', () => {
-  it('look soon, then within the interval, then once in each, so that hosts part', async () => {
+  it('run soon after startup, then at an offset that staggers hosts, then once per interval', async () => {
     const { checks, looks, advance } = rig([specOf('web')]);
     checks.start();
     await advance(30_000);
     expect(looks).toEqual(['web@500', 'web@5500', 'web@15500', 'web@25500']);
   });
 
-  it('say what was known before until the first result, and what changes after that', async () => {
+  it('publish the previous status until the first result, and each change after that', async () => {
     const { checks, tags, verdicts, answers, advance } = rig([specOf('web')], 'passing');
     expect(tags).toEqual(['health=passing']);
     answers.set('web', BAD);
@@ -99,7 +99,7 @@ describe('checks', () => {
     ]);
   });
 
-  it('report where they stand, with the last output and what speaks against it', async () => {
+  it('report their status with the last output and any contrary results', async () => {
     const { checks, answers, advance } = rig([
       specOf('web'),
       specOf('s3', { tag: { name: 's3', word: 'ready' } }),
@@ -140,7 +140,7 @@ describe('checks', () => {
     expect(new Set(looks.slice(0, 80).map((look) => look.split('@')[0])).size).toBe(80);
   });
 
-  it('look on after a reload, however many that are gone waited for their turn', async () => {
+  it('keep running after a reload that removed many queued checks', async () => {
     const specs = Array.from({ length: 80 }, (_, i) => specOf(`c${i}`, { kind: 'command' }));
     const { checks, looks, state, advance } = rig(specs);
     state.tookMs = 15_000;
@@ -151,7 +151,7 @@ describe('checks', () => {
     expect(looks.at(-1)).toMatch('c79@');
   });
 
-  it('start what cannot be ended ever more rarely', async () => {
+  it('back off when a probe is stuck and cannot be killed', async () => {
     const { checks, looks, answers, advance } = rig([specOf('nfs')]);
     answers.set('nfs', { ...BAD, isStuck: true });
     checks.start();
@@ -159,7 +159,7 @@ describe('checks', () => {
     expect(looks.length).toBeLessThan(12);
   });
 
-  it('keep their standing over a reload that leaves them alone; a new one says nothing at first', async () => {
+  it('keep their status across a reload that does not change them; a new check has no status at first', async () => {
     const { checks, tags, answers, advance, timers } = rig([specOf('web'), specOf('old')]);
     answers.set('web', BAD);
     checks.start();
@@ -173,7 +173,7 @@ describe('checks', () => {
     expect(timers.size).toBe(0);
   });
 
-  it('that are changed say what they said last, until they know better', async () => {
+  it('keep their last status after a configuration change until the next result', async () => {
     const { checks, tags, answers, advance } = rig([specOf('web')]);
     answers.set('web', BAD);
     checks.start();
@@ -188,7 +188,7 @@ describe('checks', () => {
     await checks.stop();
   });
 
-  it('end what runs with the agent', async () => {
+  it('stop running probes when the agent stops', async () => {
     const { checks, state, advance } = rig([specOf('slow')]);
     state.tookMs = 1e9;
     checks.start();

@@ -29,7 +29,7 @@ describe('the verdict of a check', () => {
     expect(story(results)).toBe(verdicts);
   });
 
-  it('comes back more slowly with each relapse, and forgets that after ten minutes', () => {
+  it('recovers more slowly after each relapse, and resets that backoff after ten minutes', () => {
     const fallen = (falls: number): CheckStatus => ({ ...UNKNOWN, verdict: 'failing', falls, failedAt: 0 });
     const passes = [1, 2, 3, 4, 5, 9].map((falls) => needed(fallen(falls), 'passing', 1_000, RULE));
     expect(passes).toEqual([2, 4, 8, 16, 32, 32]);
@@ -37,7 +37,7 @@ describe('the verdict of a check', () => {
     expect(needed({ ...fallen(5), verdict: 'passing' }, 'failing', 1_000, RULE)).toBe(3);
   });
 
-  it('stays out where it flaps for ever', () => {
+  it('stays failing while the check keeps flapping', () => {
     const verdicts = story('fffpp'.repeat(720), 1_000);
     const changes = [...verdicts].filter((verdict, i) => i > 0 && verdict !== verdicts[i - 1]).length;
     expect(changes).toBeLessThanOrEqual(3);
@@ -48,7 +48,7 @@ describe('tags of checks', () => {
   const health = { name: 'health', word: undefined };
   const s3 = { name: 's3', word: 'ready' };
 
-  it('say the worst of those that share one, and nothing before a result', () => {
+  it('show the worst status of the checks that share a tag, and are absent before the first result', () => {
     const tags = tagsOf([
       { tag: health, verdict: 'warning' },
       { tag: health, verdict: undefined },
@@ -58,7 +58,7 @@ describe('tags of checks', () => {
     expect([...tags]).toEqual([['health', 'warning']]);
   });
 
-  it('with a word of their own are there unless the check fails', () => {
+  it('with a custom value are present unless the check fails', () => {
     for (const verdict of ['passing', 'warning'] as const) {
       expect([...tagsOf([{ tag: s3, verdict }])]).toEqual([['s3', 'ready']]);
     }

@@ -71,18 +71,18 @@ describe('Go-style arguments', () => {
       ['-relay-factor=99999999999999999999'],
       'invalid value "99999999999999999999" for flag -relay-factor: value out of range; give a smaller number',
     ],
-  ])("%j is refused in Go's words", (words, message) => {
+  ])("%j is rejected with Go's error message", (words, message) => {
     expect(values(words)).toBe(message);
   });
 
   it.each([[['-bogus']], [['--bogus=1']], [['-constructor']], [['-__proto__=1']], [['-name']], [['-tag']]])(
-    '%j is left to the whole of yargs',
+    '%j falls back to the full yargs parser',
     (words) => {
       expect(values(words)).toBeUndefined();
     },
   );
 
-  it('what is absent has the zero of its type', () => {
+  it('an absent flag has the zero value of its type', () => {
     expect(values([])).toEqual({ _: [], name: '', detailed: false, 'relay-factor': 0, tag: [], set: [] });
   });
 
@@ -94,7 +94,7 @@ describe('Go-style arguments', () => {
     }
   });
 
-  it('numbers are those of Go', () => {
+  it('numbers are parsed as in Go', () => {
     expect(values(['-relay-factor=0x1F'])).toMatchObject({ 'relay-factor': 31 });
     expect(values(['-relay-factor=010'])).toMatchObject({ 'relay-factor': 8 });
   });
@@ -108,7 +108,7 @@ describe('Go-style arguments', () => {
   });
 });
 
-describe('words that count anywhere', () => {
+describe('flags that are accepted in any position', () => {
   it('are found among arguments and values, but not after --', () => {
     expect(mentions(['x', '-v'], ['-v', '--version'])).toBe(true);
     expect(mentions(['-name', '--version'], ['-v', '--version'])).toBe(true);

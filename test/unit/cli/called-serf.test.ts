@@ -45,7 +45,7 @@ describe('a command called serf', () => {
     expect((await run(['force-leave', 'nobody'], terminal)).stderr).toContain("No member is called 'nobody'");
   });
 
-  it('says everything when it fails', async () => {
+  it('prints the full error when it fails', async () => {
     const query = async () => streamOf([]);
     const world = { ...terminal, client: { members: async () => [member('a')], query } };
     expect(await run(['query', '--strict', 'up'], world)).toMatchObject({

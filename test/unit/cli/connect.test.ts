@@ -81,7 +81,7 @@ describe('connecting', () => {
     expect([own.count, serf.count]).toEqual([1, 1]);
   });
 
-  it('told nothing, it goes to the local socket', async () => {
+  it('uses the local socket if no address is given', async () => {
     const runtime = folder();
     const socket = await listen({ path: join(runtime, `reeve-127.0.0.1-7373-${networkNamespace()}.sock`) });
     await expect(connectToAgent('', '', { env: { XDG_RUNTIME_DIR: runtime }, uid })).rejects.toThrow(
@@ -90,7 +90,7 @@ describe('connecting', () => {
     expect(socket.count).toBe(1);
   });
 
-  it('refused, it says so as Go does', async () => {
+  it("reports a refused connection with Go's message", async () => {
     const gone = await listen(here);
     const server = servers.pop();
     await new Promise((resolve) => server?.close(resolve));
@@ -99,7 +99,7 @@ describe('connecting', () => {
     );
   });
 
-  it('refused, it names the variable the address came from', async () => {
+  it('names the variable that supplied the address when the connection is refused', async () => {
     const gone = await listen(here);
     const server = servers.pop();
     await new Promise((resolve) => server?.close(resolve));

@@ -23,7 +23,7 @@ describe('the words of a command line', () => {
     ]);
   });
 
-  it('are those of Node.js where the kernel does not tell', () => {
+  it('fall back to those of Node.js if the kernel does not provide them', () => {
     const fail = (): never => {
       throw new Error('no such file');
     };

@@ -45,7 +45,7 @@ describe('columns', () => {
     expect(columns([['a'], ['bbb', 'c']])).toBe('a\nbbb  c');
   });
 
-  it('of nothing are nothing', () => {
+  it('are empty for empty input', () => {
     expect(columns([])).toBe('');
   });
 });

@@ -30,7 +30,7 @@ describe('the command line', () => {
     });
   });
 
-  it('an address that is given and empty does not stand for the agent of this host', async () => {
+  it('an explicitly empty address does not fall back to the local agent', async () => {
     expect(await run(['leave', '-rpc-addr='])).toMatchObject({
       code: 1,
       stdout: '',
@@ -38,7 +38,7 @@ describe('the command line', () => {
     });
   });
 
-  it('an unknown command near to none says where the list is, exit 127', async () => {
+  it('an unknown command with no close match points to the command list, exit 127', async () => {
     for (const word of ['constructor', 'bogus']) {
       const outcome = await run([word]);
       expect(outcome).toMatchObject({ code: 127, stdout: '' });
@@ -88,11 +88,11 @@ describe('the command line', () => {
     [['members', '-zz=1', '-yy=2'], 'flags provided but not defined: -zz, yy'],
     [['force-leave', '-x', 'node'], 'flag provided but not defined: -x'],
     [['config', 'show', '-bogus'], 'flag provided but not defined: -bogus'],
-  ])("%j: yargs speaks Go's words", async (words, message) => {
+  ])("%j: yargs errors use Go's wording", async (words, message) => {
     expect(await run(words)).toMatchObject({ code: 1, stderr: `${message}\n` });
   });
 
-  it('a terminal is told where help is, so that the message stays in sight', async () => {
+  it('on a terminal, points to the help instead of printing it, so that the error stays visible', async () => {
     const outcome = await run(['members', '-detaild'], { screen: { interactive: true } });
     expect(outcome).toMatchObject({ code: 1, stdout: '' });
     expect(outcome.stderr).toMatch(/-detailed\?\nRun 'reeve members --help' for examples and options.\n$/);
@@ -113,7 +113,7 @@ describe('the command line', () => {
     expect(nameOf(['agent', '-node=x'])).toBe('run');
   });
 
-  it('a fault of the program is reported as one, exit 1', async () => {
+  it('an internal error is reported as a bug, exit 1', async () => {
     const outcome = await run(['leave'], { connect: () => Promise.reject(new TypeError('oops')) });
     expect(outcome.code).toBe(1);
     expect(outcome.stderr).toContain('Internal error, please report it: TypeError: oops');

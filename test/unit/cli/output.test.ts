@@ -43,7 +43,7 @@ describe('output', () => {
     expect(flushed).toBe(true);
   });
 
-  it('a reader that has gone ends writing, not the program', async () => {
+  it('a closed reader stops the output but not the program', async () => {
     const [out, err] = [heldStream(), heldStream()];
     const output = streamOutput(out.stream, err.stream);
     output.line('a');
@@ -58,7 +58,7 @@ describe('output', () => {
     expect(out.chunks).toHaveLength(1);
   });
 
-  it('a full disk is told', async () => {
+  it('a full disk is reported', async () => {
     const [out, err] = [heldStream(), heldStream()];
     const output = streamOutput(out.stream, err.stream);
     output.line('a');
@@ -68,7 +68,7 @@ describe('output', () => {
     expect(output.writeError?.message).toBe('write ENOSPC');
   });
 
-  it('what happens to the writes of others is none of its faults', async () => {
+  it("does not report another writer's error as its own", async () => {
     const [out, err] = [heldStream(), heldStream()];
     const output = streamOutput(out.stream, err.stream);
     out.stream.write('a log line');
@@ -99,7 +99,7 @@ describe('output', () => {
 describe('a terminal', () => {
   const hostile = textOfBytes(Buffer.from('two\u001b]0;gotcha\u0007\u009b2J\u202e\xff', 'utf8'));
 
-  it('is controlled by our colours only, whatever a text of a peer holds', () => {
+  it("receives only reeve's colour codes, never control sequences from a peer's text", () => {
     const [out, err] = [heldStream(), heldStream()];
     const terminal = (stream: Writable) => Object.assign(stream, { isTTY: true });
     const output = streamOutput(terminal(out.stream), terminal(err.stream));
@@ -110,7 +110,7 @@ describe('a terminal', () => {
     expect(err.chunks.join('')).toBe(`${shown}\n`);
   });
 
-  it('is no pipe: that gets every byte', () => {
+  it('is filtered, but a pipe receives every byte', () => {
     const [out, err] = [heldStream(), heldStream()];
     streamOutput(out.stream, err.stream).line(hostile);
     expect(textOfBytes(Buffer.concat(out.chunks))).toBe(`${hostile}\n`);

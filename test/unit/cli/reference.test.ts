@@ -14,7 +14,7 @@ describe('docs/cli.md', () => {
     for (const name of Object.keys(COMMANDS)) expect(page).toContain(`\n### reeve ${name}\n`);
   });
 
-  it('is not made into a page that has no place for it', async () => {
+  it('is not generated into a page that has no place for the reference', async () => {
     await expect(withReference('# A page\n')).rejects.toThrow('lacks the lines');
   });
 });

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { configReference } from '../../../scripts/lib/config-reference.ts';
 import { CONFIG_KEYS } from '../../../src/config/table/table.ts';
 
-it('docs/configuration.md is what npm run docs makes of the table', () => {
+it('docs/configuration.md matches what npm run docs generates from the table', () => {
   const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
   expect(page).toBe(configReference());
 });

@@ -97,7 +97,7 @@ describe('the keyring file', () => {
     expect(() => readKeyringFile(path('k'))).toThrow(text.replace('DIR', directory));
   });
 
-  it('that holds noise of any kind is refused by name', () => {
+  it('that contains garbage is rejected with its file name', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const noise = Uint8Array.from({ length: seed * 7 }, (_, i) => (i * 7_919 * seed + (i >> 2)) & 0xff);
       writeFileSync(path('k'), noise, { mode: 0o600 });
@@ -112,13 +112,13 @@ describe('the keyring file', () => {
   });
 });
 
-describe('who may read the keyring file', () => {
+describe('permissions of the keyring file', () => {
   const keys = [new Uint8Array(32).fill(1)];
 
   it.each([
     [0o644, 'mode 0644'],
     [0o604, 'mode 0604'],
-  ])('everybody, by mode %o: it is refused with what to do', (mode, text) => {
+  ])('world-readable mode %o is rejected with the fix', (mode, text) => {
     writeKeyringFile(path('k'), keys);
     chmodSync(path('k'), mode);
     expect(() => readKeyringFile(path('k'))).toThrow(
@@ -126,13 +126,13 @@ describe('who may read the keyring file', () => {
     );
   });
 
-  it.each([0o600, 0o400, 0o640])('owner and group, by mode %o: it is read', (mode) => {
+  it.each([0o600, 0o400, 0o640])('mode %o, for owner and group, is accepted', (mode) => {
     writeKeyringFile(path('k'), keys);
     chmodSync(path('k'), mode);
     expect(readKeyringFile(path('k'))).toEqual(keys);
   });
 
-  it('its owner alone once keys have changed, whatever its mode was', () => {
+  it('become owner-only after a key change, whatever the previous mode', () => {
     writeFileSync(path('k'), '[]', { mode: 0o640 });
     writeKeyringFile(path('k'), keys);
     expect(modeOf('k')).toBe(0o600);
@@ -143,7 +143,7 @@ describe('who may read the keyring file', () => {
 describe('the lock of a state directory', () => {
   const lock = (name = 'state') => lockStateDirectory(path(name), () => {});
 
-  it('is there while the agent runs, and for nobody else', async () => {
+  it('exists while the agent runs, and is private to its user', async () => {
     const held = await lock();
     expect(readFileSync(path('state/agent.lock'), 'utf8').trim()).toBe(`${process.pid}`);
     expect([modeOf('state'), modeOf('state/agent.lock')]).toEqual([0o700, 0o600]);
@@ -164,7 +164,7 @@ describe('the lock of a state directory', () => {
     },
   );
 
-  it('is said to be held by the command that a script was installed as', async () => {
+  it('names a script that holds it by the command it was installed as', async () => {
     const command = path('installed-agent');
     writeFileSync(path('run.mjs'), 'setTimeout(() => {}, 30_000)');
     symlinkSync(path('run.mjs'), command);
@@ -188,7 +188,7 @@ describe('the lock of a state directory', () => {
   it.each([
     ['a living process has', `${process.ppid} 1\n`],
     ['nobody can have', 'nonsense'],
-  ])('left behind by a crash is nobody’s, also with an id that %s', async (_whose, content) => {
+  ])('left behind by a crash is stale, even with a PID that %s', async (_whose, content) => {
     (await lock()).release();
     writeFileSync(path('state/agent.lock'), content);
     (await lock()).release();

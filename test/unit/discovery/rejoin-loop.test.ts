@@ -47,23 +47,23 @@ async function run({ looks, wanted, firstMs = 1_000 }: Script) {
 const missing = (...labels: string[]): ReachReport => ({ missing: labels, contacted: 0 });
 
 describe('looking for members', () => {
-  it('the first look comes at once; pauses double up to the cap', async () => {
+  it('the first attempt is immediate, and the backoff doubles up to the cap', async () => {
     const { slept } = await run({ looks: Array.from({ length: 7 }, () => missing('a:1')) });
     expect(slept).toEqual([1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
   });
 
-  it('pauses stay the same where the first is the cap', async () => {
+  it('the backoff is constant if it starts at the cap', async () => {
     const { slept } = await run({ looks: [missing('a:1'), missing('a:1')], firstMs: 30_000 });
     expect(slept).toEqual([30_000, 30_000]);
   });
 
-  it('nobody is contacted while nobody is wanted, and pauses begin short again afterwards', async () => {
+  it('contacts no address while no member is needed, and resets the backoff afterwards', async () => {
     const looks = [missing('a:1'), missing('a:1'), missing('a:1')];
     const { slept } = await run({ looks, wanted: [true, true, false, false, true] });
     expect(slept).toEqual([1_000, 2_000, IDLE_CHECK_MS, IDLE_CHECK_MS, 1_000]);
   });
 
-  it('the same absence is told once, another one and a success again', async () => {
+  it('logs the same absence once, and logs again for a different absence or a success', async () => {
     const found: ReachReport = { missing: ['b:1'], contacted: 1 };
     const { log } = await run({
       looks: [missing('b:1', 'a:1'), missing('a:1', 'b:1'), found, missing(), missing('b:1')],
@@ -77,7 +77,7 @@ describe('looking for members', () => {
     ]);
   });
 
-  it('an error is told and ends nothing', async () => {
+  it('an error is logged and does not stop the loop', async () => {
     const { log, slept } = await run({ looks: [new Error('no file'), missing('a:1')] });
     expect(log).toEqual(['WARN cannot look for anchors: no file', 'INFO looking for anchors: a:1']);
     expect(slept).toHaveLength(2);

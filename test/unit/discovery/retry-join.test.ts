@@ -44,7 +44,7 @@ describe('retry join', () => {
     ]);
   });
 
-  it('an answer of its own is no join, and no reason to end: others are looked for from then on', async () => {
+  it('does not count its own answer as a join, and keeps looking for other members', async () => {
     const run = harness(0, 1, true);
     expect(await run.outcome).toBe('joined');
     expect(run.log.at(-1)).toBe('INFO Only this node itself answered; looking for others');

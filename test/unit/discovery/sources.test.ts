@@ -64,7 +64,7 @@ describe('join sources', () => {
     expect((await expandSources([`file:${path}`], options)).addresses).toEqual(['10.0.0.4']);
   });
 
-  it('a source that fails is told of and stops no other', async () => {
+  it('a failing source is reported and does not affect the others', async () => {
     const { addresses, problems } = await expandSources(['10.0.0.1', `file:${folder}/none`], options);
     expect(addresses).toEqual(['10.0.0.1']);
     expect(problems).toEqual([
@@ -86,18 +86,18 @@ describe('join sources', () => {
     });
   });
 
-  it('a file that is too large is no list of seeds', async () => {
+  it('a seed file that is too large is rejected', async () => {
     const path = fileOf('large', 'x'.repeat(MAX_SOURCE_BYTES + 1));
     await expect(expandSources([`file:${path}`], options)).rejects.toThrow(/at most 65536 are read/);
   });
 
-  it('lines end in either way and may hold nothing but a comment', () => {
+  it('lines may end in LF or CRLF and may contain only a comment', () => {
     expect(addressesIn('a\r\nb:1\r\n  # c\r\n\t\nd')).toEqual(['a', 'b:1', 'd']);
   });
 });
 
 describe('an SRV source', () => {
-  it('gives host and port of each record, the most wanted first', async () => {
+  it('returns the host and port of each record in order of preference', async () => {
     const lookup = srv([
       { name: 'b.example.org', port: 7001, priority: 20 },
       { name: 'a.example.org', port: 7000, priority: 10 },

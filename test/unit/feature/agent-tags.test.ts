@@ -24,8 +24,8 @@ function tagsOf(given: Record<string, string>, file = '') {
   return { tags, published, warnings, start };
 }
 
-describe('tags that parts of the agent keep', () => {
-  it('are announced with the first word of the node when they are known by then', () => {
+describe('tags managed by agent features', () => {
+  it("are included in the node's first announcement if they are known by then", () => {
     const { tags, published, start } = tagsOf({ role: 'web' });
     tags.keep(MAINT, map({ maint: 'new disk' }));
     expect(Object.fromEntries(tags.current)).toEqual({ role: 'web', maint: 'new disk' });
@@ -48,7 +48,7 @@ describe('tags that parts of the agent keep', () => {
     expect(published).toHaveLength(1);
   });
 
-  it('go at once where somebody waits for it, and not a second time', async () => {
+  it('are sent immediately, and only once, if a caller waits for them', async () => {
     const { tags, published, start } = tagsOf({});
     start();
     tags.keep(MAINT, map({ maint: 'on' }));
@@ -57,7 +57,7 @@ describe('tags that parts of the agent keep', () => {
     expect(published).toEqual([{ maint: 'on' }]);
   });
 
-  it('are not for people to change, who are told where to look, and are never in their file', async () => {
+  it('cannot be changed by users, who get an explanation, and are never saved in the tags file', async () => {
     const file = join(folderOfTest(), 'tags.json');
     const { tags, start } = tagsOf({}, file);
     start();
@@ -71,7 +71,7 @@ describe('tags that parts of the agent keep', () => {
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual({ role: 'web' });
   });
 
-  it('win over a tag that was set by hand, which comes back after them', () => {
+  it('override a manually set tag, which is restored when they are removed', () => {
     const { tags, warnings } = tagsOf({ maint: 'mine' });
     tags.keep(MAINT, map({ maint: 'theirs' }));
     tags.keep(MAINT, map({ maint: 'longer' }));
@@ -83,7 +83,7 @@ describe('tags that parts of the agent keep', () => {
     expect(tags.current.get('maint')).toBe('mine');
   });
 
-  it('that do not fit are refused with words, and change nothing', () => {
+  it('that exceed the size limit are rejected with an explanation and change nothing', () => {
     const { tags } = tagsOf({ big: 'x'.repeat(490) });
     tags.keep(MAINT, map({ maint: 'on' }));
     expect(() => tags.keep(MAINT, map({ maint: 'a reason too long' }))).toThrow(
@@ -93,7 +93,7 @@ describe('tags that parts of the agent keep', () => {
     expect(() => tags.reconfigured(new Map(), map({ more: 'y'.repeat(10) }))).toThrow('512 bytes');
   });
 
-  it('that others were not told of in time are a warning', async () => {
+  it('cause a warning if they were not broadcast in time', async () => {
     const { tags, warnings } = tagsOf({});
     tags.publishTo(() => Promise.reject(new Error('timeout waiting for update broadcast')));
     tags.keep(CHECKS, map({ health: 'failing' }));

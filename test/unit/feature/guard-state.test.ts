@@ -23,8 +23,8 @@ const store = (stateDir = folder): GuardStateFile =>
     'renderer',
   );
 
-describe('the memory of guards', () => {
-  it('is there for the next run, with everything as much older as the time between', () => {
+describe('the saved state of guards', () => {
+  it('is restored at the next run, with ages increased by the downtime', () => {
     const foreign = { target: '/etc/hosts', lines: 3 };
     store().keep('lb', { applied: ['a', 'b'], seen: [['a', 5]], agoMs: 0, foreign });
     now += 1_000;
@@ -35,13 +35,13 @@ describe('the memory of guards', () => {
     expect(readdirSync(join(folder, 'guards'))).toEqual(['renderer-lb.json']);
   });
 
-  it('grows no younger when the clock is set back', () => {
+  it('does not reduce ages when the clock is set back', () => {
     store().keep('lb', { applied: ['a'], seen: [['a', 5]], agoMs: 0 });
     now -= 500_000;
     expect(store().restore('lb')).toEqual({ applied: ['a'], seen: [['a', 5]], agoMs: 0 });
   });
 
-  it('is nothing without a state directory, before the first success, and where nothing was kept', () => {
+  it('is empty without a state directory, before the first success, or if nothing was saved', () => {
     store('').keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
     store().keep('lb', undefined);
     expect([store('').restore('lb'), store().restore('lb'), warnings]).toEqual([undefined, undefined, []]);
@@ -55,7 +55,7 @@ describe('the memory of guards', () => {
   });
 
   it.each(['', 'null', '[]', '{"at":"x"}', '{"at":1,"applied":[1],"seen":'])(
-    'begins anew with a file that is %j, and says so',
+    'starts empty and logs it if the file is %j',
     (text) => {
       store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
       writeFileSync(join(folder, 'guards/renderer-lb.json'), text);
@@ -64,7 +64,7 @@ describe('the memory of guards', () => {
     },
   );
 
-  it('leaves out what is no name', () => {
+  it('skips entries that are not names', () => {
     store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
     writeFileSync(
       join(folder, 'guards/renderer-lb.json'),
@@ -73,7 +73,7 @@ describe('the memory of guards', () => {
     expect(store().restore('lb')).toMatchObject({ applied: ['a'], seen: [['b', now + 2]] });
   });
 
-  it('that cannot be written is told once', () => {
+  it('that cannot be written is logged once', () => {
     writeFileSync(join(folder, 'file'), '');
     const broken = store(join(folder, 'file'));
     broken.keep('lb', { applied: [], seen: [], agoMs: 0 });

@@ -21,7 +21,7 @@ function specOf(target: string, more: Partial<CheckSpec> = {}): CheckSpec {
 const never = new AbortController().signal;
 
 describe('names', () => {
-  it('are asked for once at a time, and none waits for another that nobody answers', async () => {
+  it('have one lookup in flight each, and an unanswered lookup does not block others', async () => {
     const answers = new Map<string, (address: string) => void>();
     const asked: string[] = [];
     const look = shared((host, _options, done) => {

@@ -27,7 +27,7 @@ const CHECKS: readonly CheckRecord[] = [
 const client = { call: (async () => CHECKS) as unknown as AgentClient['call'] };
 
 describe('checks', () => {
-  it('shows each, and the end of what those printed that do not pass', async () => {
+  it('lists each check, with the tail of the output of those that do not pass', async () => {
     const { stdout } = await run(['checks'], { client });
     expect(stdout.replace(/\d+s/g, 'Ns')).toBe(
       [
@@ -43,7 +43,7 @@ describe('checks', () => {
     );
   });
 
-  it('shows one with all that is kept of its output, and names those there are', async () => {
+  it('shows one check with all its retained output, and names the existing checks', async () => {
     expect((await run(['checks', 'db'], { client })).stdout).toContain('  | quiet');
     expect(JSON.parse((await run(['checks', 'db', '-json'], { client })).stdout).checks).toHaveLength(1);
     const unknown = await run(['checks', 'bd'], { client });

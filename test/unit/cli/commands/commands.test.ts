@@ -59,7 +59,7 @@ describe('members', () => {
     });
   });
 
-  it('nobody is an empty line as text and null as JSON', async () => {
+  it('an empty list is an empty line as text and null as JSON', async () => {
     const none = { membersFiltered: async () => [] };
     expect((await run(['members'], { client: none })).stdout).toBe('\n');
     expect((await run(['members', '--json'], { client: none })).stdout).toBe('{\n  "members": null\n}\n');
@@ -108,7 +108,7 @@ describe('members', () => {
     expect(outcome.stderr).toMatch(/^Error retrieving members: Authentication required; .*-rpc-auth/);
   });
 
-  it('why the agent may be wrong about the others stands on stderr, apart from what scripts read', async () => {
+  it('prints warnings that the list may be wrong on stderr, separate from the output', async () => {
     const text = 'this node has received no gossip since 14:02';
     const membersFiltered: AgentClient['membersFiltered'] = async (_filter, onWarning) => {
       onWarning?.(text);
@@ -118,7 +118,7 @@ describe('members', () => {
     expect([stdout.trim(), stderr]).toEqual([expect.stringMatching(/^a .*alive$/), `Warning: ${text}\n`]);
   });
 
-  it('text, not numbers: a name of digits stays what it is', async () => {
+  it('a name made of digits stays a string', async () => {
     const membersFiltered = vi.fn(async () => []);
     await run(['members', '-name=007', '-status=1e3'], { client: { membersFiltered } });
     expect(membersFiltered).toHaveBeenCalledWith(
@@ -206,7 +206,7 @@ describe('join, leave, force-leave, tags, info', () => {
     );
   });
 
-  it('a join under a name that somebody has is none', async () => {
+  it("a join fails if another member has this node's name", async () => {
     const join = async (_to: unknown, _replay: unknown, onWarning: (text: string) => void) => {
       onWarning("the name 'x' is taken");
       return 1;
@@ -247,7 +247,7 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
-  it('force-leave of a name that nobody has says so, and which one may be meant', async () => {
+  it('force-leave of an unknown name reports that and suggests a similar name', async () => {
     const client = { forceLeave: async () => undefined, members: async () => [member('web3')] };
     expect(await run(['force-leave', 'wbe3'], { client })).toMatchObject({
       code: 0,
@@ -265,7 +265,7 @@ describe('join, leave, force-leave, tags, info', () => {
     expect(outcome).toMatchObject({ code: 1, closed: 0, stderr: expect.stringContaining(message) });
   });
 
-  it('what only shows something ignores arguments as Serf does, and tells a person', async () => {
+  it('read-only commands ignore extra arguments as Serf does, and warn on a terminal', async () => {
     const client = { membersFiltered: async () => [member('a')] };
     const plain = await run(['members'], { client });
     expect(await run(['members', 'web1'], { client })).toEqual(plain);
@@ -295,7 +295,7 @@ describe('join, leave, force-leave, tags, info', () => {
     );
   });
 
-  it('tags warns of one that others take for a duty', async () => {
+  it('tags warns about a tag that other members would treat as a duty', async () => {
     const client = { updateTags: async () => undefined };
     const { code, stderr } = await run(['tags', '-set', 'duty.vip=1'], { client });
     expect([code, stderr]).toEqual([0, expect.stringMatching(/^Warning: tags set by hand: 'duty\.vip'\./)]);
@@ -405,7 +405,7 @@ describe('keys', () => {
     expect(keys).toHaveBeenCalledTimes(1);
   });
 
-  it('what members say beside success is a warning on stderr', async () => {
+  it('messages from members on success are printed as warnings on stderr', async () => {
     const messages = new Map([['b', 'truncated']]);
     const keys = async () => ({ ...report, messages });
     expect(await run(['keys', '-install=k=='], { client: { keys } })).toMatchObject({
@@ -429,7 +429,7 @@ describe('keys', () => {
     });
   });
 
-  it('a failure without messages has none', async () => {
+  it('a failure without member messages prints none', async () => {
     const keys = async () => ({ ...report, error: 'bad' });
     expect((await run(['keys', '-use=x'], { client: { keys } })).stderr).toBe(
       '\nError changing primary key: bad\n',

@@ -15,8 +15,8 @@ const MEMBERS: FakeWorld = {
   client: { members: async () => [member('web1'), member('db1', { status: 'failed' })] },
 };
 
-describe('what is offered', () => {
-  it('first: every command by its first word, and help', async () => {
+describe('completion candidates', () => {
+  it('for the first word are the first word of every command, and help', async () => {
     expect(await offered('')).toEqual([...commandsBelow('').map(([word]) => word), 'help']);
     expect(await offered('help re')).toEqual(['reachability', 'recipe', 'render']);
     expect(await offered('--')).toEqual(['--help', '--version']);
@@ -68,14 +68,14 @@ describe('what is offered', () => {
     expect(await offered('query -node web1 -node ', MEMBERS)).toEqual(['web1', 'db1']);
   });
 
-  it('zsh and fish are told what each means, in a sentence', async () => {
+  it('include a one-sentence description for zsh and fish', async () => {
     const { stdout } = await run(['completion', 'zsh', '--', 'force-leave', ''], MEMBERS);
     expect(stdout).toBe('web1\talive\ndb1\tfailed\n');
     const flags = await run(['completion', 'fish', '--', 'keys', '-rpc-a']);
     expect(flags.stdout.split('\n')[0]).toBe('-rpc-addr\tRPC address of the agent: host:port or unix:path');
   });
 
-  it('no name that a shell could take for more than a name', async () => {
+  it('exclude names that contain shell metacharacters', async () => {
     const names = [
       '$(reboot)',
       'a b',
@@ -93,7 +93,7 @@ describe('what is offered', () => {
     expect(await offered('force-leave ', { client })).toEqual(['good-1.example']);
   });
 
-  it('the agent that was named is asked, and one that cannot be is no error', async () => {
+  it('come from the specified agent, and an unreachable agent is not an error', async () => {
     const asked: unknown[] = [];
     const connect: CommandContext['connect'] = async (flags) => {
       asked.push(flags);
@@ -103,10 +103,10 @@ describe('what is offered', () => {
     expect(asked).toEqual([{ 'rpc-addr': '10.0.0.9:7373', 'rpc-auth': 'k' }]);
   });
 
-  describe('by an agent that does not answer', () => {
+  describe('with an agent that does not answer', () => {
     afterEach(() => vi.useRealTimers());
 
-    it('nothing after half a second', async () => {
+    it('offers nothing after half a second', async () => {
       vi.useFakeTimers();
       const line = offered('force-leave ', { connect: () => new Promise(() => undefined) });
       await vi.waitFor(() => expect(vi.getTimerCount()).toBeGreaterThan(0));
@@ -137,7 +137,7 @@ describe('the scripts', () => {
 });
 
 describe('words of a shell', () => {
-  it('that bash took apart are as they were typed', () => {
+  it('that bash split are rejoined as they were typed', () => {
     expect(rejoined(['query', '-format', '=', 'js'])).toEqual(['query', '-format=js']);
     expect(rejoined(['-rpc-addr', '=', '10.0.0.1', ':', '7373', ''])).toEqual([
       '-rpc-addr=10.0.0.1:7373',
@@ -151,7 +151,7 @@ describe('words of a shell', () => {
     expect([`'a b'`, `"it's"`, 'a\\ b'].map(unquoted)).toEqual(['a b', 'its', 'a b']);
   });
 
-  it('are read as a command would, mistakes passed over', () => {
+  it('are parsed like a command line, ignoring errors', () => {
     const table = { n: { type: 'number', describe: '' }, b: { type: 'boolean', describe: '' } } as const;
     expect(splitLine(['-b', '-n=x', '-zz', 'arg', '-n'], table, true)).toMatchObject({
       args: ['arg'],

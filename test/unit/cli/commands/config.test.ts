@@ -136,7 +136,7 @@ describe('config check', () => {
     ],
     ['snapshot_path', directory, `failed to open snapshot: open ${directory}: is a directory`],
     ['state_dir', GOOD, `State directory '${GOOD}': not a directory`],
-  ])('finds what only a start would refuse: %s', async (key, value, text) => {
+  ])('finds errors that would otherwise appear only at startup: %s', async (key, value, text) => {
     const path = file('start.json', JSON.stringify({ [key]: value }));
     const { code, stderr } = await run(['config', 'check', path, '-bind=127.0.0.1']);
     expect([code, stderr]).toEqual([1, expect.stringContaining(text)]);
@@ -144,7 +144,7 @@ describe('config check', () => {
     expect(stderr).toContain('\n1 error: ');
   });
 
-  it('warns of what stands in a file and counts for nothing', async () => {
+  it('warns about settings in a file that have no effect', async () => {
     const path = file(
       'twice.json',
       '{\n"node_name": "a",\n"tags": {"a": "1", "a": "2"},\n"node_name": "b"\n} // end\n{}',
@@ -160,14 +160,14 @@ describe('config check', () => {
     });
   });
 
-  it('tells a missing file and a bad flag', async () => {
+  it('reports a missing file and a bad flag', async () => {
     const { code, stderr } = await run(['config', 'check', join(directory, 'no'), '-tag=x']);
     expect(code).toBe(1);
     expect(stderr).toContain("the command line: Error: Invalid tag: 'x'\n\nError reading '");
     expect(stderr).toContain('no: no such file or directory\n\n2 errors');
   });
 
-  it('tells programs the same as JSON', async () => {
+  it('prints the same result as JSON', async () => {
     const path = file('json.json', '{"nodename": "a", "rejoin_after_leave": true}');
     const { code, stdout } = await run(['config', 'check', '-json', path]);
     expect(code).toBe(1);

@@ -27,7 +27,7 @@ function agent(...lists: readonly (readonly DutyRecord[])[]) {
 }
 
 describe('duty', () => {
-  it('says who owns what, and who could', async () => {
+  it('lists the owner and the candidates of each duty', async () => {
     const { stdout } = await run(['duty'], agent([vip('web2'), { ...vip(undefined), name: 'nightly' }]));
     expect(stdout).toBe(
       [
@@ -45,7 +45,7 @@ describe('duty', () => {
     });
   });
 
-  it('moves one here, and returns when the old owner has let go', async () => {
+  it('moves a duty to this node, and returns when the old owner has released it', async () => {
     const both = {
       ...vip('web1'),
       owners: [
@@ -67,7 +67,7 @@ describe('duty', () => {
     expect(world.asked).toEqual(['duties', 'duty-take', 'duties', 'duties', 'duties']);
   });
 
-  it('asks another member by a query, and tells why that refuses', async () => {
+  it('sends a query to another member, and reports why that member refuses', async () => {
     const world = agent([vip('web1')]);
     const query = async () => streamOf([response('web2', '{"error":"web2 sees too few members"}')]);
     const client = { ...world.client, query, membersFiltered: async () => [] } as Partial<AgentClient>;
@@ -81,7 +81,7 @@ describe('duty', () => {
     [['duty', 'list', 'vip'], 'too many arguments'],
     [['duty', 'move', 'zip'], "no live member offers 'zip'; available duties: 'vip'"],
     [['duty', 'move', 'vip', 'web9'], 'that member does not offer it; web1, web2 could take it'],
-  ])('%j is refused with words', async (words, text) => {
+  ])('%j is rejected with an explanation', async (words, text) => {
     const { code, stderr } = await run(words, agent([vip('web2')]));
     expect([code, stderr.includes(text)]).toEqual([1, true]);
   });
@@ -105,7 +105,7 @@ describe('run-if-owner', () => {
     }
   });
 
-  it('tells a command that was killed, and one that cannot be started', async () => {
+  it('reports a command that was killed or could not be started', async () => {
     const killed = await run(['run-if-owner', 'vip', '--', '/bin/sh', '-c', 'kill -9 $$'], owning);
     expect(killed.code).toBe(137);
     const missing = await run(['run-if-owner', 'vip', '--', '/no/such/program', '-v'], owning);
@@ -115,7 +115,7 @@ describe('run-if-owner', () => {
     ]);
   });
 
-  it('ends with 75 when nobody can say who owns it', async () => {
+  it('exits with 75 if the owner cannot be determined', async () => {
     const unknown = await run(['run-if-owner', 'zip', '--', 'true'], other);
     expect([unknown.code, unknown.stderr]).toEqual([
       75,
@@ -125,7 +125,7 @@ describe('run-if-owner', () => {
     expect((await run(['run-if-owner', 'vip', '--', 'true'], { connect })).code).toBe(75);
   });
 
-  it('wants dashes before the command, whose options are its own', async () => {
+  it('requires -- before the command, and passes later options to the command', async () => {
     expect((await run(['run-if-owner', 'vip', 'true'])).stderr).toContain("'--', and the command");
   });
 });

@@ -67,7 +67,7 @@ describe('reeve handlers', () => {
     expect(handlersText([], options)).toBe('This agent has no handlers.');
   });
 
-  test('a handler of event_handlers has its command in its name, and not again', () => {
+  test('does not repeat the command of an event_handlers entry, whose name already contains it', () => {
     const script = { ...hosts, name: 'user:deploy=./hosts.sh', kind: 'script' as const, holds: [] };
     const [, line = ''] = handlersText([script], options).split('\n');
     expect(line).toMatch(/^user:deploy=\.\/hosts\.sh .* failed 1m ago$/);
@@ -187,7 +187,7 @@ describe('reeve handlers', () => {
     expect(await wait(agentAt)).toMatchObject({ code: 0, polls: 22 });
   });
 
-  test('says that it needs one of our agents when Serf answers', async () => {
+  test('reports that it needs a reeve agent when connected to Serf', async () => {
     const { code, stderr } = await run(['handlers'], {
       client: { call: () => Promise.reject(new Error('Unsupported command')) },
     });

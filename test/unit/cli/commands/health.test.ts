@@ -55,7 +55,7 @@ describe('reeve health', () => {
     expect(JSON.parse(stdout)).toEqual({ ...WELL, problems: [HELD] });
   });
 
-  it('is critical where no agent answers, and says so where monitoring looks', async () => {
+  it('is critical if no agent answers, and reports that in the output that monitoring reads', async () => {
     const connect = () => Promise.reject(failure('Error connecting to Serf agent: refused'));
     expect(await run(['health'], { connect })).toMatchObject({
       code: 2,

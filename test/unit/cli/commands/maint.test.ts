@@ -22,7 +22,7 @@ function clientOf(answer: unknown, more: Partial<AgentClient> = {}) {
 }
 
 describe('maint', () => {
-  it('tells who is in maintenance, this node first', async () => {
+  it('lists members in maintenance, this node first', async () => {
     const members = async () => [
       member('web1', { tags: new Map([['maint', 'new disk (anna)']]) }),
       member('web2', { tags: new Map([['maint', 'kernel (ben)']]) }),
@@ -47,7 +47,7 @@ describe('maint', () => {
     expect(JSON.stringify(asked)).toContain('"forMs":7200000');
   });
 
-  it('needs no permission for the own node by its name', async () => {
+  it('needs no permission if the name is that of the local node', async () => {
     const { client, asked } = clientOf(ON, { members: async () => [member('web1')] });
     expect((await run(['maint', 'on', '-node=web1', 'x'.repeat(9_000)], { client })).code).toBe(0);
     expect(asked).toEqual(['maint', ['maint-set', expect.anything()]]);
@@ -59,12 +59,12 @@ describe('maint', () => {
     [['maint', 'off', 'why'], "'off' takes no reason"],
     [['maint', 'on', '-for=2'], 'missing unit'],
     [['maint', 'on', '-for=0s'], 'must be greater than 0'],
-  ])('%j is refused with words', async (words, text) => {
+  ])('%j is rejected with an explanation', async (words, text) => {
     const { stderr, code } = await run(words);
     expect([code, stderr.includes(text)]).toEqual([1, true]);
   });
 
-  it('asks another member by a query, and says what that answers', async () => {
+  it('sends a query to another member and prints its answer', async () => {
     const requests: unknown[] = [];
     const query = (answers: readonly unknown[]): AgentClient['query'] => {
       return async (request) => {

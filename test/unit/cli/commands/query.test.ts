@@ -20,7 +20,7 @@ describe('query --strict', () => {
     expect(await run(['query', '--strict', 'up'], world)).toMatchObject({ code: 0, stderr: '' });
   });
 
-  it('exits 4 when somebody only acknowledged or was not heard of, and names both', async () => {
+  it('exits 4 when a member only acknowledged or stayed silent, and names both', async () => {
     expect(await run(['query', '--strict', 'up'], cluster(ack('a')))).toMatchObject({
       code: 4,
       stderr: 'No answer from: a (only acknowledged), b\n',
@@ -58,19 +58,19 @@ describe('query --strict', () => {
     });
   });
 
-  it('takes an acknowledgement for the answer to a ping', async () => {
+  it('treats an acknowledgement as the answer to a ping', async () => {
     const world = cluster(ack('a'), ack('b'));
     expect(await run(['query', '--strict', '_serf_ping'], world)).toMatchObject({ code: 0, stderr: '' });
   });
 
-  it('believes the agent about silent members it does not list', async () => {
+  it("trusts the agent's report of silent members that it does not list", async () => {
     const world = cluster(response('a', ''), response('b', ''), { type: 'silent', names: ['new'] });
     expect(await run(['query', '--strict', 'up'], world)).toMatchObject({ code: 4 });
   });
 });
 
 describe('query without --strict', () => {
-  it('exits 0 and tells a person who did not answer, and scripts nothing that Serf does not', async () => {
+  it('exits 0, names silent members on a terminal, and gives scripts the same output as Serf', async () => {
     const world = cluster(response('a', 'ERROR'));
     expect(await run(['query', 'up'], world)).toMatchObject({ code: 0, stderr: '' });
     expect(await run(['query', 'up'], { ...world, screen: { showsErrors: true } })).toMatchObject({
@@ -79,7 +79,7 @@ describe('query without --strict', () => {
     });
   });
 
-  it('puts nothing among the JSON of a terminal, which a program may read by ssh -t', async () => {
+  it('adds nothing to JSON output on a terminal, which a program may read through ssh -t', async () => {
     const world = cluster(response('a', 'ok'));
     const terminal = { interactive: true, showsErrors: true };
     expect((await run(['query', '--json', 'up'], { ...world, screen: terminal })).stderr).toBe('');
@@ -177,7 +177,7 @@ describe('an answer reports failure', () => {
   });
 });
 
-describe('whom a query asks', () => {
+describe('the targets of a query', () => {
   const asked = (nodes: string[], tags: Record<string, string>) => [
     ...queryTargets(MEMBERS, { filterNodes: nodes, filterTags: new Map(Object.entries(tags)) }),
   ];

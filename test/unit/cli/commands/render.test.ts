@@ -46,7 +46,7 @@ describe('render -dry-run', () => {
     expect((await preview(same)).stdout).toBe('hosts: /etc/hosts is right (1 member)\n');
   });
 
-  it('says when the difference is kept from whoever asks', async () => {
+  it('reports when the diff is withheld from the caller', async () => {
     expect((await preview({ diff: '', leftOut: [], holds: [] }, '-diff')).stdout).toContain(
       'use the unix socket',
     );
@@ -84,7 +84,7 @@ describe('render -dry-run -members', () => {
     ],
   });
 
-  it('asks no agent, writes nothing, and exits as with one', async () => {
+  it('contacts no agent, writes nothing, and uses the same exit codes', async () => {
     const target = join(directory, 'out');
     const words = [
       'render',
@@ -129,7 +129,7 @@ describe('render -dry-run -members', () => {
     expect(readMembers(file('m', '{"members":null}'))).toEqual([]);
   });
 
-  it('names the renderers there are', async () => {
+  it('names the available renderers', async () => {
     const words = ['render', 'x', '-dry-run', '-members', file('m', '[]'), '-config-file', config('/t')];
     expect((await run(words)).stderr).toContain('no renderer of this name: it has r');
   });
@@ -216,7 +216,7 @@ describe('render -list', () => {
     expect(stdout.split('\n').slice(3)).toEqual(['hosts: HELD by settle: waiting for the cluster', '']);
   });
 
-  it('shows where they stand, and below what needs an eye', async () => {
+  it('shows the status of each renderer, with problems below', async () => {
     const { code, stdout } = await run(['render', '-list'], {
       client: { renderers: async () => [RENDERER] },
     });

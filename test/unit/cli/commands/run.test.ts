@@ -14,7 +14,7 @@ afterAll(() => {
 describe('run', () => {
   beforeEach(() => agent.runAgent.mockReset().mockResolvedValue(0));
 
-  it('hands the flags on as text, files and directories in one order', async () => {
+  it('passes flags on as strings, and keeps files and directories in command-line order', async () => {
     await run([
       'run',
       '-config-file=b.json',
@@ -48,7 +48,7 @@ describe('run', () => {
     expect(await run(['agent'])).toMatchObject({ code, stderr: '' });
   });
 
-  it('names what an argument in the middle makes it ignore', async () => {
+  it('names the flags that are ignored because of an argument before them', async () => {
     const { stderr } = await run(['run', '-node=a', 'oops', '-bind=127.0.0.1']);
     expect(stderr).toBe('==> Warning: ignored, as they follow an argument: oops -bind=127.0.0.1\n');
     expect(agent.runAgent).toHaveBeenCalledWith([{ name: 'node', value: 'a' }], expect.anything());

@@ -63,7 +63,7 @@ describe('reeve sim', () => {
     });
   });
 
-  it('an interrupt ends it with what was reached', async () => {
+  it('an interrupt stops it and prints a partial report', async () => {
     const { code, stdout } = await run(['sim', '-nodes', '40'], { interrupted: AbortSignal.abort() });
     expect(code).toBe(1);
     expect(stdout).toContain('interrupted');
@@ -98,7 +98,7 @@ describe('reeve sim', () => {
     );
   });
 
-  it('a cluster of which nobody is left has not agreed about anything', async () => {
+  it('does not report convergence for a cluster with no members left', async () => {
     const { stdout } = await run([...SMALL, '-kill', '100%']);
     expect(stdout).toContain('No node runs any more');
     expect(stdout).not.toContain('death known to all');

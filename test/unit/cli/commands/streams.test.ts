@@ -28,33 +28,30 @@ describe('query', () => {
     });
   });
 
-  it('asks a ping to end with the last acknowledgement: nothing else answers it', async () => {
+  it('asks for a ping to end at the last acknowledgement, because a ping gets no responses', async () => {
     const query = vi.fn(async () => streamOf([]));
     await run(['query', '_serf_ping'], { client: { query } });
     expect(query).toHaveBeenCalledWith(expect.objectContaining({ until: 'acks' }));
   });
 
-  it.each([[], ['--json']])(
-    'names those that gave no sign on stderr and nowhere else: %s',
-    async (...format) => {
-      const silent = { type: 'silent' as const, names: ['c', 'd'] };
-      const screen = { showsErrors: true };
-      const plain = await run(['query', ...format, 'up'], {
-        screen,
-        client: { query: async () => streamOf(answers) },
-      });
-      const named = await run(['query', ...format, 'up'], {
-        screen,
-        client: { query: async () => streamOf([...answers, silent]) },
-      });
-      expect(named).toEqual({ ...plain, stderr: 'No answer from: c, d\n' });
-      const none = {
-        screen,
-        client: { query: async () => streamOf([...answers, { ...silent, names: [] }]) },
-      };
-      expect(await run(['query', ...format, 'up'], none)).toEqual(plain);
-    },
-  );
+  it.each([[], ['--json']])('names silent members on stderr only: %s', async (...format) => {
+    const silent = { type: 'silent' as const, names: ['c', 'd'] };
+    const screen = { showsErrors: true };
+    const plain = await run(['query', ...format, 'up'], {
+      screen,
+      client: { query: async () => streamOf(answers) },
+    });
+    const named = await run(['query', ...format, 'up'], {
+      screen,
+      client: { query: async () => streamOf([...answers, silent]) },
+    });
+    expect(named).toEqual({ ...plain, stderr: 'No answer from: c, d\n' });
+    const none = {
+      screen,
+      client: { query: async () => streamOf([...answers, { ...silent, names: [] }]) },
+    };
+    expect(await run(['query', ...format, 'up'], none)).toEqual(plain);
+  });
 
   it('passes its flags on', async () => {
     const query = vi.fn(async () => streamOf([]));
@@ -120,7 +117,7 @@ describe('query', () => {
     });
   });
 
-  it('an agent that never ends it is given up', async () => {
+  it('times out if the agent never ends the query', async () => {
     vi.useFakeTimers();
     try {
       const outcome = run(['query', '-timeout=2s', 'up'], {
@@ -223,7 +220,7 @@ describe('monitor --json', () => {
     );
   });
 
-  it('asks for what is wanted only', async () => {
+  it('subscribes only to what was requested', async () => {
     const stream = vi.fn(async () => streamOf(events));
     const { stdout } = await run(['monitor', '-log-level=none', '-events=user'], { client: { stream } });
     expect(stream).toHaveBeenCalledWith('user');
@@ -236,7 +233,7 @@ describe('monitor --json', () => {
     });
   });
 
-  it('says what a reader of its output missed that is too slow', async () => {
+  it('reports what was dropped because the reader of its output was too slow', async () => {
     const many = Array.from({ length: 1030 }, (_, i) => `line ${i}`);
     const client = { monitor: async () => streamOf(many) };
     const { stdout } = await run(['monitor', '--json', '-events=none'], { client });

@@ -78,7 +78,7 @@ describe('a configuration file', () => {
     expect(entries.map(({ value }) => value)).toEqual([new Map([['a', '']]), ['', 'x']]);
   });
 
-  it('may be null, hold null and empty durations: all as good as absent', () => {
+  it('treats a null file, null values and empty durations as absent', () => {
     expect(decode('null')).toEqual([]);
     expect(decode('{"node_name":null,"handler_timeout":""}')).toEqual([]);
   });
@@ -130,7 +130,7 @@ describe('a configuration file', () => {
       '{"role":["a"]}',
       "* 'role' expected type 'string', got unconvertible type '[]interface {}', value: '[a]'",
     ],
-  ])('%j is a mistake of type', (text, expected) => {
+  ])('%j is a type error', (text, expected) => {
     expect(failure(text)).toBe(`Error decoding 'c.json': 1 error(s) decoding:\n\n${expected} (c.json:1)`);
   });
 
@@ -164,7 +164,7 @@ describe('a configuration file', () => {
     expect(failure('{"encrypt_key":123456,"rpc_auth":["hunter2"]}')).not.toMatch(/123456|hunter2/);
   });
 
-  it('that nests without end is refused, not followed', () => {
+  it('with excessive nesting is rejected', () => {
     expect(failure(`{"a":${'['.repeat(100_000)}`)).toContain('exceeded max depth');
   });
 });

@@ -19,7 +19,7 @@ describe('a place in a file', () => {
 });
 
 describe('an excerpt', () => {
-  it('shows the lines before and points below what is meant', () => {
+  it('shows the preceding lines and marks the error position', () => {
     const text = '{\n\n\n\n\n\n\n  "a": 1,\n  "b": 2,\n  "nodename": 3\n}';
     expect(excerpt(text, at(text, '"nodename"'))).toEqual([
       ' 8 |   "a": 1,',

@@ -56,11 +56,11 @@ describe('flags', () => {
     });
   });
 
-  it('say where they come from', () => {
+  it('record their source', () => {
     expect(layerOf('-iface=lo')[0]?.origin).toEqual({ source: 'flag', at: '-iface' });
   });
 
-  it('with an empty duration are as good as absent, also where 0 means something', () => {
+  it('with an empty duration count as absent, even if 0 has a meaning', () => {
     expect(valuesOf('-handler-timeout=', '-retry-interval=')).toEqual({});
   });
 
@@ -89,7 +89,7 @@ describe('flags', () => {
 });
 
 describe('the environment', () => {
-  it('states the keys that name a variable', () => {
+  it('sets the keys that have an environment variable', () => {
     expect(layerFromEnvironment({ REEVE_RPC_AUTH: 'k', REEVE_OTHER: 'x' })).toEqual([
       { key: 'rpc_auth', value: 'k', origin: { source: 'environment', at: 'REEVE_RPC_AUTH' } },
     ]);

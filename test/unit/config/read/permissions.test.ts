@@ -27,7 +27,7 @@ describe.runIf(process.getuid?.() === 0)("a configuration of root's agent", () =
     else expect(check).not.toThrow();
   });
 
-  it('is refused in a directory where everybody can put another in its place', () => {
+  it('is rejected in a directory where any user can replace it', () => {
     chmodSync(join(folder, 'conf'), 0o777);
     expect(() => refuseOtherWriters(file)).toThrow(`run: chmod go-w ${join(folder, 'conf')}`);
   });

@@ -57,7 +57,7 @@ describe('an object of named blocks', () => {
     ]);
   });
 
-  it('matches fields in any case, and null is as good as absent', () => {
+  it('matches fields case-insensitively, and treats null as absent', () => {
     const decoded = decode('{"a": {"RUN": "r", "limit": null}}');
     expect(decoded.value?.get('a')).toEqual(new Map([['run', 'r']]));
   });

@@ -22,7 +22,7 @@ function faults(text: string): readonly string[] {
 }
 
 describe('a configuration in YAML', () => {
-  it('says what the same in JSON says, with comments, anchors and blocks of text', () => {
+  it('is equivalent to the same JSON, and supports comments, anchors and block scalars', () => {
     const yaml = read(
       `# This host
 node_name: web-1
@@ -58,7 +58,7 @@ handlers:
     expect(read('bind:\ntags:\n')).toEqual({ layer: [] });
   });
 
-  it('has the errors of JSON, with the line and what was meant', () => {
+  it('reports the same errors as JSON, with the line and a suggestion', () => {
     expect(read('node_name: x\n\nnodename: y')).toMatchObject({
       error:
         "Error decoding 'c.yaml': 1 error(s) decoding:\n\n* '' has invalid keys: nodename\n" +
@@ -92,7 +92,7 @@ handlers:
     ['bind: a\n---\nbind: b', '2:1 a configuration must be a single YAML document'],
     ['bind: *b', '1:7 the anchor &b is not defined before this alias'],
     ['? [a]\n: b', '1:3 a key must be a string'],
-  ])('%j is no configuration, and the mistake has its place', (text, expected) => {
+  ])('%j is rejected with the position of the error', (text, expected) => {
     expect(faults(text)).toEqual([expected]);
   });
 

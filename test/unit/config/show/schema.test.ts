@@ -35,7 +35,7 @@ const CASES: readonly (readonly [text: string, right: boolean])[] = [
 ];
 
 describe('the JSON Schema', () => {
-  it('in docs/ is what npm run docs makes of the table', () => {
+  it('in docs/ matches what npm run docs generates from the table', () => {
     expect(read('docs/configuration.schema.json')).toBe(`${JSON.stringify(configSchema(), null, 2)}\n`);
   });
 
@@ -64,8 +64,13 @@ describe('the JSON Schema', () => {
     }
   });
 
-  it('is put by no page where an agent would read it as configuration', () => {
-    for (const page of ['docs/getting-started.md', 'docs/configuration.md', 'README.md', 'packaging/README.md']) {
+  it('is never saved by a docs example where an agent would load it as configuration', () => {
+    for (const page of [
+      'docs/getting-started.md',
+      'docs/configuration.md',
+      'README.md',
+      'packaging/README.md',
+    ]) {
       expect(read(page)).not.toMatch(/\/etc\/reeve\/\S*schema\.json/);
     }
   });

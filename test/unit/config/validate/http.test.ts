@@ -33,7 +33,7 @@ describe('the HTTP server', () => {
   );
 
   it.each(['0.0.0.0:7470', ':7470', '10.0.0.1:7470', '[::]:7470', 'db1:7470', '127.0.0.1.example:7470'])(
-    'needs one at %s, where other hosts reach it',
+    'needs a token at %s, which other hosts can reach',
     async (address) => {
       await expect(settings(address)).rejects.toThrow(
         /needs? a token: .* http_token_file to its path, or listen on 127\.0\.0\.1:7470$/,
@@ -46,7 +46,7 @@ describe('the HTTP server', () => {
     await expect(settings('0.0.0.0:7470', tokenFile(0o644))).rejects.toThrow('Invalid http_token_file: ');
   });
 
-  it.each(['7470', '127.0.0.1', '127.0.0.1:x', '::1:7470'])('is not at %s', async (address) => {
+  it.each(['7470', '127.0.0.1', '127.0.0.1:x', '::1:7470'])('cannot listen at %s', async (address) => {
     await expect(settings(address)).rejects.toThrow('write it like 127.0.0.1:7470');
   });
 });

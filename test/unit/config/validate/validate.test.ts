@@ -91,7 +91,7 @@ describe('settings', () => {
     expect(settings.config.values.start_join).toEqual(['1', '2', '3']);
   });
 
-  it('make the tag role of the deprecated role, and say so', async () => {
+  it('convert the deprecated role setting to the role tag, with a warning', async () => {
     const { settings, notes } = await load(['-role=web', '-tag=a=b']);
     expect([...settings.tags]).toEqual([
       ['a', 'b'],
@@ -100,7 +100,7 @@ describe('settings', () => {
     expect(notes).toEqual(["Deprecation warning: 'Role' has been replaced with 'Tags'"]);
   });
 
-  it('want room for all tags together: those of people, of checks and of duties', async () => {
+  it('require that user, check and duty tags together fit the size limit', async () => {
     const tags = { note: 'x'.repeat(460) };
     const checks = { web: { tcp: '127.0.0.1:80' } };
     const duties = { vip: {} };
@@ -109,7 +109,7 @@ describe('settings', () => {
     await expect(load([json({ tags, checks, duties })])).rejects.toThrow('The tags of the duties do not fit');
   });
 
-  it('warn of tags that others take for duties', async () => {
+  it('warn about tags that other members would treat as duties', async () => {
     const { notes } = await load(['-tag=duties=vip', '-tag=duty.vip=1', '-tag=role=web']);
     expect(notes).toEqual([
       expect.stringMatching(/^Warning: tags set by hand: 'duties', 'duty\.vip'\. Members/),
@@ -126,7 +126,7 @@ describe('settings', () => {
     ]);
   });
 
-  it('warns who closes the RPC port and leaves the port of gossip open, where handlers could be started', async () => {
+  it('warn if the RPC port is restricted but the open gossip port can still trigger handlers', async () => {
     const strict = ['-rpc-others=read', '-event-handler=user=true'];
     expect((await load(strict)).notes).toEqual([expect.stringContaining("'reeve keygen'")]);
     for (const flags of [
@@ -146,7 +146,7 @@ describe('settings', () => {
     expect((await load(['-rejoin', '-state-dir=/d'])).notes).toEqual([]);
   });
 
-  it('keep the snapshot where it is told to, else in the state directory, else nowhere', async () => {
+  it('keep the snapshot at the configured path, otherwise in the state directory, otherwise nowhere', async () => {
     expect((await load([])).settings.snapshotPath).toBe('');
     expect((await load(['-state-dir=/d'])).settings.snapshotPath).toBe('/d/serf.snapshot');
     expect((await load(['-state-dir=/d', '-snapshot=s'])).settings.snapshotPath).toBe('s');

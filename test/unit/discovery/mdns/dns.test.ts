@@ -121,7 +121,7 @@ describe('a DNS message', () => {
     expect(decodeDns(Buffer.concat([header, questions])).questions).toHaveLength(MAX_DNS_ENTRIES);
   });
 
-  it('may not follow pointers for ever, even if each leads back', () => {
+  it('is rejected for endless compression pointers, even if each points backward', () => {
     const LINKS = 20;
     const link = (at: number) => Buffer.from([0xc0, at]);
     // The data of a record of unknown type holds the chain; its first link leads to the empty name at 12.

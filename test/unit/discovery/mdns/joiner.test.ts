@@ -45,7 +45,7 @@ describe('found addresses', () => {
     expect(joins).toEqual([['10.0.0.1:1']]);
   });
 
-  it('are told once they were tried, for an agent that is alone later', async () => {
+  it('are reported after they were tried, for use if the agent is alone later', async () => {
     const running = deferred<number>();
     const { joiner: j } = joiner(() => running.promise);
     j.offer(at(1));
@@ -94,7 +94,7 @@ describe('found addresses', () => {
     expect(joins).toHaveLength(3);
   });
 
-  it('beyond the largest batch wait for the next poll and are counted; a stream of them delays nothing', async () => {
+  it('beyond the batch limit are counted and wait for the next poll; a steady stream does not delay the join', async () => {
     const { joiner: j, joins, counters } = joiner();
     for (let port = 1; port <= MAX_BATCH + 5; port += 1) {
       j.offer(at(port));
@@ -124,7 +124,7 @@ describe('found addresses', () => {
     expect(joins.slice(before)).toEqual([[`10.0.0.1:${MAX_SEEN + 1}`], ['10.0.0.1:2']]);
   });
 
-  it('are let go when it ends, and the end of a join under way is not told', async () => {
+  it('are discarded on shutdown, and the result of a pending join is not reported', async () => {
     const running = deferred<number>();
     const { joiner: j, joins, lines } = joiner(() => running.promise);
     j.offer(at(1));

@@ -92,7 +92,7 @@ describe('a poll', () => {
     expect(lines).toEqual(['INFO Joined 1 hosts']);
   });
 
-  it('leaves alone what is announced when nobody asked', async () => {
+  it('ignores unsolicited announcements', async () => {
     const { network, joins } = await start();
     await vi.advanceTimersByTimeAsync(POLL_LISTEN_MS);
     only(network.open('listen', 'IPv4')).receive(ASKER, answerFrom('10.0.0.2'));
@@ -126,7 +126,7 @@ describe('a poll', () => {
 });
 
 describe('a question', () => {
-  it('is answered where it came from, by the socket that heard it', async () => {
+  it('is answered to its sender, from the socket that received it', async () => {
     const { network } = await start();
     const listener = only(network.open('listen', 'IPv6'));
     const from = { ip: 'fe80::1%eth0', port: 5353 };
@@ -175,7 +175,7 @@ describe('a question', () => {
     expect(mdns.counters.get('drop:mdns-send')).toBe(1);
   });
 
-  it('that is no DNS is counted by its fault', async () => {
+  it('that is not valid DNS is counted by error type', async () => {
     const { mdns, network } = await start();
     for (const socket of network.sockets) socket.receive(ASKER, Buffer.from('nonsense'));
     expect(mdns.counters.get('drop:dns-truncated')).toBe(4);
@@ -202,7 +202,7 @@ describe('multicast DNS', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('ends with no socket and no timer, any number of times, and hears nothing after', async () => {
+  it('closes all sockets and timers on shutdown, which is idempotent, and receives nothing afterwards', async () => {
     const { mdns, network, joins } = await start();
     const [socket] = network.open('ask');
     socket?.receive(ASKER, answerFrom('10.0.0.2'));

@@ -88,7 +88,7 @@ describe('an answer', () => {
     ]);
   });
 
-  it('says a record once however often it is asked for', () => {
+  it('includes a record once, however often it is requested', () => {
     const many = Array.from({ length: 50 }, () => ask(SERVICE, DnsType.any));
     expect(responsesTo(zone, asking(...many))[0]?.records).toHaveLength(4);
   });
@@ -170,7 +170,7 @@ describe('agents in a response', () => {
     expect(agentsIn(without(type), SERVICE)).toEqual([]);
   });
 
-  it('are not those of another cluster, whose name may even end alike', () => {
+  it('exclude those of another cluster, even if its name has the same suffix', () => {
     expect(agentsIn(response, '_serf_other._tcp.local')).toEqual([]);
     expect(agentsIn(response, '_serf_WEB._tcp.local')).toEqual([]);
     expect(agentsIn(response, 'b._tcp.local')).toEqual([]);

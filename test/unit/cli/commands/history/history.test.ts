@@ -41,7 +41,7 @@ describe('history', () => {
     expect(asked).toMatchObject([['history', { limit: 100 }]]);
   });
 
-  it('asks for what is wanted', async () => {
+  it('sends the requested filters', async () => {
     const { client, asked } = agent([PAGE]);
     const before = Date.now();
     await run(['history', '-since=2h', '-node=db.*', '-type=failed,join'], { client });
@@ -56,12 +56,12 @@ describe('history', () => {
     [['-since=2026-12-02', '-until=2026-12-01'], '-until is before -since'],
     [['-since=-2h'], '-since=-2h is not a valid time'],
     [['-limit=-1'], 'value out of range; give 0 or more'],
-  ])('refuses %s and says what is right', async (words, text) => {
+  ])('rejects %s and shows the valid form', async (words, text) => {
     const { code, stderr } = await run(['history', ...words], { client: agent([]).client });
     expect([code, stderr]).toEqual([1, expect.stringContaining(text)]);
   });
 
-  it('warns of this node before all else, and follows with one JSON object a line', async () => {
+  it('prints warnings about this node first, and follows with one JSON object per line', async () => {
     const over = new AbortController();
     const more = { ...PAGE, last: 4, entries: [{ id: 4, at: at(15), type: 'join', node: 'db2' }] };
     const { client, asked } = agent([{ ...PAGE, warnings: ['this node hears nobody'] }, more]);
@@ -99,7 +99,7 @@ describe('why', () => {
     expect(code).toBe(0);
   });
 
-  it('without a name explains who is failed', async () => {
+  it('without a name explains the failed members', async () => {
     const client = (...statuses: MemberStatus[]) => ({
       ...agent([ANSWER]).client,
       members: async () => statuses.map((status, i) => member(`n${i}`, { status })),
@@ -111,7 +111,7 @@ describe('why', () => {
     );
   });
 
-  it('fails for a name that nobody has, and for two', async () => {
+  it('fails for an unknown name and for two names', async () => {
     const unknown = { ...ANSWER, status: null };
     expect((await run(['why', 'bd2'], { client: agent([unknown]).client })).code).toBe(1);
     for (const words of [

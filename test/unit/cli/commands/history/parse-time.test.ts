@@ -4,7 +4,7 @@ import { parseTime } from '../../../../../src/cli/commands/history/parse-time.ts
 /** A Tuesday morning, of whatever time zone the test runs in. */
 const NOW = new Date(2026, 11, 22, 9, 30);
 
-describe('a moment on a command line', () => {
+describe('a time on the command line', () => {
   it.each([
     ['90m', new Date(2026, 11, 22, 8, 0)],
     ['1d', new Date(NOW.getTime() - 24 * 3_600_000)],
@@ -36,7 +36,7 @@ describe('a moment on a command line', () => {
     '99999999h',
     '12-22',
     '2026-99-99T00:00Z',
-  ])('%j is none', (text) => {
+  ])('%j is rejected', (text) => {
     expect(parseTime(text, NOW)).toBeUndefined();
   });
 

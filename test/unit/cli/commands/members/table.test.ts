@@ -16,7 +16,7 @@ const client = { membersFiltered: async () => MEMBERS };
 const terminal = { interactive: true, size: () => ({ columns: 60, rows: 24 }) };
 
 describe('the list of members on a terminal', () => {
-  it('says since when, and by whose word, for people alone', async () => {
+  it('shows the SINCE and REPORTED BY columns only on a terminal', async () => {
     const since = new Date(2020, 11, 21, 14, 2).toISOString();
     const known = [member('a', { since }), member('b', { status: 'failed', since, reportedBy: 'a' })];
     const asked: unknown[] = [];
@@ -70,7 +70,7 @@ describe('the list of members on a terminal', () => {
     expect(stdout).toContain('\u001b[31mfailed\u001b[39m');
   });
 
-  it('keeps tags within its width, below where there is no room beside', () => {
+  it('fits tags to the terminal width, and moves them to the next line if there is no room', () => {
     const many = [member('n', { tags: tags({ a: '1'.repeat(20), b: '2'.repeat(20), c: '3' }) })];
     const lines = (width: number) =>
       membersTable(many, { paint: PLAIN, width, detailed: false, clip: false }).slice(1);
@@ -85,7 +85,7 @@ describe('the list of members on a terminal', () => {
     ]);
   });
 
-  it('detailed, names the agent of members that run ours, in every format', async () => {
+  it('with -detailed shows the agent version of reeve members, in every format', async () => {
     const mixed = { membersFiltered: async () => [member('a', { agent: 'reeve 0.2.0' }), member('b')] };
     const lines = async (...words: string[]) =>
       (await run(['members', '-detailed', ...words], { client: mixed })).stdout.split('\n');
@@ -110,7 +110,7 @@ describe('the list of members on a terminal', () => {
     expect(stdout).not.toContain('\u001b');
   });
 
-  it('says that nobody fits', async () => {
+  it('reports that no member matches', async () => {
     const none = { membersFiltered: async () => [] };
     expect((await run(['members'], { client: none, screen: terminal })).stdout).toBe('0 members\n');
   });
@@ -130,7 +130,7 @@ describe('the live list', () => {
     expect(lines).toContain('… 7 more');
   });
 
-  it('tells that the agent is lost and keeps the last list', () => {
+  it('reports a lost connection to the agent and keeps the last list', () => {
     const state = { members: many.slice(0, 1), lost: 'connection\nrefused', since: new Map() };
     const lines = drawMembers(state, false, { columns: 80, rows: 24 }, false);
     expect(lines.at(-1)).toBe(' Lost the agent, trying again: connection\\x0arefused ');
@@ -154,7 +154,7 @@ describe('what a terminal shows', () => {
     ['abc', 0, ''],
   ])('%j in %i cells is %j', (text, width, shown) => expect(clip(text, width)).toBe(shown));
 
-  it('an answer keeps its lines and tabs, a name nothing', () => {
+  it('an answer keeps its newlines and tabs, and a name does not', () => {
     expect(shownText('a\tb\nc\u0007', true)).toBe('a\tb\nc\\x07');
     expect(printable('a\tb\udc80')).toBe('a\\x09b\ufffd');
   });

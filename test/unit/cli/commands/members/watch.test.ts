@@ -53,7 +53,7 @@ async function watched(words: readonly string[]): Promise<{ stdout: string; stde
 const LINE = 'a  127.0.0.1:7946  ';
 
 describe('members --watch', () => {
-  it('into a pipe prints the list after each change, and tells of a lost agent it finds again', async () => {
+  it('into a pipe prints the list after each change, and reports losing and regaining the agent', async () => {
     expect(await watched([])).toMatchObject({
       code: 0,
       stdout: `${LINE}alive\n\n${LINE}failed\n\n${LINE}failed\n\n${LINE}alive\n\n`,
@@ -78,7 +78,7 @@ describe('members --watch', () => {
     ]);
   });
 
-  it('of an agent that was never there is an error', async () => {
+  it('fails if the agent was never reachable', async () => {
     const outcome = await run(['members', '--watch'], { connect: () => Promise.reject(REFUSED) });
     expect(outcome).toMatchObject({ code: 1, stdout: '', stderr: 'connection refused\n' });
   });

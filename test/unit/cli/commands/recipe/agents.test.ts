@@ -37,7 +37,7 @@ describe('the agents that read a directory', () => {
     expect(found(entry(7, 1, line, '/etc'), entry(8, 1, line, '/srv'))).toEqual([7]);
   });
 
-  test('are not their wrappers, nor children that are not yet a program of their own', () => {
+  test('exclude wrapper processes and forked children that have not called exec yet', () => {
     const line = 'node reeve run -config-dir=/etc/reeve';
     const wrapper = entry(5, 1, `sudo ${line}`);
     expect(found(wrapper, entry(6, 5, line), entry(7, 6, line))).toEqual([6]);

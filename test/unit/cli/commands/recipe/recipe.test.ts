@@ -33,7 +33,7 @@ describe('recipe', () => {
     [['test', '-update'], '-update requires the directory of a recipe'],
     [['remove', 'hosts'], "has no recipe 'hosts': no recipe is installed there"],
     [['list', 'hosts'], "one was given: hosts; 'reeve recipe show hosts' explains one"],
-  ])('%j exits with 1 and says what next', async (words, message) => {
+  ])('%j exits with 1 and shows the next step', async (words, message) => {
     const { code, stderr } = await run(['recipe', ...words, ...(words[0] === 'show' ? [] : conf())]);
     expect(code).toBe(1);
     expect(stderr).toContain(message);
@@ -51,7 +51,7 @@ describe('recipe add', () => {
     expect(stdout).toContain(`Next: reeve run -config-dir=${files.path('conf')}`);
   });
 
-  it('of a handler says no members that it lists, for it lists none', async () => {
+  it('of a handler does not mention listed members, because a handler lists none', async () => {
     const log = files.path('who.log');
     const { stdout } = await run(['recipe', 'add', 'attendance', ...conf(), '-target', log]);
     expect(stdout).toContain(`It keeps ${log}.\n`);
@@ -59,7 +59,7 @@ describe('recipe add', () => {
     expect((await run(['recipe', 'show', 'attendance'])).stdout).toContain('Lists: events as they arrive.');
   });
 
-  it('tells programs the same', async () => {
+  it('prints the same result as JSON', async () => {
     expect(JSON.parse((await add('--json')).stdout)).toMatchObject({
       name: 'hosts',
       target: files.path('hosts'),
@@ -83,13 +83,13 @@ describe('recipe add', () => {
     ['attendance', ['-target', '/srv/log/who.log'], 'ReadWritePaths=-/srv/log'],
     ['attendance', [], undefined],
     ['envfile', ['-set', 'restart=true', '-target', '/run/reeve/members'], undefined],
-  ])('with -systemd opens for %s %j what the unit does not: %s', async (name, words, line) => {
+  ])('with -systemd grants %s %j the access that the unit denies: %s', async (name, words, line) => {
     const given = ['recipe', 'add', '-dry-run', '-systemd', ...conf(), ...words, name];
     const { stdout } = await run(given);
     expect(/^\+(ReadWritePaths=.*)$/m.exec(stdout)?.[1]).toBe(line);
   });
 
-  it('says that a sandboxed agent cannot make the one file that is opened to it', async () => {
+  it('warns that a sandboxed agent cannot create the single file that it is allowed to write', async () => {
     const given = ['-dry-run', '-systemd', '--json'];
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([
       `the file ${files.path('hosts')}, which a sandboxed agent cannot create (touch it)`,
@@ -113,7 +113,7 @@ describe('recipe add', () => {
     ]);
   });
 
-  it('-now tells the agent also when there is nothing to write, and says what was done', async () => {
+  it('-now notifies the agent even if there is nothing to write, and reports what was done', async () => {
     const words = [
       '-e',
       "process.on('SIGHUP', () => console.log('reloads')); console.log('up'); setInterval(() => undefined, 1e6)",
@@ -151,7 +151,7 @@ describe('recipe add', () => {
     expect(files.text('conf/hosts.liquid.old')).toBe('mine\n');
   });
 
-  it('puts no shared address in the place of a duty that is there', async () => {
+  it('does not replace an existing duty with a virtual IP', async () => {
     files.put('conf/mine.json', '{"duties":{"address":{}}}');
     const words = ['recipe', 'add', 'address', '-set', 'address=192.0.2.10/32', ...conf()];
     const refused = await run(words);
@@ -298,7 +298,7 @@ describe('recipe list, show, test and remove', () => {
     expect(bad.stdout).toContain('1 of 1 failed.');
   });
 
-  it('test breaks what it says for a terminal, and not for a pipe', async () => {
+  it('test wraps its output for a terminal, but not for a pipe', async () => {
     const size = () => ({ columns: 60, rows: 24 });
     const words = ['recipe', 'test', 'hosts', ...conf()];
     const shown = (await run(words, { screen: { interactive: true, size } })).stdout;
@@ -306,7 +306,7 @@ describe('recipe list, show, test and remove', () => {
     expect((await run(words)).stdout).toMatch(/^ok {4}hosts: .*no program checks a hosts file\n/);
   });
 
-  it('remove takes away what add wrote, and says what stays of the file', async () => {
+  it('remove deletes what add wrote, and reports what remains of the file', async () => {
     await add();
     files.put('hosts', '127.0.0.1 localhost\n# BEGIN reeve hosts\n10.0.0.1\ta\n# END reeve hosts\n');
     const dry = await run(['recipe', 'remove', '-dry-run', 'hosts', ...conf()]);

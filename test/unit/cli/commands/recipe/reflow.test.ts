@@ -17,8 +17,8 @@ at another width than this.
 fenced code stays as it is too
 \`\`\``;
 
-describe('a page on a terminal', () => {
-  it('has its paragraphs and items broken at words, and nothing else', () => {
+describe('a README on a terminal', () => {
+  it('wraps only paragraphs and list items, at word boundaries', () => {
     expect(reflowed(PAGE, 20)).toBe(`# A heading that is longer than the terminal
 
 A paragraph that was
