@@ -144,7 +144,7 @@ describe('handlers in a configuration file', () => {
     expect(failure('{"handlers":{"../x":{"run":"x"}}}')).toContain('the name of a handler must be');
   });
 
-  it('all mistakes of a file are told at once', () => {
+  it('report all errors in a file at once', () => {
     const text = failureOf({ run: 1, timeout: 2, usr: 'x' });
     expect(text).toContain('3 error(s) decoding');
   });

@@ -45,7 +45,7 @@ describe('a script', () => {
     expect(context.answers.map((answer) => answer.text)).toEqual(['in\nout\nerr\n', 'out\nerr\n']);
   });
 
-  test('has a pipe for its input: what was read is gone, also with a new look at /dev/stdin', async () => {
+  test('reads from a pipe: consumed input is gone even if /dev/stdin is reopened', async () => {
     const script =
       'query=[ -p /dev/stdin ] && echo pipe; head -c 0 /dev/stdin; cat /dev/stdin; cat /dev/stdin';
     const { runner, context } = realRunner([script]);
@@ -145,7 +145,7 @@ describe('a script', () => {
     expect(context.lines.filter((line) => !line.startsWith('[DEBUG]'))).toEqual([]);
   });
 
-  test('that fails is logged in the words of Serf and answers nothing', async () => {
+  test("that fails is logged with Serf's message and sends no answer", async () => {
     const script = 'query=echo secret; exit 3';
     const { runner, context } = realRunner([script]);
     runner.dispatch(query('q'));
@@ -189,7 +189,7 @@ describe('a script', () => {
     expect(context.answers).toEqual([{ id: 5, text: '  x\n\n' }]);
   });
 
-  test('whose answer is refused is logged in the words of Serf', async () => {
+  test("whose answer is rejected is logged with Serf's message", async () => {
     const { runner, context } = realRunner(['query=echo x']);
     context.refusal = new CodedError('ERR_X', 'failed to respond to key query: response already sent');
     runner.dispatch(query('load'));
@@ -299,7 +299,7 @@ describe('process groups', () => {
     expect(alive(Number(file('pid')))).toBe(false);
   });
 
-  test('a stopping agent ends what still runs, and a grandchild elsewhere that holds the output hangs nobody', async () => {
+  test('a stopping agent kills running scripts, and is not blocked by a detached grandchild that holds the output open', async () => {
     const script = "user=setsid sh -c 'echo $$ > DIR/pid; exec sleep 600' & exec sleep 600";
     const { runner, file } = realRunner([script], { stopWaitMs: 100, timeoutMs: 0 });
     runner.dispatch(user('u', 1));
@@ -360,7 +360,7 @@ describe('HandlerRunner', () => {
     await runner.stop();
   });
 
-  test('a full queue drops the oldest, counts them, and says so at both ends', async () => {
+  test('a full queue drops and counts the oldest events, and logs when that starts and ends', async () => {
     const script = 'user=read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = realRunner([script], { queueLength: 3 });
     for (let n = 1; n <= 6; n += 1) runner.dispatch(user('u', n, payload(String(n))));
@@ -396,7 +396,7 @@ describe('HandlerRunner', () => {
     expect(file('new')).toBe('3\n');
   });
 
-  test('stop lets queued work finish, takes nothing new, and is harmless twice', async () => {
+  test('stop finishes queued work, accepts no new work, and is idempotent', async () => {
     const { runner, file } = realRunner(['user=cat >> DIR/out']);
     for (const n of [1, 2]) runner.dispatch(user('u', n, payload(String(n))));
     const first = runner.stop();

@@ -18,7 +18,7 @@ it.each([
   expect(warnings).toHaveLength(1);
 });
 
-it('has nothing to say of other errors, nor outside of a service', () => {
+it('gives no explanation for other errors, or outside a service', () => {
   const warn = () => {
     throw new Error('no warning is due');
   };
@@ -26,7 +26,7 @@ it('has nothing to say of other errors, nor outside of a service', () => {
   expect(sandboxHints({}, warn)('/var/log/x: Read-only file system')).toBeUndefined();
 });
 
-it('stands below what the script printed, in the record of its run', () => {
+it("adds the explanation below the script's output in the run history", () => {
   const history = new RunHistory({ explain: sandboxHints(UNIT, () => undefined) });
   const errors = bytesOfText('/var/log/x: Read-only file system');
   history.note(

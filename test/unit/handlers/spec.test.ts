@@ -21,7 +21,7 @@ describe('parseHandlerSpec', () => {
     ['foo,user:blah,bar,query:tubez=x', "Invalid event script: Event 'foo' invoking 'x'"],
     ['member-join,=x', "Invalid event script: Event '' invoking 'x'"],
     ['ENV=1 cmd', "Invalid event script: Event 'ENV' invoking '1 cmd'"],
-  ])('refuses %j in the words of Serf', (text, message) => {
+  ])("rejects %j with Serf's error message", (text, message) => {
     expect(() => parseHandlerSpec(text)).toThrow(new CodedError('ERR_HANDLER_SPEC', message));
   });
 });

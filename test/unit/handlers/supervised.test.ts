@@ -35,7 +35,7 @@ describe('a supervised handler', () => {
     expect(runner.history.last('h')).toMatchObject({ stdout: 'in\nout\n', stderr: 'err\n' });
   });
 
-  test('that fails is tried again after a pause, as often as it may', async () => {
+  test('that fails is retried after a backoff, up to its retry limit', async () => {
     const retry = { attempts: 3, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'echo x >> DIR/tries; echo "no such thing" >&2; exit 3';
     const { runner, context, file } = supervisedRunner([supervised('h', { run, retry })]);
@@ -82,7 +82,7 @@ describe('a supervised handler', () => {
     expect(file('tries')).toBe('x\n');
   });
 
-  test('runs as many at a time as it may', async () => {
+  test('runs concurrently up to its limit', async () => {
     const run = 'read n; touch DIR/started-$n; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, folder } = supervisedRunner([supervised('h', { run, concurrency: 2 })]);
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));

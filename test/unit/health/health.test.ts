@@ -82,8 +82,8 @@ describe('a restarted node that lists only a remembered failure', () => {
   });
 });
 
-describe('a member that comes and goes', () => {
-  it('is named, since it is listed as alive and missing in files', () => {
+describe('a flapping member', () => {
+  it('is reported, because it is listed as alive but is missing from files', () => {
     const { given, health } = node();
     given.flapping.add('other');
     expect(whats(health())).toEqual(['warning flapping']);
@@ -92,7 +92,7 @@ describe('a member that comes and goes', () => {
 });
 
 describe('a node out of service', () => {
-  it('says who took it out, and which checks fail, without a word that they printed', () => {
+  it('reports who took it out of service and which checks fail, without their output', () => {
     const last = { verdict: 'failing', text: 'HTTP 503', output: 'secret', at: '', duration_ms: 1 };
     const { given, health } = node();
     given.maintenance = { ...IN_SERVICE, on: true, by: 'anna', reason: 'new disk' };
@@ -136,7 +136,7 @@ describe('the health of an agent', () => {
     for (const { text, next } of health().problems) expect([text, next]).not.toContain('');
   });
 
-  it('names who gives no answer before it blames this host, and minds nobody whom others reach', () => {
+  it('names unresponsive members before blaming this host, and ignores members that others can reach', () => {
     const { given, health } = node();
     Object.assign(given, { score: '2', suspects: new Set(['other']) });
     expect(health().problems[0]).toMatchObject({
@@ -147,7 +147,7 @@ describe('the health of an agent', () => {
     expect(health().status).toBe('ok');
   });
 
-  it('does not mind being alone where there is nobody to join', () => {
+  it('does not report being alone if there are no members to join', () => {
     const { given, health } = node();
     Object.assign(given, { members: [member('self')], addresses: [] });
     expect(health().status).toBe('ok');
@@ -158,7 +158,7 @@ describe('the health of an agent', () => {
     ['(the peer has an encrypt key and this node has none)', 'uses encryption, and this node has no key'],
     ['(this node has an encrypt key and the peer has none)', 'has no encryption key, and this node has one'],
     ['EOF: its cluster label may differ from ours', 'not as a member of this cluster'],
-  ])('says of a stranger what parts it from this node: %s', (failure, difference) => {
+  ])('reports how an incompatible peer differs from this node: %s', (failure, difference) => {
     const { given, health } = node();
     Object.assign(given, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
     const [problem, ...more] = health().problems;
@@ -170,7 +170,7 @@ describe('the health of an agent', () => {
     expect(health().status).toBe('ok');
   });
 
-  it('asks nobody to approve what only waits for the cluster', () => {
+  it('does not ask for approval of a hold that only waits for the cluster', () => {
     const { given, health } = node();
     const holds = [{ guard: 'settle', text: 'waiting for the cluster' }];
     given.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
@@ -179,7 +179,7 @@ describe('the health of an agent', () => {
     for (const { next } of health().problems) expect(next).toMatch(/^wait; if this persists/);
   });
 
-  it('names handlers that fail or are held, and none of their words', () => {
+  it('names handlers that fail or are held, without their output', () => {
     const { given, health } = node();
     given.handlers = [...HANDLERS];
     given.renderers = RENDERERS.map((renderer) => ({ ...renderer, holds: [] }));

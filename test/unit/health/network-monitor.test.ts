@@ -51,7 +51,7 @@ describe("a node's own network", () => {
     expect([said(), logged]).toEqual([[], []]);
   });
 
-  it('is named when its interface is down, once in the log, and again when it is up', () => {
+  it('is reported when its interface goes down, logged once, and reported again when it is up', () => {
     const { state, said, logged, network } = node();
     const addresses = state.addresses;
     state.addresses = [];
@@ -68,7 +68,7 @@ describe("a node's own network", () => {
   it.each([
     ['at the first glance when nobody was heard lately', 3_000, 1],
     ['at the sixth glance while members are heard', 0, 6],
-  ])('is named %s, and its return at the next', (_, silentMs, glances) => {
+  ])('is reported %s, and its recovery at the next poll', (_, silentMs, glances) => {
     const { state, logged, network } = node();
     const addresses = state.addresses.splice(0);
     state.silentMs = silentMs;
@@ -81,13 +81,13 @@ describe("a node's own network", () => {
     expect(logged.at(-1)).toBe('INFO this node has its address again');
   });
 
-  it('is named when only its address went, also where the node listens everywhere', () => {
+  it('is reported when only its address is removed, even if the node listens on all addresses', () => {
     const { state, said } = node('0.0.0.0');
     state.addresses = [{ name: 'eth0', ip: '10.0.0.9', prefix: 24 }];
     expect(said()[0]).toContain('10.0.0.5: eth0 no longer has that address');
   });
 
-  it('is taken to be as it was while the system does not tell, as without a free descriptor', () => {
+  it('is assumed unchanged while it cannot be read, for example without a free file descriptor', () => {
     const { state, said, logged, network } = node();
     state.refusal = new Error('uv_interface_addresses returned EMFILE (too many open files)');
     network.check();
@@ -104,7 +104,7 @@ describe("a node's own network", () => {
     expect(said()).toEqual([]);
   });
 
-  it('is named when nobody is heard, with the time, and with a missing route where sending fails', () => {
+  it('is reported when no traffic arrives, with the time, and with a missing route if sending fails', () => {
     const { state, said } = node();
     state.silentMs = 65_000;
     expect(said()).toEqual([
@@ -116,7 +116,7 @@ describe("a node's own network", () => {
     expect(said()[0]).toContain('since 2026/11/19 14:03');
   });
 
-  it('is not named by a node that is alone, or that leaves', () => {
+  it('is not reported by a node that is alone or leaving', () => {
     const { state, said, network, logged } = node();
     state.silentMs = 65_000;
     state.state = 'leaving';

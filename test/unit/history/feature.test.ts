@@ -3,7 +3,7 @@ import { MemberRecords } from '../../../src/health/member-records.ts';
 import { historyFeature } from '../../../src/history/feature.ts';
 import { Journal } from '../../../src/history/journal.ts';
 
-it('a member whose name is no UTF-8 is found by the name that JSON tells', () => {
+it('a member whose name is not valid UTF-8 is found by its name in the JSON output', () => {
   const journal = new Journal({ entries: 10, ageMs: Number.POSITIVE_INFINITY });
   journal.add({ type: 'join', node: 'caf\udce9' });
   const addr = Uint8Array.of(10, 0, 0, 1);

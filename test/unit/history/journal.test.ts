@@ -55,7 +55,7 @@ describe('the journal', () => {
     expect([found('maint'), found('check'), found('update')]).toEqual([['a', 'self'], ['b'], ['a', 'b']]);
   });
 
-  it('never gives a number again after a restart that kept nothing', () => {
+  it('never reuses a number after a restart that saved nothing', () => {
     const before = journal().kept;
     const last = [1, 2, 3].map(() => before.add(joined('a'))).at(-1);
     const later = journal();
@@ -76,7 +76,7 @@ describe('the journal', () => {
     expect(kept.entries().length).toBeLessThanOrEqual(100);
   });
 
-  it('remembers what gave a member its status when all else of that time is gone', () => {
+  it("keeps the entry that set a member's status after other entries of that time are evicted", () => {
     const { kept, pass, nodes } = journal({ entries: 10, ageMs: DAY });
     kept.add({ type: 'failed', node: 'db1', by: 'web1' });
     for (let n = 0; n < 20; n += 1) kept.add({ type: 'update', node: 'web1' });
@@ -88,7 +88,7 @@ describe('the journal', () => {
     expect(nodes()).toEqual(['reap db1']);
   });
 
-  it('says from where on nothing is missing', () => {
+  it('reports the point from which it is complete', () => {
     const { kept } = journal({ entries: 10 });
     expect([kept.first, kept.last]).toEqual([0, 0]);
     const { id } = kept.add(joined('a'));
@@ -98,7 +98,7 @@ describe('the journal', () => {
     expect(kept.last - kept.first).toBe(3);
   });
 
-  it('tells who follows, until its end', async () => {
+  it('notifies followers until it is closed', async () => {
     const { kept } = journal();
     kept.add(joined('before'));
     const reader = kept.follow({ capacity: 10 });
@@ -110,7 +110,7 @@ describe('the journal', () => {
     expect(told).toEqual(['a', 'b']);
   });
 
-  it('goes on with what the run before kept', () => {
+  it('continues from the entries of the previous run', () => {
     const saved: HistoryEntry[] = [];
     const store = {
       load: () => [...saved],

@@ -20,7 +20,7 @@ function agent(unjoined: string) {
   } as unknown as Parameters<typeof explainMember>[0];
 }
 
-it('says first what keeps this node alone', () => {
+it('first reports why this node is alone', () => {
   const parts = {
     network: { problems: () => new Map() },
     renderers: { reports: () => [] },
@@ -34,7 +34,7 @@ it('says first what keeps this node alone', () => {
   expect(next[0]).toMatch(/^All members need the same key/);
 });
 
-it('says of a member that is gone which files still have it, and how to let them follow', () => {
+it('lists the files that still contain a departed member, and how to update them', () => {
   const context = agent('connection refused');
   const holds = [{ guard: 'max_removed', text: '2 of 3 members would be gone' }];
   const file = { name: 'haproxy', target: '/etc/haproxy/haproxy.cfg', holds, kept: ['web3'] };

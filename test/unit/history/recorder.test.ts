@@ -41,7 +41,7 @@ const run = (handler: string, more: Partial<RunRecord> = {}): RunRecord => ({
 });
 
 describe('the history over restarts', () => {
-  it('tells a stop from a death, and does not tell again who was there before', async () => {
+  it('distinguishes a stop from a crash, and does not record known members again', async () => {
     const first = recorder();
     first.finding({ type: 'join', member: member('web1') });
     await first.stop();
@@ -71,7 +71,7 @@ describe('the history over restarts', () => {
 });
 
 describe('a flood', () => {
-  it('is counted where it happened, of events and of accusations', async () => {
+  it('of events or suspicions is counted at the point where it happened', async () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const history = recorder('');
@@ -97,8 +97,8 @@ describe('a flood', () => {
   });
 });
 
-describe('what is kept of handlers', () => {
-  it('never holds a command, which may have a password, nor what a program said', async () => {
+describe('the history of handlers', () => {
+  it("never contains a command, which may include a password, or a program's output", async () => {
     const history = recorder();
     const secret = 'hunter2';
     history.run(run(`user:deploy=TOKEN=${secret} /srv/hooks/deploy.sh --key ${secret}`));
@@ -126,7 +126,7 @@ describe('what is kept of handlers', () => {
   });
 });
 
-it('tells what changed in a member, and holds that begin and end', () => {
+it('records what changed in a member, and the start and end of holds', () => {
   const history = recorder('');
   const before = member('web1', {
     tags: new Map([

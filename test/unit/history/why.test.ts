@@ -21,7 +21,7 @@ const words = ({ verdict, sentences, next }: Explanation): string =>
   [verdict, ...sentences, ...next].join('\n');
 
 describe('why a member is failed', () => {
-  it('is told by whoever saw that its process is gone, and by who only heard of it', () => {
+  it('is explained both by a node that saw its process exit and by one that learned of it through gossip', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db1').address);
       world.run(30_000);
@@ -47,7 +47,7 @@ describe('why a member is failed', () => {
     });
   });
 
-  it('is told by what its port answers now, where nobody knew at the time', () => {
+  it('is explained by probing its port now if the cause was unknown at the time', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db1').address, { powerLoss: true });
       world.run(30_000);
@@ -83,7 +83,7 @@ describe('why a member is failed', () => {
     expect(found.sentences).toEqual(['Members no longer try to reconnect to it.']);
   });
 
-  it('puts a name into a command so that a shell takes it for a name', () => {
+  it("quotes a member's name for the shell in suggested commands", () => {
     const evil = 'x; reboot';
     const { world, at } = historyCluster(['web1', 'web2', evil]);
     world.kill(at(evil).address);
@@ -91,7 +91,7 @@ describe('why a member is failed', () => {
     expect(at('web1').why(evil).next.at(-1)).toContain("reeve force-leave 'x; reboot'");
   });
 
-  it('names who got no answer from a dark host, what was tried, and how long that took', () => {
+  it('names the node that got no answer from an unreachable host, what it tried, and how long that took', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db1').address, { powerLoss: true });
       world.run(30_000);
@@ -106,7 +106,7 @@ describe('why a member is failed', () => {
     expect(next[0]).toBe('ping 127.0.0.6. If it does not answer, check the power and network of that host');
   });
 
-  it('sees that a member still sends which hears nobody', () => {
+  it('detects a member that still sends but receives nothing', () => {
     const { at } = having(({ world, at }) => {
       world.partition(blockInbound([at('db1').address]));
       world.run(60_000);
@@ -124,7 +124,7 @@ describe('why a member is failed', () => {
       expect(text).toContain('db1 has since failed, so the problem was on that member.');
   });
 
-  it('finds the site that several share, and on the other side doubts itself', () => {
+  it('finds the site that several failed members share, and suspects itself when on the other side', () => {
     const { at } = having(
       ({ world, at }) => {
         world.partition(separate([at('db1').address, at('db2').address]));
@@ -146,7 +146,7 @@ describe('why a member is failed', () => {
     );
   });
 
-  it('leads a member that nobody hears to its own network', () => {
+  it('points a member whose packets reach no peer to its own network', () => {
     const { at } = having(({ world, at }) => {
       world.partition(blockOutbound([at('db1').address]));
       world.run(60_000);
@@ -159,7 +159,7 @@ describe('why a member is failed', () => {
 });
 
 describe('why a member is alive', () => {
-  it('says when it was gone, and where to learn why; it knows itself that it did not run', () => {
+  it('says when it was down and where to find the cause; the member itself knows that it was not running', () => {
     const { at } = having(({ world, at }) => {
       world.pause(at('db1').address);
       world.run(25_000);
@@ -197,7 +197,7 @@ describe('why a member is alive', () => {
     );
   });
 
-  it('tells of a doubt that is not settled', () => {
+  it('reports an unresolved suspicion', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db1').address, { powerLoss: true });
       world.run(3_000);
@@ -205,7 +205,7 @@ describe('why a member is alive', () => {
     expect(at('web1').why('db1').verdict).toMatch(/^db1 is alive, but has been suspected since 14:01:0\d/);
   });
 
-  it('has nothing to say against a healthy one', () => {
+  it('reports no problems for a healthy member', () => {
     const { at } = having(() => {});
     expect(at('web1').why('db1')).toEqual({
       verdict: 'db1 has been alive since 14:00:00.',
@@ -275,7 +275,7 @@ describe('why a member is alive', () => {
 });
 
 describe('why a member is gone', () => {
-  it('tells a leave from a failure that was called a leave', () => {
+  it('distinguishes a graceful leave from a failure that was later marked as a leave', () => {
     const { at } = having(({ world, at }) => {
       at('db1').run((now, id) => at('db1').serf.leave(now, id));
       world.kill(at('db2').address);
@@ -291,7 +291,7 @@ describe('why a member is gone', () => {
     expect(forced.sentences[0]).toMatch(/^Before that, it failed at 14:01:0\d: /);
   });
 
-  it('asks why an agent that runs again is no member', () => {
+  it('points out a restarted agent that has not rejoined', () => {
     const { at } = having(({ world, at }) => {
       at('db1').run((now, id) => at('db1').serf.leave(now, id));
       world.run(30_000);
@@ -320,7 +320,7 @@ describe('why a member is gone', () => {
     );
   });
 
-  it('knows who was pruned, and what was meant by a misspelt name', () => {
+  it('reports a pruned member, and suggests a name for a misspelling', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db2').address);
       world.run(30_000);
@@ -334,7 +334,7 @@ describe('why a member is gone', () => {
   });
 });
 
-it('finds the one at fault that doubted others without reason, and counts those', () => {
+it('identifies the member that raised false suspicions, and counts them', () => {
   let now = Date.parse('2026-12-22T14:00:00Z');
   const journal = new Journal({ entries: 100, ageMs: 1e9 }, undefined, () => new Date(now));
   const members = ['a', 'b', 'c', 'd', 'self'].map((name) => {
@@ -356,7 +356,7 @@ it('finds the one at fault that doubted others without reason, and counts those'
   expect(told()).toContain('from b, c and d, which all refuted the suspicion.');
 });
 
-it('says first that this node hears nobody, whoever is asked about', () => {
+it('first reports that this node receives no traffic, whichever member is asked about', () => {
   const { at } = having(() => {});
   const { verdict, sentences, next } = at('web1').why('db1', [
     'this node has received no gossip since 14:00',

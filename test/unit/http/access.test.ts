@@ -26,13 +26,13 @@ describe('without a token', () => {
     ['cross-site', 'navigate', 200],
     ['same-origin', 'cors', 200],
     ['none', 'navigate', 200],
-  ])('what a browser asks for as %s, %s gets %i', async (site, mode, status) => {
+  ])('a browser request with %s, %s gets %i', async (site, mode, status) => {
     await using rigged = await rig();
     const headers = { 'sec-fetch-site': site, 'sec-fetch-mode': mode };
     expect((await rigged.get('/v1/members', { headers })).status).toBe(status);
   });
 
-  it('a user who may not ask over RPC learns no more than whether the agent is well', async () => {
+  it('a user without RPC read access can see only whether the agent is healthy', async () => {
     await using rigged = await rig({ mayRead: async () => false });
     const { status, text } = await rigged.get('/v1/members');
     expect([status, JSON.parse(text).error]).toEqual([403, expect.stringContaining('http_token_file')]);
@@ -50,7 +50,7 @@ describe('with a token', () => {
     ['another', 'Bearer s3cre', 401],
     ['none', 'Bearer ', 401],
     ['it under another scheme', 'Digest s3cret', 401],
-  ])('who shows %s', async (_what, authorization, status) => {
+  ])('a client that presents %s', async (_what, authorization, status) => {
     await using rigged = await rig({ token: 's3cret' });
     const headers = authorization === undefined ? {} : { authorization };
     const answer = await rigged.get('/v1/members', { headers });
@@ -58,13 +58,13 @@ describe('with a token', () => {
     expect(answer.headers['www-authenticate']).toBe(status === 401 ? 'Bearer' : undefined);
   });
 
-  it.each(['/', '/assets/page-1234.js', '/livez'])('nobody needs it for %s', async (path) => {
+  it.each(['/', '/assets/page-1234.js', '/livez'])('no token is needed for %s', async (path) => {
     await using rigged = await rig({ token: 's3cret' });
     expect((await rigged.get(path)).status).not.toBe(401);
     expect((await rigged.get(`/v1/members?${path}`)).status).toBe(401);
   });
 
-  it('whoever shows it may use any name for this host, and no other site may use it', async () => {
+  it('a client with the token may use any host name, but cross-site requests are rejected', async () => {
     await using rigged = await rig({ token: 's3cret' });
     const headers = { authorization: 'Bearer s3cret', host: 'metrics.example' };
     expect((await rigged.get('/v1/members', { headers })).status).toBe(200);

@@ -77,7 +77,7 @@ describe('live events', () => {
     expect(head).toMatch(/^HTTP\/1.1 200 .*\r\nx-accel-buffering: no\r\n/s);
   });
 
-  it('are followed for nobody who left before it was clear who he is', async () => {
+  it('are not subscribed to for a client that disconnected before it was authorized', async () => {
     let know: (mayRead: boolean) => void = () => undefined;
     const mayRead = vi.fn(() => new Promise<boolean>((resolve) => (know = resolve)));
     await using rigged = await rig({ mayRead });
@@ -105,7 +105,7 @@ describe('live events', () => {
     expect(stream.seen).toEqual(['join b', 'failed a']);
   });
 
-  it('go on behind what a browser has seen last, and say where something is missing', async () => {
+  it('resume after the last event that a browser saw, and mark gaps', async () => {
     await using rigged = await rig();
     const known = note(rigged, 'join', 'a');
     for (let count = 0; count < 500; count += 1) note(rigged, 'event', `b${count}`);
@@ -115,7 +115,7 @@ describe('live events', () => {
     expect(stream.seen.length).toBeLessThan(500);
   });
 
-  it('come to a client that has seen later ones, before the clock was set back', async () => {
+  it('reach a client that saw later events before the clock was set back', async () => {
     await using rigged = await rig();
     const last = note(rigged, 'join', 'a');
     const stream = follow(rigged, `?after=${last + 3_600_000}`);
@@ -125,7 +125,7 @@ describe('live events', () => {
     expect(stream.seen).toEqual(['gap', 'join b']);
   });
 
-  it('are only new ones where nothing is named', async () => {
+  it('include only new events if no starting point is given', async () => {
     await using rigged = await rig();
     note(rigged, 'join', 'a');
     const stream = follow(rigged);
@@ -135,7 +135,7 @@ describe('live events', () => {
     expect(stream.seen).toEqual(['join b']);
   });
 
-  it('come all to a client that was too slow for them', async () => {
+  it('are all delivered to a slow client', async () => {
     await using rigged = await rig();
     const stream = follow(rigged, '?type=failed');
     await stream.has('\n:\n');

@@ -54,7 +54,7 @@ function promtool(text: string): string | undefined {
 }
 
 describe('/metrics', () => {
-  it('tells of members, queues, drops, runs and round trips', async () => {
+  it('reports members, queues, drops, runs and round-trip times', async () => {
     await using rigged = await busy();
     const { text, headers } = await rigged.get('/metrics');
     expect(headers['content-type']).toBe('text/plain; version=0.0.4; charset=utf-8');
@@ -83,14 +83,14 @@ describe('/metrics', () => {
     }
   });
 
-  it('is clean to promtool', async ({ skip }) => {
+  it('passes promtool', async ({ skip }) => {
     await using rigged = await busy();
     const said = promtool((await rigged.get('/metrics')).text);
     if (said === undefined) skip('there is no promtool here');
     expect(said).toBe('');
   });
 
-  it('speaks OpenMetrics to who knows it, any number of times', async () => {
+  it('serves OpenMetrics to clients that accept it, repeatedly', async () => {
     await using rigged = await busy();
     for (const headers of [OPEN_METRICS, {}, OPEN_METRICS]) {
       const { text, headers: got } = await rigged.get('/metrics', { headers });
@@ -120,11 +120,11 @@ describe('handlers and renderers', () => {
     ['member-join="my word" x', 'script'],
     ['cd /srv && ./x', 'cd'],
     ['*=$(cat /secret)', 'script'],
-  ])('one that is called %j goes by %j', (name, shown) => {
+  ])('the name %j is exported as %j', (name, shown) => {
     expect(shownHandler(name)).toBe(shown);
   });
 
-  it('are shown without a command, or a word that these printed', async () => {
+  it('are shown without their commands or output', async () => {
     await using rigged = await busy();
     for (const path of ['/v1/handlers', '/v1/renderers', '/metrics']) {
       const { status, text } = await rigged.get(path);

@@ -15,8 +15,8 @@ ajv.addSchema({ $id: 'reeve', components: OPENAPI.components as object });
 
 const PAGES = Object.entries(OPENAPI.paths);
 
-describe('the description of the server', () => {
-  it('says of every page what it answers, and none tells a password of a command or its output', async () => {
+describe('the OpenAPI description', () => {
+  it('describes the response of every endpoint, and no response leaks a password from a command or its output', async () => {
     await using rigged = await rig();
     const { backend } = rigged;
     backend.checkList = CHECKS;
@@ -41,7 +41,7 @@ describe('the description of the server', () => {
     }
   });
 
-  it('says what a refusal looks like', async () => {
+  it('describes error responses', async () => {
     await using rigged = await rig();
     const fits = ajv.compile({ $ref: 'reeve#/components/schemas/Error' });
     for (const path of ['/nope', '/v1/members/nobody', '/v1/events?limit=x', '/v1/sd?port=x']) {
@@ -59,7 +59,7 @@ describe('the description of the server', () => {
     });
   });
 
-  it('is a page itself', async () => {
+  it('is served as an endpoint', async () => {
     await using rigged = await rig();
     expect(JSON.parse((await rigged.get('/v1/openapi.json')).text)).toEqual(
       JSON.parse(JSON.stringify(OPENAPI)),

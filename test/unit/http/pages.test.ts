@@ -51,8 +51,8 @@ describe('targets for Prometheus', () => {
   });
 });
 
-describe('the page', () => {
-  it('is served compressed, and its files for ever', async () => {
+describe('the web UI', () => {
+  it('is served compressed, and its assets are cacheable indefinitely', async () => {
     const page = new Map([
       ['index.html', Buffer.from('<!doctype html>')],
       ['assets/main-1a2b.js', Buffer.from('let a = 1;')],
@@ -83,7 +83,7 @@ describe('the page', () => {
     }
   });
 
-  it('is missed by nothing else where the installation has none', async () => {
+  it('can be missing from the installation without affecting other endpoints', async () => {
     await using rigged = await rig();
     expect((await rigged.get('/')).status).toBe(404);
     expect((await rigged.get('/livez')).status).toBe(200);

@@ -30,7 +30,7 @@ describe('the HTTP server', () => {
     '/%',
     '/%2e%2e/%2e%2e/etc/passwd',
     `/${'x'.repeat(4_000)}`,
-  ])('has no page %s', async (path) => {
+  ])('has no endpoint %s', async (path) => {
     await using rigged = await rig();
     const { status, text } = await rigged.get(path);
     expect(status).toBe(404);
@@ -61,7 +61,7 @@ describe('the HTTP server', () => {
     expect(await rigged.get('/readyz')).toMatchObject({ status: 503, text: `not ready\n${reasons}` });
   });
 
-  it('answers an error of its own without telling what it was, and tells the log', async () => {
+  it('logs an internal error and responds without its details', async () => {
     await using rigged = await rig();
     rigged.backend.members = () => {
       throw new Error('/root/secret is gone');
@@ -73,16 +73,16 @@ describe('the HTTP server', () => {
   });
 });
 
-describe('of its clients', () => {
+describe('HTTP clients', () => {
   const ASK = 'GET /v1/members HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
-  it('one that asks again before it has the answer is hung up on', async () => {
+  it('a client that sends another request before the response is disconnected', async () => {
     await using rigged = await rig();
     const { rest } = rigged.raw(ASK.repeat(1_000));
     expect((await rest).split('HTTP/1.1 200').length).toBeLessThan(3);
   });
 
-  it('one too many takes the place of the one that was idle for longest', async () => {
+  it('a client over the limit evicts the longest-idle client', async () => {
     await using rigged = await rig({ maxClients: 2 });
     const first = rigged.raw('GET /v1/members HT');
     await until(() => rigged.server.clients === 1);
@@ -93,7 +93,7 @@ describe('of its clients', () => {
     expect(rigged.server.clients).toBe(2);
   });
 
-  it('those that read nothing of long answers cannot fill the memory', async () => {
+  it('clients that do not read long responses cannot exhaust memory', async () => {
     await using rigged = await rig({ maxUnreadBytes: 40 * MIB });
     rigged.backend.memberList = [{ ...MEMBER, tags: { long: 'x'.repeat(16 * MIB) } }];
     const answered = vi.spyOn(rigged.backend, 'members');
@@ -106,13 +106,13 @@ describe('of its clients', () => {
     expect(rigged.server.counters.get('drop:http-unread')).toBe(1);
   });
 
-  it('one whose headers have no end is told so', async () => {
+  it('a client that sends endless headers gets an error', async () => {
     await using rigged = await rig();
     const { rest } = rigged.raw(`GET / HTTP/1.1\r\nHost: localhost\r\nX: ${'x'.repeat(9_000)}`);
     expect(await rest).toContain(' 431 ');
   });
 
-  it('none keeps the server from closing', async () => {
+  it('no client prevents the server from closing', async () => {
     await using rigged = await rig();
     const { rest } = rigged.raw('GET / HT');
     await until(() => rigged.server.clients === 1);

@@ -6,7 +6,7 @@ import { isJournal } from '../../../src/log/journal.ts';
 import { AgentLog } from '../../../src/log/logging.ts';
 import { memoryWriter } from '../agent/fakes.ts';
 
-it('the journal is told how severe each line is', () => {
+it('each line is sent to the journal with its priority', () => {
   const out = memoryWriter();
   const log = new AgentLog({ level: 'TRACE', out, journal: true });
   log.open();
@@ -22,7 +22,7 @@ it('the journal is told how severe each line is', () => {
   expect(out.lines.at(-1)).toMatch(/^<4>.*: two\n<4>lines$/);
 });
 
-it('output is the journal where it is the very file that systemd named', () => {
+it('output counts as the journal only if it is the file that systemd specified', () => {
   const directory = mkdtempSync(join(tmpdir(), 'reeve-journal-'));
   const file = openSync(join(directory, 'f'), 'w');
   const { dev, ino } = fstatSync(file);

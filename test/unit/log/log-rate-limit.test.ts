@@ -47,7 +47,7 @@ describe('LogRateLimiter', () => {
     expect(flood.takeSuppressed(10_000)).toEqual([{ record: visit(0), count: 4_900 }]);
   });
 
-  it('what members do is written in full, until it goes on for too long', () => {
+  it('member events are logged in full until the flood lasts too long', () => {
     const flood = new LogRateLimiter();
     const told = { level: 'INFO', source: 'serf', message: 'EventMemberJoin' } as const;
     const join: TraceRecord = { ...told, text: 'EventMemberJoin: a' };

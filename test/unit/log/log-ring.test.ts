@@ -36,7 +36,7 @@ describe('the log ring', () => {
     expect(first).toEqual(['3']);
   });
 
-  it('drops the oldest lines of a slow reader and tells it, without touching another', async () => {
+  it('drops the oldest lines for a slow reader and notifies it, without affecting other readers', async () => {
     const ring = new LogRing((line: string) => line);
     const drops = { count: 0 };
     const slow = ring.follow(options(2, drops).subscription);

@@ -49,7 +49,7 @@ describe('a log line', () => {
 });
 
 describe('the log', () => {
-  it('tells of mistakes again after a flood, also when the calendar was set back meanwhile', () => {
+  it('logs errors again after a flood, even if the clock was set back in the meantime', () => {
     const out = memoryWriter();
     let clock = 0;
     let date = NOON;
@@ -97,7 +97,7 @@ describe('the log', () => {
     expect(await backlog(log)).toEqual([`${TIME} [TRACE] serf: quiet`, `${TIME} [ERR] serf: loud`]);
   });
 
-  it('makes one line of what the core tells, so that no peer can forge another', () => {
+  it('writes each core message as one line, so that a peer cannot forge log lines', () => {
     const { log, out } = logTo('text');
     log.open();
     log.note({ level: 'INFO', source: 'serf', message: 'join', text: 'EventMemberJoin: x\n    forged' });
@@ -122,7 +122,7 @@ describe('the log', () => {
     ]);
   });
 
-  it('tells how many lines a stalled reader cost', () => {
+  it('reports how many lines were dropped because of a stalled reader', () => {
     const { log, out } = logTo('text');
     log.open();
     out.full = true;

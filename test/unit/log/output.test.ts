@@ -7,7 +7,7 @@ import { inodesOf } from '../../../src/system/processes.ts';
 import { memoryWriter } from '../agent/fakes.ts';
 
 describe('standard output', () => {
-  it('that nobody reads any more swallows everything', async () => {
+  it('discards everything once its reader is gone', async () => {
     const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('EPIPE')) });
     const writer = lineWriter(broken);
     writer.line('first');
@@ -16,7 +16,7 @@ describe('standard output', () => {
     await writer.flush();
   });
 
-  it('that is a named pipe has its next reader', async () => {
+  it('that is a named pipe resumes with the next reader', async () => {
     const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('EPIPE')) });
     const lines: string[] = [];
     const writer = lineWriter(broken, { line: (text) => lines.push(text) > 1 });
@@ -36,7 +36,7 @@ describe('standard output', () => {
     expect(taken).toBeLessThan(1_100);
   });
 
-  it('has the lines of one turn in one piece', async () => {
+  it('writes the lines of one event loop turn together', async () => {
     const pieces: string[] = [];
     const stream = new Writable({
       decodeStrings: false,
@@ -54,7 +54,7 @@ describe('standard output', () => {
     expect(pieces).toEqual(['a\nb\nc\n', 'd\n']);
   });
 
-  it('comes before an error that is told later', () => {
+  it('is written before an error that is reported later', () => {
     const told: string[] = [];
     const stream = new Writable({
       decodeStrings: false,
@@ -81,7 +81,7 @@ describe('standard output', () => {
 });
 
 describe('a log on a disk', () => {
-  it('goes on in a line of its own once there is room again', () => {
+  it('continues on a new line once there is free space again', () => {
     let room = 8;
     let text = '';
     const writer = fileWriter((bytes) => {

@@ -74,7 +74,7 @@ describe('syslog', () => {
     },
   );
 
-  it('starts a program that died again, tells of it once, and keeps the lines of the meantime', async () => {
+  it('restarts a program that died, logs that once, and keeps the lines from the gap', async () => {
     const told: string[] = [];
     const often = path('often');
     // A program that outlives this wait counts as running.
@@ -96,7 +96,7 @@ describe('syslog', () => {
     expect(read('lines')).toBe('<133>agent: meanwhile\n<133>agent: later\n');
   });
 
-  it('tells of lines that a living program could not send', async () => {
+  it('reports lines that a running program could not send', async () => {
     const told: string[] = [];
     writeFileSync(path('socket'), '');
     const syslog = new Syslog({
@@ -114,7 +114,7 @@ describe('syslog', () => {
     );
   });
 
-  it('of a program that reads nothing costs a bounded number of lines and ends all the same', async () => {
+  it('buffers a bounded number of lines for a program that does not read, and still shuts down', async () => {
     const syslog = start(command('sleep 0.2'));
     const line = `agent: ${'x'.repeat(1_000)}`;
     for (let i = 0; i < 3_000; i += 1) syslog.write('INFO', line);

@@ -47,7 +47,7 @@ describe('maintenance', () => {
     expect(reason).toBe(`x${'\u{1f527}'.repeat(99)}`);
   });
 
-  it('is told to all by a tag, with who and why', async () => {
+  it('is announced in a tag that says who started it and why', async () => {
     const { maintenance, told, tags } = start();
     const record = await maintenance.set(ASK);
     expect(record).toEqual({
@@ -68,7 +68,7 @@ describe('maintenance', () => {
     expect(told).toEqual(['begins, by anna: new disk', 'ends, by ben']);
   });
 
-  it('goes on after a restart, from the first word of the node on, and ends there too', async () => {
+  it("persists across a restart from the node's first announcement, and can be ended afterwards", async () => {
     await start().maintenance.set(ASK);
     const again = start();
     expect(again.tags.current.get('maint')).toBe('new disk (anna)');
@@ -78,7 +78,7 @@ describe('maintenance', () => {
     expect(start().maintenance.record.on).toBe(false);
   });
 
-  it('ends by itself, also where the clock is set or nothing ran at that time', async () => {
+  it('expires automatically, even if the clock is changed or the agent was not running at that time', async () => {
     const { maintenance, told, tags } = start();
     await maintenance.set({ ...ASK, forMs: 2 * HOUR });
     vi.advanceTimersByTime(2 * HOUR - 1);
@@ -106,7 +106,7 @@ describe('maintenance', () => {
     expect(later.told).toEqual(['expired while the agent was not running']);
   });
 
-  it('begun again has the new reason and end, and is as old as it was', async () => {
+  it('started again takes the new reason and end time, and keeps its start time', async () => {
     const { maintenance } = start();
     await maintenance.set({ ...ASK, forMs: HOUR });
     vi.advanceTimersByTime(60_000);
@@ -117,7 +117,7 @@ describe('maintenance', () => {
     expect(maintenance.record.on).toBe(true);
   });
 
-  it('has a tag of one short line, whatever somebody writes', async () => {
+  it('has a tag of one short line, whatever the input', async () => {
     const { maintenance, tags } = start();
     await maintenance.set({ ...ASK, reason: `two\nlines\u001b[2J ${'ü'.repeat(90)}` });
     const tag = tags.current.get('maint') ?? '';
@@ -129,7 +129,7 @@ describe('maintenance', () => {
     expect(Buffer.byteLength(full)).toBeLessThanOrEqual(64);
   });
 
-  it('says at least that it is on where tags have little room, and refuses where they have none', async () => {
+  it('uses a minimal tag if tag space is short, and is refused if there is none', async () => {
     const { maintenance, tags } = start(path, 2);
     await maintenance.set(ASK);
     expect(tags.current.get('maint')).toBe('on');
@@ -138,7 +138,7 @@ describe('maintenance', () => {
     expect(full.maintenance.record.on).toBe(false);
   });
 
-  it('says where a restart would forget it, and who else set the tag', async () => {
+  it('warns if a restart would lose it, and reports who else set the tag', async () => {
     const { maintenance, tags } = start('');
     expect((await maintenance.set(ASK)).notes).toEqual([
       "maintenance will not survive an agent restart: there is no 'state_dir'",
@@ -148,7 +148,7 @@ describe('maintenance', () => {
     expect(maintenance.record.notes[0]).toContain("'reeve tags -delete maint'");
   });
 
-  it('starts without one when its file makes no sense', () => {
+  it('is off at startup if its file is invalid', () => {
     writeFileSync(path, '{"reason": 7}');
     const { maintenance, warnings } = start();
     expect(maintenance.record.on).toBe(false);

@@ -44,7 +44,7 @@ describe('adding a recipe', () => {
     });
   });
 
-  test('writes what everybody may read, and programs so that they can be run', async () => {
+  test('writes world-readable files, and makes programs executable', async () => {
     const mask = process.umask(0o077);
     try {
       files.put('tiny/check.sh', '#!/bin/sh\n');
@@ -66,7 +66,7 @@ describe('adding a recipe', () => {
     expect(add()).toEqual([]);
   });
 
-  test('takes over another option and a newer template of files that nobody edited', async () => {
+  test('applies a changed option and a newer template to unedited files', async () => {
     add();
     expect(standings({ head: 'x' })).toEqual(['same', 'ours', 'ours']);
     add({ head: 'x' }, {}, `${TINY_TEMPLATE}# newer\n`);
@@ -97,7 +97,7 @@ describe('adding a recipe', () => {
     expect(() => add()).toThrow(/cannot write .*mine\.liquid/);
   });
 
-  test('keeps short lists on one line, and means the same', () => {
+  test('keeps short lists on one line without changing their meaning', () => {
     const fragment = {
       renderers: { a: { check: ['a', '{staged}'], vars: { x: '[\n]', y: '"' }, list: [] } },
     };
@@ -118,12 +118,12 @@ describe('the record', () => {
     expect(editedFiles(record!)).toEqual([files.path('conf/mine.json')]);
   });
 
-  test.each(['{', '{}', '{"recipe":"a","files":{"x":1}}'])('%s is refused with the way out', (text) => {
+  test.each(['{', '{}', '{"recipe":"a","files":{"x":1}}'])('%s is rejected with the fix', (text) => {
     files.put('conf/mine.recipe', text);
     expect(() => readRecord(conf(), 'mine')).toThrow(/mine\.recipe: .*-force/);
   });
 
-  test('of nothing is none, also where there is no directory', () => {
+  test('is absent if nothing is installed, even if the directory is missing', () => {
     expect(installedIn(conf())).toEqual([]);
     expect(readRecord(conf(), 'mine')).toBeUndefined();
   });
@@ -147,7 +147,7 @@ describe('removing a recipe', () => {
     expect(readdirSync(conf())).toEqual([]);
   });
 
-  test('takes the configuration first, so that it never names what is gone', async () => {
+  test('deletes the configuration first, so that it never refers to a deleted file', async () => {
     add();
     const { files: order } = planRemoval(conf(), readRecord(conf(), 'mine')!);
     expect(order[0]).toBe(files.path('conf/mine.json'));

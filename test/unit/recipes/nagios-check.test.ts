@@ -44,7 +44,7 @@ function check(staged: string, present: string, edit = (main: string): string =>
 }
 
 describe.skipIf(missing)('nagios-check.sh', () => {
-  test('accepts a good version, whatever the present one says, and leaves nothing behind', () => {
+  test('accepts a valid version regardless of the current file, and leaves nothing behind', () => {
     expect(check(hostOf('web1'), 'define nonsense {\n').status).toBe(0);
     expect(readdirSync(folder).sort()).toEqual(['.hosts.cfg.reeve-new', 'hosts.cfg', 'nagios.cfg']);
   });
@@ -82,13 +82,13 @@ describe.skipIf(missing)('nagios-check.sh', () => {
     expect(check(hostOf('gateway'), '', relative).status).toBe(1);
   });
 
-  test('knows the target by the link that the configuration names', () => {
+  test('recognizes the target through the symlink that the configuration names', () => {
     const linked = (main: string): string => main.replace(`${folder}/hosts.cfg`, '/srv/link.cfg');
     expect(check(hostOf('web1'), '', linked, '/srv/link.cfg')).toMatchObject({ status: 0, stderr: '' });
     expect(check(hostOf('web1'), '', linked, '/srv/other.cfg').stderr).toContain('cfg_file=/srv/other.cfg\n');
   });
 
-  test('tells of mistakes in the main configuration by its name and line', () => {
+  test('reports errors in the main configuration with its file name and line', () => {
     const { status, stderr } = check(hostOf('web1'), '', (main) =>
       main.replace('use_syslog=0', 'use_syslog=x'),
     );

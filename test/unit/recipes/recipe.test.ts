@@ -47,7 +47,7 @@ describe('recipe.json', () => {
 });
 
 describe('finding a recipe', () => {
-  test('lists folders that hold one, and suggests the name that was meant', () => {
+  test('lists folders that contain a recipe, and suggests a name for a misspelling', () => {
     recipe();
     files.put('no-recipe/README.md', '');
     expect(recipeNames(files.path())).toEqual(['tiny']);
@@ -92,7 +92,7 @@ describe('options', () => {
     expect(() => optionValues(recipe(), set({ [name]: value }))).toThrow(why);
   });
 
-  test('may be nothing, whatever the default, where that takes their key away, and nowhere else', () => {
+  test('may be empty only if that removes their key, whatever the default', () => {
     const reload = { ...TINY.options.reload, default: 'systemctl reload x' };
     const made = (given: object) => recipe({ options: { ...TINY.options, reload }, ...given });
     const nothing = set({ reload: '' });
@@ -134,7 +134,7 @@ describe('the configuration of a recipe', () => {
     });
   });
 
-  test('splits commands into words, and leaves out what is empty and may go', () => {
+  test('splits commands into words, and omits empty optional values', () => {
     const made = fragment(recipe(), set({ reload: 'systemctl reload x' }));
     expect(made['renderers']).toMatchObject({ n: { reload: ['systemctl', 'reload', 'x'] } });
   });
@@ -153,7 +153,7 @@ describe('the configuration of a recipe', () => {
     });
   });
 
-  test('with a placeholder for nothing is a fault of the recipe', () => {
+  test('with an unknown placeholder is an error in the recipe', () => {
     const bad = recipe({ renderer: { ...TINY.renderer, mode: '$mode' } });
     expect(() => fragment(bad)).toThrow("'$mode' is not one of its options or files");
   });

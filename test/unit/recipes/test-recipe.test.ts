@@ -36,7 +36,7 @@ const problems = async (...given: Parameters<typeof recipe>): Promise<string> =>
   (await tested(...given)).fixtures.find(({ fixture }) => fixture === 'many')!.problems.join('\n');
 
 describe('testing a recipe', () => {
-  test('that does what its fixtures say is good', async () => {
+  test('passes if the output matches its fixtures', async () => {
     expect(await tested()).toMatchObject({
       name: 'tiny',
       ok: true,
@@ -50,7 +50,7 @@ describe('testing a recipe', () => {
     expect((await tested({}, GOOD, 'names\na\n')).ok).toBe(false);
   });
 
-  test('with fewer members than it wants keeps its file away, and asks no program about it', async () => {
+  test('with fewer members than the minimum writes no file and runs no check program', async () => {
     const more = {
       unchecked: undefined,
       renderer: { ...TINY.renderer, guards: { min_members: 3 } },
@@ -77,7 +77,7 @@ describe('testing a recipe', () => {
     expect(report.fixtures[0]!.problems[0]).toBe('a guard holds, which was not expected');
   });
 
-  test('asks for every fixture that is required, and of one’s own recipe only names them', async () => {
+  test("requires all mandatory fixtures, but only names the missing ones for a user's own recipe", async () => {
     files.put('tiny/recipe.json', JSON.stringify(TINY));
     files.put('tiny/tiny.liquid', TINY_TEMPLATE);
     const report = await testRecipe({ recipe: readRecipe(files.path('tiny')), load: LOADER, path });
@@ -115,7 +115,7 @@ describe('the program that reads the file', () => {
     checker: { argv, package: 'some-package', ...more },
   });
 
-  test('is asked about every result', async () => {
+  test('checks every result', async () => {
     const report = await tested(checker(['grep', '-q', '^b$', '{staged}']));
     expect(report).toMatchObject({
       ok: true,
@@ -137,7 +137,7 @@ describe('the program that reads the file', () => {
     expect((await tested(more)).fixtures[0]!.problems).toEqual([]);
   });
 
-  test('that is not installed is skipped, and how to install it is said', async () => {
+  test('that is not installed is skipped, with installation instructions', async () => {
     const report = await tested(checker(['no-such-program', '{staged}']));
     expect(report).toMatchObject({ ok: true, checker: { status: 'skipped' } });
     expect(report.checker.text).toContain('apt-get install --no-install-recommends some-package');
@@ -160,7 +160,7 @@ describe('testing an installed copy', () => {
     );
   }
 
-  test('as it was installed is good and no different, whatever its tags', async () => {
+  test('passes an unedited copy and shows no difference, whatever its tags', async () => {
     expect(await copy(TINY_TEMPLATE)).toMatchObject({
       name: 'mine',
       installed: 'tiny',
@@ -181,7 +181,7 @@ describe('testing an installed copy', () => {
     expect((await copy('{{ membres }}')).fixtures[0]!.problems[0]).toContain('membres');
   });
 
-  test('that lists whom the recipe leaves out fails', async () => {
+  test('fails if it lists members that the recipe excludes', async () => {
     const report = await copy(TINY_TEMPLATE, undefined, (text) =>
       text.replace('"name":"name"', '"name":"line"'),
     );
@@ -200,7 +200,7 @@ describe('testing a recipe with a duty', () => {
   const program = (name: string, text: string): void =>
     chmodSync(files.put(name, `#!/bin/sh\n${text}\n`), 0o755);
 
-  test('tells its program what an agent would, beside programs that stand in for real ones', async () => {
+  test('gives its program the same input as an agent would, with stubs for real programs', async () => {
     files.put('tiny/recipe.json', JSON.stringify(DUTY));
     program('tiny/tiny.sh', 'ip "$SERF_EVENT" "$REEVE_DUTY" "$REEVE_DUTY_EPOCH" "$REEVE_SELF_ADDR"');
     program('tiny/fixtures/bin/ip', 'echo "$*" >> file');
@@ -263,7 +263,7 @@ describe('testing a recipe with a handler', () => {
     expect((await run('')).fixtures[0]!.problems).toEqual(['the handler failed on member-join: exit 3: no']);
   });
 
-  test('that reads nothing of what it is told is judged by its end, however soon that comes', async () => {
+  test('that does not read its input is judged by its exit status, however early it exits', async () => {
     script('exit 0');
     for (let i = 0; i < 4; i += 1) expect((await run('')).fixtures[0]!.problems).toEqual([]);
   });

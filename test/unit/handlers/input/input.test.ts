@@ -7,7 +7,7 @@ import { member, query, user } from '../../events/samples.ts';
 describe('handlerEnvironment', () => {
   const self = (tags: Record<string, string>) => ({ name: 'a', tags: new Map(Object.entries(tags)) });
 
-  test('is the own environment less its secrets, then the variables of Serf, which win', () => {
+  test("is the agent's environment without secrets, overridden by Serf's variables", () => {
     const environment = handlerEnvironment(user('deploy', 7), {
       inherited: {
         PATH: '/bin',
@@ -54,7 +54,7 @@ describe('handlerEnvironment', () => {
     expect(handlerEnvironment(query('q'), source)).toHaveProperty('SERF_TAG_T', 'a\ufffdb');
   });
 
-  test('is worked out anew where the agent has another secret, or other variables', () => {
+  test("is recomputed when the agent's secrets or variables change", () => {
     const source = { inherited: { A: '1', B: '2' }, secretNames: [], self: self({}) };
     expect(handlerEnvironment(query('q'), source)).toMatchObject({ A: '1', B: '2' });
     expect(handlerEnvironment(query('q'), { ...source, secretNames: ['A'] })).not.toHaveProperty('A');

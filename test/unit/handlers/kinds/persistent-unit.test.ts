@@ -34,7 +34,7 @@ describe('a persistent handler', () => {
     expect(runner.units[0]?.status.dropped).toBe(500 - read.length);
   });
 
-  test('that dies is started again after a pause, and its life is on record', async () => {
+  test('that dies is restarted after a backoff, and is recorded in the run history', async () => {
     const run = 'echo x >> DIR/lives; echo broken >&2; exit 4';
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run })]);
     await until(() => file('lives').length >= 6, 'three lives');
@@ -81,7 +81,7 @@ describe('a persistent handler', () => {
     ]);
   });
 
-  test('gives an event up that was sent as often as it may be, and goes on with the next', async () => {
+  test('drops an event after the maximum number of deliveries, and continues with the next', async () => {
     const run = `read -r line; case "$line" in *poison*) exit 1;; esac; echo "$line" >> DIR/out; echo '{"ack": 2}'; cat`;
     const retry = { attempts: 3, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 1, retry });
@@ -114,7 +114,7 @@ describe('a persistent handler', () => {
     );
   });
 
-  test('a hung one holds no more than its queue and what the pipe takes', async () => {
+  test('that hangs buffers no more than its queue and the pipe hold', async () => {
     const { runner } = supervisedRunner([supervised('h', { kind, run: 'exec sleep 60', timeoutMs: 0 })]);
     const big = payload('x'.repeat(1_000));
     for (let n = 1; n <= 20_000; n += 1) {
@@ -127,7 +127,7 @@ describe('a persistent handler', () => {
     expect(figures['delivered']).toBeLessThan(400);
   });
 
-  test('ends by itself at the end of its input when the agent stops, after what waits', async () => {
+  test('exits at the end of its input when the agent stops, after processing queued events', async () => {
     const { runner, file, folder } = supervisedRunner([
       supervised('h', { kind, run: 'cat > DIR/out; touch DIR/done' }),
     ]);
@@ -150,7 +150,7 @@ describe('a persistent handler', () => {
     writeFileSync(`${folder}/done`, '');
   });
 
-  test('that a reload removed and that never ends by itself is ended after the wait, with what it did not acknowledge', async () => {
+  test('that a reload removed and that never exits is killed after the wait, and its unacknowledged events are dropped', async () => {
     const run = 'echo $$ >> DIR/pids; exec sleep 60';
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 1, jitter: 0 };
     const spec = supervised('h', { kind, run, acknowledge: true, retry });

@@ -69,7 +69,7 @@ describe('a state handler', () => {
     expect(runner.history.of('h').map(({ attempt }) => attempt)).toEqual([2, 1]);
   });
 
-  test('an empty view after one that was not is held back, loudly, until somebody approves it', async () => {
+  test('holds and reports a view that has become empty until it is approved', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
     await until(() => runner.units[0]?.status.runs === 1, 'the start');
@@ -86,7 +86,7 @@ describe('a state handler', () => {
     expect(runner.units[0]?.approve?.()).toBe(false);
   });
 
-  test('a run that is asked for comes about although nothing changed, unless it is held', async () => {
+  test('runs on request even if nothing changed, unless it is held', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
     await until(() => runner.units[0]?.status.runs === 1, 'the start');
@@ -98,7 +98,7 @@ describe('a state handler', () => {
     expect(await runner.units[0]?.again(undefined, 'rerun')).toBeUndefined();
   });
 
-  test('nobody goes on waiting for a run that is held back once the one before it is over', async () => {
+  test('does not leave callers waiting for a held run after the previous run ends', async () => {
     const run = 'echo x >> DIR/out; until [ -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = supervisedRunner([supervised('h', { kind, run })]);
     context.table = [member('a')];

@@ -39,7 +39,7 @@ async function run(history: RunHistory, ltime: number, handler = 'h'): Promise<v
   await saved;
 }
 
-describe('the record of runs', () => {
+describe('the run history', () => {
   test.runIf(process.getuid?.() === 0)('is written to no file behind a link of another user', async () => {
     writeFileSync(join(folder, 'secret'), 'of root');
     symlinkSync(join(folder, 'secret'), path());
@@ -49,7 +49,7 @@ describe('the record of runs', () => {
     expect(warnings[0]).toContain('another user could have created');
   });
 
-  test('survives the agent, with the events', async () => {
+  test('survives a restart, including the events', async () => {
     const first = open();
     await run(first, 1);
     const { id } = first.begin(start(2));
@@ -73,7 +73,7 @@ describe('the record of runs', () => {
     expect(statSync(path()).mode & 0o777).toBe(0o600);
   });
 
-  test('marks what the end of the agent interrupted, once', async () => {
+  test("marks runs that the agent's exit interrupted, once", async () => {
     const first = open();
     await first.begin(start(1)).saved;
     await first.close();
@@ -110,14 +110,14 @@ describe('the record of runs', () => {
     ).toEqual(['interrupted', ...Array(runs - 1).fill('ok')]);
   });
 
-  test('never gives a number twice', async () => {
+  test('never reuses a run number', async () => {
     const first = open();
     await run(first, 1);
     await first.close();
     expect(open().begin(start(2)).id).toBe(2);
   });
 
-  test('survives lines that make no sense and a torn last one', async () => {
+  test('tolerates invalid lines and a truncated last line', async () => {
     const first = open();
     await run(first, 1);
     await first.close();
