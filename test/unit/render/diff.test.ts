@@ -55,7 +55,7 @@ describe('a unified diff', () => {
     ]);
   });
 
-  it('tells a missing end of the last line', () => {
+  it('marks a missing newline at the end of the file', () => {
     expect(unifiedDiff('/f', 'a', 'a\n')).toContain('-a\n\\ No newline at end of file\n+a');
   });
 

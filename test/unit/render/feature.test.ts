@@ -98,7 +98,7 @@ describe('an attempt of a renderer', () => {
     expect(attempts(history).at(-2)).toMatchObject({ cause: 'retry', attempt: 2 });
   });
 
-  it('is marked when the agent dies in it, and so is one that a stopping agent cuts off', async () => {
+  it('is marked if the agent crashes or stops during it', async () => {
     const history = open();
     const reload = sh('touch "$REEVE_TARGET.began"; sleep 60');
     const { runner } = await start(history, { commands: commands({ reload }) });
@@ -115,7 +115,7 @@ describe('an attempt of a renderer', () => {
     });
   });
 
-  it('that finds the file right is there when somebody asked, and not when it was only time to look', async () => {
+  it('that changes nothing is recorded if it was requested, but not for a periodic resync', async () => {
     const history = open();
     const base = spec('');
     const policy = { ...base.policy, resyncMs: 5 };

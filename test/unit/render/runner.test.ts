@@ -69,7 +69,7 @@ async function rig(
 const outcomes = (runner: RendererRunner) => runner.report().attempts.map(({ outcome }) => outcome);
 
 describe('a renderer in an agent', () => {
-  it('that starts while the lines of others are away remembers them, and writes nothing', async () => {
+  it("that starts while other programs' lines are missing remembers them and writes nothing", async () => {
     const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: undefined };
     const first = await rig({ block });
     put(first.target, '127.0.0.1 localhost\n');
@@ -110,7 +110,7 @@ describe('a renderer in an agent', () => {
     expect(both.flatMap(({ logs }) => logs).filter((line) => line.startsWith('WARN'))).toEqual([]);
   });
 
-  it('renders at its start and when members change, and tells both', async () => {
+  it('renders at startup and when members change, and reports both', async () => {
     const { runner, cluster, logs, target } = await rig();
     await runner.start();
     await until(() => outcomes(runner).length === 1);
@@ -126,7 +126,7 @@ describe('a renderer in an agent', () => {
     ]);
   });
 
-  it('holds what is in doubt, loudly and once, and goes on by itself or when approved', async () => {
+  it('holds a suspicious change, reports it once, and continues automatically or on approval', async () => {
     const { runner, cluster, logs, target } = await rig();
     put(target, 'old\n');
     cluster.members = [];
@@ -167,7 +167,7 @@ describe('a renderer in an agent', () => {
     expect(gauges).toEqual(['agent.held.renderer.hosts 1', 'agent.held.renderer.hosts 0']);
   });
 
-  it('goes on from what the guards of an earlier run knew, and keeps what those of this one know', async () => {
+  it('resumes from the guard state of an earlier run, and saves its own', async () => {
     const base = spec('');
     const policy = { ...base.policy, guards: { ...base.policy.guards, maxRemoved: { count: 1 } } };
     const memory = { applied: ['a', 'b', 'c'], seen: [], agoMs: 10 };
@@ -194,7 +194,7 @@ describe('a renderer in an agent', () => {
     expect(runner.report().state).toBe('running');
   });
 
-  it('tells a failure once, tries again, and keeps what the command said', async () => {
+  it("logs a failure once, retries, and keeps the command's output", async () => {
     const retry = { firstMs: 10, maxMs: 20 };
     const check = sh('echo "($$) bad line" >&2; exit 1');
     const base = spec('');
@@ -225,7 +225,7 @@ describe('a renderer in an agent', () => {
     expect(text(target)).toBe('# v3\n');
   });
 
-  it('renders in its time what a preview saw first', async () => {
+  it('still renders on schedule a change that a preview saw first', async () => {
     const base = spec('');
     const wait = { minMs: 20, maxMs: 20 };
     const { runner, cluster, target } = await rig({ policy: { ...base.policy, wait } });
@@ -237,7 +237,7 @@ describe('a renderer in an agent', () => {
     expect(text(target)).toBe('10.0.0.3 b\n');
   });
 
-  it('reports whom it leaves out once', async () => {
+  it('reports each excluded member once', async () => {
     const base = spec('');
     const filter = {
       ...base.policy.filter,
@@ -254,7 +254,7 @@ describe('a renderer in an agent', () => {
     expect(runner.report().leftOut).toEqual([{ name: 'b', why: 'no' }]);
   });
 
-  it('reports also whom the file had no room for, as long as the member is there', async () => {
+  it('also reports a member that the file could not include, as long as that member exists', async () => {
     const { runner, cluster } = await rig({ unique: 'name' });
     cluster.members = [host('DB1', 3), host('db1', 2)];
     await runner.start();
@@ -297,7 +297,7 @@ describe('a renderer in an agent', () => {
 });
 
 it.runIf(process.getuid?.() === 0)(
-  "a template is no secret of root that its directory's owner has put there",
+  'rejects a root-only template that the owner of its directory could have planted',
   async () => {
     mkdirSync(files.path('d'));
     put(files.path('d/t'), 'a key');

@@ -29,7 +29,7 @@ const FILE_OF_A = '10.0.0.2 a\n';
 const beside = (path: string) => readdirSync(dirname(path)).sort();
 
 describe('a render', () => {
-  it('creates a file with its mode, and its parts are gone afterwards', async () => {
+  it('creates a file with its mode, and leaves no temporary files', async () => {
     const target = files.path('f');
     expect(outcomeOf(await run(spec(target, { mode: 0o600 }), [A]))).toBe('created');
     expect([text(target), statSync(target).mode & 0o777, beside(target)]).toEqual([FILE_OF_A, 0o600, ['f']]);
@@ -70,7 +70,7 @@ describe('a render', () => {
     expect(text(files.path('real'))).toBe('10.0.0.2 a\n10.0.0.3 b\n');
   });
 
-  it('keeps the other names of a file: one with hard links is written in place', async () => {
+  it('writes a file with hard links in place, so that the links are kept', async () => {
     const target = files.path('f');
     put(target, 'old\n');
     linkSync(target, files.path('other'));
@@ -100,7 +100,7 @@ describe('a render', () => {
     expect(outcomeOf(await run(spec(target, { commands: commands({ check }) }), [A]))).toBe('replaced');
   });
 
-  it('reloads and verifies after the swap, and tells how each went', async () => {
+  it('reloads and verifies after the swap, and reports the result of each', async () => {
     const target = files.path('f');
     const reload = sh('cat "$REEVE_TARGET"; echo "$REEVE_RENDERER $REEVE_SELF_NAME $REEVE_STEP" >&2');
     const result = await run(spec(target, { commands: commands({ reload, verify: ['true'] }) }), [A]);
@@ -118,7 +118,7 @@ describe('a render', () => {
       commands({ reload: ['true'], verify: sh('grep -q old "$REEVE_TARGET"') }),
       ['reload', 'verify', 'reload'],
     ],
-  ] as const)('goes back when its %s fails, and reloads what is back', async (_step, its, steps) => {
+  ] as const)('rolls back when its %s fails, and reloads the restored file', async (_step, its, steps) => {
     const target = files.path('f');
     put(target, 'old\n');
     chmodSync(target, 0o640);
@@ -129,7 +129,7 @@ describe('a render', () => {
     expect([text(target), statSync(target).ino, beside(target)]).toEqual(['old\n', ino, ['f']]);
   });
 
-  it('removes a file that was not there before when it goes back', async () => {
+  it('removes a newly created file on rollback', async () => {
     const target = files.path('f');
     const result = await run(spec(target, { commands: commands({ verify: ['false'] }) }), [A]);
     expect([outcomeOf(result), existsSync(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', false]);
@@ -144,7 +144,7 @@ describe('a render', () => {
     expect([outcomeOf(done), done.commands.length, beside(target)]).toEqual(['confirmed', 1, ['f']]);
   });
 
-  it('goes back to the last version that was good, not to one that never was', async () => {
+  it('rolls back to the last good version, not to one that never worked', async () => {
     const target = files.path('f');
     put(target, 'never verified\n');
     put(files.path('.f.reeve-old'), 'good\n');
@@ -153,7 +153,7 @@ describe('a render', () => {
     expect([outcomeOf(result), text(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', 'good\n']);
   });
 
-  it('starts anew when others change the file while it is checked', async () => {
+  it('starts again if another program changes the file during the check', async () => {
     const target = files.path('f');
     put(target, '# mine\n');
     const check = sh(
@@ -165,14 +165,14 @@ describe('a render', () => {
     expect(text(target)).toBe(`# mine\n# yours\n# BEGIN x\n${FILE_OF_A}# END x\n`);
   });
 
-  it('does not replace something by nothing', async () => {
+  it('does not replace existing content with empty output', async () => {
     const target = files.path('f');
     put(target, 'old\n');
     expect(outcomeOf(await run(spec(target), []))).toBe('ERR_RENDER_EMPTY');
     expect(text(target)).toBe('old\n');
   });
 
-  it('of names that differ in case only lists one, where it is told that they are the same', async () => {
+  it('lists only one of several names that differ only in case, if names are case-insensitive', async () => {
     const target = files.path('f');
     const members = ['DB1', 'db1'].map((name, index) => host(name, index + 1));
     const result = await run(spec(target, { unique: 'name' }), members);
@@ -196,7 +196,7 @@ describe.skipIf(process.getuid?.() !== 0)('root in a directory of another user (
   it.each([
     ['of the target', 'f', 'ERR_RENDER_TARGET'],
     ['of the staged copy', '.f.reeve-new', 'created'],
-  ])('writes through no link that stands in the place %s', async (_title, name, outcome) => {
+  ])('does not write through a symlink in the place %s', async (_title, name, outcome) => {
     put(files.path('secret'), 'of root');
     mkdirSync(files.path('theirs'));
     chownSync(files.path('theirs'), 65_534, 65_534);
@@ -207,7 +207,7 @@ describe.skipIf(process.getuid?.() !== 0)('root in a directory of another user (
 });
 
 describe('a file that is written in place', () => {
-  it('stays the same file when it changes, and when a failed check of it brings the old content back', async () => {
+  it('keeps its inode when it changes, and when a failed check rolls it back', async () => {
     const target = files.path('f');
     put(target, 'old\n');
     const { ino } = statSync(target);
@@ -232,13 +232,16 @@ describe('a managed block', () => {
     ],
     ['without a block', '# mine\n', '# mine\n# yours\n'],
     ['that was not there', undefined, '# yours\n'],
-  ])('that is taken back leaves a line that came meanwhile, in a file %s', async (_title, before, after) => {
-    const target = files.path('f');
-    if (before !== undefined) put(target, before);
-    const verify = sh('echo "# yours" >> "$REEVE_TARGET"; exit 1');
-    const result = await run(spec(target, { block, commands: commands({ verify }) }), [A]);
-    expect([outcomeOf(result), text(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', after]);
-  });
+  ])(
+    'that is rolled back keeps a line that was added in the meantime, in a file %s',
+    async (_title, before, after) => {
+      const target = files.path('f');
+      if (before !== undefined) put(target, before);
+      const verify = sh('echo "# yours" >> "$REEVE_TARGET"; exit 1');
+      const result = await run(spec(target, { block, commands: commands({ verify }) }), [A]);
+      expect([outcomeOf(result), text(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', after]);
+    },
+  );
 
   it('is not written while somebody else writes the file', async () => {
     const target = files.path('f');
@@ -256,7 +259,7 @@ describe('a managed block', () => {
     expect(text(target)).toBe('');
   });
 
-  it('goes into the same file while somebody has that open, and makes way for what he goes on to write', async () => {
+  it("is written in place while another process has the file open, and preserves that process's later writes", async () => {
     const target = files.path('f');
     const theirs = openSync(target, 'w');
     const say = (line: string) => writeSync(theirs, line);
@@ -286,7 +289,7 @@ describe('a managed block', () => {
     ]);
   });
 
-  it('keeps foreign bytes, and leaves out whom a foreign line has', async () => {
+  it('preserves unmanaged bytes, and omits members that an unmanaged line already names', async () => {
     const target = files.path('f');
     put(target, '1.2.3.4 B # a\n\xff\n');
     const result = await run(spec(target, { block }), [A, B]);
@@ -296,7 +299,7 @@ describe('a managed block', () => {
     ]);
   });
 
-  it('lists one of members whose names differ in case only, the one in small letters or else the first', async () => {
+  it('lists one of several members whose names differ only in case: the lowercase one, otherwise the first', async () => {
     const target = files.path('f');
     const names = ['DB1', 'Db1', 'db1', 'WEB', 'Web'];
     const result = await run(
@@ -329,7 +332,7 @@ describe('a managed block', () => {
     expect(text(target)).toBe('# BEGIN x\n');
   });
 
-  it('is not emptied, but may be made empty', async () => {
+  it('can be created empty, but an existing block is not emptied', async () => {
     const target = files.path('f');
     put(target, 'x\n');
     expect(outcomeOf(await run(spec(target, { block }), []))).toBe('replaced');

@@ -126,7 +126,7 @@ describe('the directory of a socket', () => {
 });
 
 describe('a socket that a group may use', () => {
-  it('lets it through its directory and shows it nothing else there', async () => {
+  it('lets the group traverse its directory, but not see anything else in it', async () => {
     const path = await socketAt(join(directory, 's.sock'));
     chmodSync(path, 0o600);
     chmodSync(directory, 0o700);
@@ -134,7 +134,7 @@ describe('a socket that a group may use', () => {
     expect([directory, path].map((each) => statSync(each).mode & 0o777)).toEqual([0o710, 0o660]);
   });
 
-  it('leaves a directory alone that all may pass', async () => {
+  it('does not change a directory that all users can traverse', async () => {
     const path = await socketAt(join(directory, 's.sock'));
     chmodSync(directory, 0o701);
     shareSocket(path, process.getgid?.() ?? 0, true);
@@ -155,7 +155,7 @@ describe('a client without an address', () => {
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid)).not.toContain(join(directory, NAME));
   });
 
-  it('passes over the socket of an agent in another network namespace', async () => {
+  it('skips the socket of an agent in another network namespace', async () => {
     const path = join(directory, NAME);
     // The kernel lists a socket under the name it was bound to; from another namespace it is not listed at all.
     await socketAt(join(directory, 'elsewhere'));
@@ -163,7 +163,7 @@ describe('a client without an address', () => {
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid)).not.toContain(path);
   });
 
-  it('passes over what is no socket or not there', () => {
+  it('skips paths that are missing or are not sockets', () => {
     mkdirSync(join(directory, NAME));
     expect(
       socketCandidates({ XDG_RUNTIME_DIR: directory }, uid).filter((path) => path.startsWith(directory)),

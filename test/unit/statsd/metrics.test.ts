@@ -53,7 +53,7 @@ describe('the hub', () => {
     expect(hub.dropped).toBe(4);
   });
 
-  it('hands measurements to a listener as they are, and makes no lines for nobody', () => {
+  it('passes measurements to a listener unchanged, and formats no lines without a sink', () => {
     const heard: unknown[] = [];
     const hub = new MetricsHub([], 'h', () => 0);
     hub.count('before', 1);
@@ -73,15 +73,15 @@ describe('the hub', () => {
     ]);
   });
 
-  it('is not there where nobody asked for it', () => {
+  it('is not created unless it is configured', () => {
     const settings = { statsd: undefined, statsite: undefined, http: undefined };
     const until = new AbortController().signal;
     expect(startMetrics(settings, { hostName: () => 'h', lookup }, () => undefined, until)).toBeUndefined();
   });
 });
 
-describe("the runtime's figures", () => {
-  it('are left out while the system does not tell them, as without a free descriptor', () => {
+describe('the runtime metrics', () => {
+  it('are omitted while they cannot be read, for example without a free file descriptor', () => {
     vi.useFakeTimers();
     const memory = vi.spyOn(process, 'memoryUsage').mockImplementation(() => {
       throw new Error('EMFILE: too many open files, uv_resident_set_memory');
@@ -121,7 +121,7 @@ describe('statsd', () => {
     expect(sink.dropped).toBe(0);
   });
 
-  it('that has no address costs its lines, which are counted, and one complaint', async () => {
+  it('whose address does not resolve drops and counts its lines, and logs one warning', async () => {
     const told: string[] = [];
     const sink = new MetricsSender('statsd', {
       target: { host: 'nowhere', port: 8125 },
@@ -165,7 +165,7 @@ describe('statsite', () => {
     expect(told[1]).toBe('metrics: statsite is reachable again');
   });
 
-  it('that is away costs a bounded memory, and what does not fit is counted', async () => {
+  it('that is unreachable uses bounded memory, and dropped lines are counted', async () => {
     const target = { host: '127.0.0.1', port: 1 };
     const sink = new MetricsSender('statsite', { target, lookup, onError: () => undefined });
     const line = `${'k'.repeat(1_000)}:1.000000|c\n`;

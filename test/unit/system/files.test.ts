@@ -50,7 +50,7 @@ describe('replacing a file', () => {
     expect(readdirSync(directory)).toEqual(['f']);
   });
 
-  it('keeps the mode a file has, and a link a link', () => {
+  it('preserves the mode of a file, and keeps a symlink a symlink', () => {
     mkdirSync(path('below'));
     writeFileSync(path('real'), 'old', { mode: 0o640 });
     symlinkSync('../real', path('below/link'));
@@ -62,7 +62,7 @@ describe('replacing a file', () => {
     expect(lstatSync(path('below/link')).isSymbolicLink()).toBe(true);
   });
 
-  it('says what is no file, and does not wait for it', () => {
+  it('reports a path that is not a regular file, without blocking on it', () => {
     mkdirSync(path('d'));
     expect(() => replaceFile(path('d'), '')).toThrow('not a regular file');
     expect(() => replaceFile(path('no/f'), '')).toThrow(`${path('no')} does not exist`);
@@ -70,7 +70,7 @@ describe('replacing a file', () => {
     expect(() => replaceFile(path('loop'), '')).toThrow('more than 40 levels of symlinks');
   });
 
-  it('reads none that is too large to be one of ours', () => {
+  it('does not read a file over the size limit', () => {
     writeFileSync(path('f'), '');
     truncateSync(path('f'), 2 ** 40);
     expect(() => readFile(path('f'))).toThrow(expect.objectContaining({ code: 'ERR_FILE_KIND' }));
@@ -128,7 +128,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     expect(statSync(path('theirs/f')).uid).toBe(NOBODY);
   });
 
-  it('gives no secret to whoever has put a file of his own there', async () => {
+  it('does not leak a secret to a user who planted a file there', async () => {
     writeFileSync(path('theirs/keys'), 'old', { mode: 0o600 });
     chownSync(path('theirs/keys'), NOBODY, NOBODY);
     await expect(openToAppend(path('theirs/keys'))).rejects.toThrow('belongs to another user');
@@ -164,7 +164,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     expect(() => replaceFile(path(name), 'new')).toThrow('another user could have created');
   });
 
-  it('does not write to what may be a second name of its own file', () => {
+  it("does not write to a file that may be a hard link to one of root's files", () => {
     linkSync(path('secret'), path('theirs/f'));
     const place = locate(path('theirs/f'));
     expect(() => overwriteFile(place, Buffer.from('new'), statSync(place.at()))).toThrow(
@@ -193,7 +193,7 @@ describe('a directory of the agent', () => {
     expect(['a', 'a/b', 'a/b/c'].map(modeOf)).toEqual([0o700, 0o700, 0o700]);
   });
 
-  it('that cannot be made is told with the reason of the system', () => {
+  it('that cannot be created is reported with the system error', () => {
     expect(() => makePrivateDirectory('/proc/self/a/b')).toThrow('ENOENT');
     writeFileSync(path('f'), '');
     expect(() => makePrivateDirectory(path('f/a'))).toThrow('not a directory');
@@ -209,7 +209,7 @@ describe('a directory of the agent', () => {
   });
 });
 
-describe.runIf(IS_ROOT)('a directory where everybody can make names, for root', () => {
+describe.runIf(IS_ROOT)('a world-writable directory used by root', () => {
   const planted = (name: string, make: (at: string) => void): string => {
     chmodSync(directory, 0o1777);
     make(path(name));
@@ -217,7 +217,7 @@ describe.runIf(IS_ROOT)('a directory where everybody can make names, for root', 
     return path(name);
   };
 
-  it('has files of others that are not believed, and those behind their directories neither', () => {
+  it('does not trust files of other users, or files inside their directories', () => {
     const refused = /^user 65534 can change it.*; run: chown root /;
     expect(() => readFile(planted('f', (at) => writeFileSync(at, 'lies')))).toThrow(refused);
     const within = planted('d', (at) => {
@@ -227,14 +227,14 @@ describe.runIf(IS_ROOT)('a directory where everybody can make names, for root', 
     expect(() => readFile(join(within, 'f'))).toThrow(refused);
   });
 
-  it('may be full of directories with the names of our helpers: they are moved aside', () => {
+  it("may contain directories with the names of reeve's helper files, which are moved aside", () => {
     const at = planted('helper', (made) => mkdirSync(made));
     writeFileSync(join(at, 'so that it cannot be removed'), '');
     removeIfThere(at);
     expect(readdirSync(directory)).toEqual([expect.stringMatching(/^helper\../)]);
   });
 
-  it('has its own files read, and what root or a chosen user owns elsewhere', () => {
+  it("allows reading root's own files, and files elsewhere that root or a chosen user owns", () => {
     chmodSync(directory, 0o1777);
     writeFileSync(path('f'), 'ours');
     expect(readFile(path('f'))?.bytes.toString()).toBe('ours');

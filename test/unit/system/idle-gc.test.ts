@@ -23,7 +23,7 @@ function collectedAt(spent: readonly number[], costMs = 0, members = [1000]): re
 }
 
 describe('garbage is collected', () => {
-  it('once after a start in a large cluster, when that is over', () => {
+  it('once after startup in a large cluster, when startup is complete', () => {
     expect(collectedAt([400, 160, 20, 20, 20, 20])).toEqual([3]);
   });
 
@@ -31,11 +31,11 @@ describe('garbage is collected', () => {
     expect(collectedAt([20, 20, 20, 20, 20, 20], 0, [1, 24, 24, 200, 400, 2000])).toEqual([4]);
   });
 
-  it('after a busy time, not in it', () => {
+  it('after a busy period, not during it', () => {
     expect(collectedAt([20, 20, 900, 5000, 900, 20, 20])).toEqual([1, 6]);
   });
 
-  it('after several short ones that come to as much', () => {
+  it('after several short busy periods that add up to as much', () => {
     expect(collectedAt([20, 200, 20, 200, 20, 200, 20, 20])).toEqual([1, 7]);
   });
 
@@ -43,7 +43,7 @@ describe('garbage is collected', () => {
     expect(collectedAt(Array.from({ length: 10_000 }, () => 140))).toEqual([1]);
   });
 
-  it('less often where it takes long, and its own time is no work', () => {
+  it('less often if it takes long, and its own time does not count as work', () => {
     expect(collectedAt([20, 900, 20, 2000, 20, 20], 200)).toEqual([1, 5]);
   });
 });

@@ -29,7 +29,7 @@ async function holder(path: string): Promise<{ kill(): Promise<void> }> {
 }
 
 describe('a lock', () => {
-  it('is had by one at a time and leaves nothing behind', async () => {
+  it('is held by one process at a time and leaves nothing behind', async () => {
     const held = await lock();
     expect(await lock()).toBeUndefined();
     const next = lock(5_000);
@@ -41,7 +41,7 @@ describe('a lock', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it('ends with the process that has it, however it ends', async () => {
+  it('is released when its holder exits, however it exits', async () => {
     const other = await holder(join(directory, 'lock'));
     expect(await lock()).toBeUndefined();
     await other.kill();
@@ -51,7 +51,7 @@ describe('a lock', () => {
   });
 
   it.runIf(process.getuid?.() === 0)(
-    'is not kept away by a file that another user has put in its place, nor written to a file of root’s (needs root)',
+    'is not blocked by a file that another user planted, and is not written to a file owned by root (needs root)',
     async () => {
       const path = join(directory, 'lock');
       chmodSync(directory, 0o1777);
@@ -71,7 +71,7 @@ describe('a lock', () => {
     },
   );
 
-  it('is no lock of somebody else where the file system has none', async () => {
+  it('is not reported as held by another process if the file system does not support locks', async () => {
     writeFileSync(join(directory, 'flock'), '#!/bin/sh\necho "flock: 3: No locks available" >&2\nexit 71\n', {
       mode: 0o755,
     });
@@ -83,7 +83,7 @@ describe('a lock', () => {
     });
   });
 
-  it('is not kept away by who can only read the directory', async () => {
+  it('cannot be blocked by a user who can only read the directory', async () => {
     const other = await holder(directory);
     const held = await lock();
     expect(held).toBeDefined();

@@ -18,7 +18,7 @@ describe('OutputTail', () => {
   });
 });
 
-test('exits read as in Serf', () => {
+test('exit statuses are formatted as in Serf', () => {
   expect(exitText({ type: 'code', code: 0 })).toBeUndefined();
   expect(exitText({ type: 'code', code: 3 })).toBe('exit status 3');
   expect(exitText({ type: 'signal', signal: 'SIGKILL' })).toBe('signal: killed');

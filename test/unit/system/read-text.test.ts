@@ -15,14 +15,14 @@ it('a file is read whole, and not beyond its limit', () => {
   expect(() => readText('/dev/zero', 99_999)).toThrow('larger than 99999 bytes');
 });
 
-it('a pipe is read as far as its writer goes', () => {
+it('a pipe is read until its writer closes it', () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   spawn('sh', ['-c', 'exec >"$0"; echo one; sleep 0.1; echo two', path]);
   expect(readText(path, 100, 20_000)).toBe('one\ntwo\n');
 });
 
-it('a pipe without a writer is empty and holds nobody up', () => {
+it('a pipe without a writer reads as empty and does not block', () => {
   const path = join(folder, 'silent');
   execFileSync('mkfifo', [path]);
   expect(readText(path, 100, 0)).toBe('');

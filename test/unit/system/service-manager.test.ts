@@ -35,14 +35,14 @@ const manager = (exit: string, watchdogMs: number, version = 'systemd 246 (246.1
 const never = (text: string): void => expect.unreachable(text);
 
 describe('a service manager', () => {
-  it('is there where systemd asks, and what it asks by is inherited by nobody', () => {
+  it("is detected from systemd's variables, which child processes do not inherit", () => {
     const env: NodeJS.ProcessEnv = { NOTIFY_SOCKET: '/run/s', WATCHDOG_USEC: '1', WATCHDOG_PID: '1', A: 'b' };
     expect(ServiceManager.take(env)).toBeDefined();
     expect(env).toEqual({ A: 'b' });
     expect(ServiceManager.take(env)).toBeUndefined();
   });
 
-  it('is told nothing, with a warning, where the system refuses to start the command at all', async () => {
+  it('is not notified if the system refuses to start the command, and a warning is logged', async () => {
     const options = { socket: '/run/s', watchdogMs: 0, searchPath: undefined, retryMs: 1 };
     const troubles: string[] = [];
     // Node.js throws at such a name, as it does where memory is short.
@@ -51,7 +51,7 @@ describe('a service manager', () => {
     expect(troubles).toEqual([expect.stringContaining('Cannot notify systemd that the agent is ready')]);
   });
 
-  it('is told that the agent is up, and then that it works, until the end', async () => {
+  it('is notified that the agent is ready, and then gets watchdog pings until shutdown', async () => {
     const end = new AbortController();
     await manager('', 5).ready(never, end.signal);
     await vi.waitFor(() => expect(words().length).toBeGreaterThan(3), 5_000);
@@ -61,12 +61,12 @@ describe('a service manager', () => {
     expect(new Set(more)).toEqual(new Set(['WATCHDOG=1 /run/s']));
   });
 
-  it('without a watchdog is told once', async () => {
+  it('without a watchdog is notified once', async () => {
     await manager('', 0).ready(never, new AbortController().signal);
     expect(words()).toEqual(['READY=1 /run/s']);
   });
 
-  it('that does not hear is told again, and then the log', async () => {
+  it('is notified again after a failed notification, and then the failure is logged', async () => {
     const told: string[] = [];
     await manager('exit 3', 0).ready((text) => told.push(text), new AbortController().signal);
     expect(words()).toHaveLength(3);

@@ -12,17 +12,20 @@ afterEach(() => {
 });
 
 describe('a timer', () => {
-  it.each([1, 1_000, 24 * DAY_MS, 25 * DAY_MS, 30 * DAY_MS, 400 * DAY_MS])('of %i ms ends then', (ms) => {
-    const action = vi.fn();
-    startTimer(action, ms);
-    vi.advanceTimersByTime(ms - 1);
-    expect(action).not.toHaveBeenCalled();
-    vi.advanceTimersByTime(100);
-    expect(action).toHaveBeenCalledOnce();
-    expect(vi.getTimerCount()).toBe(0);
-  });
+  it.each([1, 1_000, 24 * DAY_MS, 25 * DAY_MS, 30 * DAY_MS, 400 * DAY_MS])(
+    'of %i ms fires after that time',
+    (ms) => {
+      const action = vi.fn();
+      startTimer(action, ms);
+      vi.advanceTimersByTime(ms - 1);
+      expect(action).not.toHaveBeenCalled();
+      vi.advanceTimersByTime(100);
+      expect(action).toHaveBeenCalledOnce();
+      expect(vi.getTimerCount()).toBe(0);
+    },
+  );
 
-  it('that is called off in its second month never ends', () => {
+  it('that is cancelled in its second month never fires', () => {
     const action = vi.fn();
     const timer = startTimer(action, 90 * DAY_MS);
     vi.advanceTimersByTime(40 * DAY_MS);
@@ -31,7 +34,7 @@ describe('a timer', () => {
     expect(action).not.toHaveBeenCalled();
   });
 
-  it('starts anew with a refresh, before and after it went off', () => {
+  it('restarts on refresh, both before and after it has fired', () => {
     const action = vi.fn();
     const timer = startTimer(action, 1_000);
     vi.advanceTimersByTime(600);
@@ -44,7 +47,7 @@ describe('a timer', () => {
     expect(action).toHaveBeenCalledTimes(2);
   });
 
-  it('without an end stays quiet', () => {
+  it('with an infinite delay never fires', () => {
     const action = vi.fn();
     startTimer(action, Number.POSITIVE_INFINITY);
     vi.advanceTimersByTime(400 * DAY_MS);
@@ -77,7 +80,7 @@ describe('pause and within', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('give up after the time', async () => {
+  it('time out after the given time', async () => {
     const late = within(DAY_MS, new Promise(() => {}));
     await vi.advanceTimersByTimeAsync(DAY_MS);
     expect(await late).toBeUndefined();

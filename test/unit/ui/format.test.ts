@@ -64,13 +64,13 @@ describe('members out of service', () => {
   it.each<[Record<string, string>, string]>([
     [{ maint: 'new disk (anna)' }, 'is in maintenance: new disk (anna)'],
     [{}, 'is out of maintenance'],
-  ])('are told of when their tags become %j', (tags, expected) => {
+  ])('are reported when their tags become %j', (tags, expected) => {
     expect(describeEntry({ id: 1, at: '', type: 'update', node: 'm1', changed: ['maint'], tags })).toBe(
       expected,
     );
   });
 
-  it('are told of with their checks', () => {
+  it('are reported with their checks', () => {
     const entry = { id: 1, at: '', type: 'update', node: 'm1', changed: ['health'] } as const;
     expect(describeEntry({ ...entry, tags: { health: 'failing' } })).toBe(
       'is out of service: checks are failing',
@@ -79,7 +79,7 @@ describe('members out of service', () => {
   });
 });
 
-describe('words', () => {
+describe('labels', () => {
   it('are short in the list, also of last night just after midnight', () => {
     const midnight = new Date(2026, 11, 23, 0, 37).getTime();
     const told = [0.5, 1, 13, 200].map((hours) => briefTimeOf(midnight - hours * 3_600_000, midnight));
@@ -99,7 +99,7 @@ describe('words', () => {
     expect([1, 24, 400].map(ago)).toEqual(['19:30', 'Mon 20:30', '6 Dec']);
   });
 
-  it('there are for every kind of entry', () => {
+  it('exist for every kind of entry', () => {
     for (const type of HISTORY_TYPES) {
       const entry: HistoryEntry = { id: 1, at: '', type, node: 'db2', by: 'web1', name: 'x', text: 'why' };
       expect(`${subjectOf(entry)} ${describeEntry(entry)}`).toMatch(/^(db2|web1|x) \S/);
@@ -117,7 +117,7 @@ describe('the list of events', () => {
   const lines = (entries: readonly HistoryEntry[], most = 9): string[] =>
     activityOf(entries, most).map(({ type, subjects }) => `${type} ${subjects.join(' ')}`);
 
-  it('has one line for what came at once, newest first', () => {
+  it('has one line for simultaneous events, newest first', () => {
     const joins = [entry(1, 'join', 'a', 0), entry(2, 'join', 'b', 1), entry(3, 'join', 'a', 5)];
     expect(lines([...joins, entry(4, 'join', 'c', 20), entry(5, 'failed', 'c', 21)])).toEqual([
       'failed c',
@@ -126,7 +126,7 @@ describe('the list of events', () => {
     ]);
   });
 
-  it('has a line for each thing that members say of themselves', () => {
+  it('has a line for each status that members report about themselves', () => {
     const says = (id: number, node: string, maint: string): HistoryEntry => ({
       ...entry(id, 'update', node, id),
       changed: ['maint'],
@@ -161,7 +161,7 @@ describe('the list of events', () => {
     ]);
   });
 
-  it('ends where it is full', () => {
+  it('stops at its size limit', () => {
     const many = Array.from({ length: 50 }, (_, index) => entry(index, 'failed', 'a', index * 10));
     expect(lines(many, 3)).toHaveLength(3);
   });

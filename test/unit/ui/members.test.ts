@@ -29,7 +29,7 @@ const MEMBERS: readonly MemberRecord[] = [
 ];
 
 describe('the order of members', () => {
-  it('has the newest failure first, left ones last, and counts in names', () => {
+  it('has the newest failure first and left members last, and sorts numbers in names numerically', () => {
     const later = member('db2', { status: 'failed', since: '2026-01-02' });
     const earlier = member('a', { status: 'failed', since: '2026-01-01' });
     expect(inOrder([...MEMBERS, earlier, later]).map(({ name }) => name)).toEqual([
@@ -86,7 +86,7 @@ describe('a search', () => {
     ['', 'role', 'web', 'role=web'],
     ['db role=web', 'role', 'db', 'db role=db'],
     ['note="a b" x', 'note', 'c d', 'x note="c d"'],
-  ])('%j with a tag more is one that finds it', (text, key, value, expected) => {
+  ])('%j is extended to a search for one more tag', (text, key, value, expected) => {
     expect(withTag(text, key, value)).toBe(expected);
   });
 
@@ -125,7 +125,7 @@ describe('members after new entries', () => {
     ).toContain('old alive 10.0.0.1:7946, new alive fd00::1:7946');
   });
 
-  it('are the very same list where nothing concerns them', () => {
+  it('are the same list object if no entry affects them', () => {
     expect(withEntries(MEMBERS, [{ id: 1, at: '', type: 'event', name: 'deploy' }])).toBe(MEMBERS);
   });
 });

@@ -24,24 +24,24 @@ function sites({ sites: found }: Chart): string[] {
 }
 
 describe('the map', () => {
-  it('finds sites by round trips, near ones beside far ones, and names them by what is theirs alone', () => {
+  it('clusters both near and distant sites by round-trip time, and names them by tags unique to each', () => {
     const chart = chartOf(three, 400, 300);
     expect(sites(chart)).toEqual(['fra 12', 'ams 5', 'sin 3']);
     expect(chart.sites.map(({ rttMs }) => rttMs && Math.round(rttMs))).toEqual([undefined, 9, 165]);
   });
 
-  it('names a site by its hosts where no tag tells', () => {
+  it('names a site by its hosts if no tag identifies it', () => {
     const bare = three.map((member) => ({ ...member, tags: {} }));
     expect(sites(chartOf(bare, 400, 300))).toEqual(['fra-web 12', 'ams-web 5', 'sin-web 3']);
   });
 
-  it('sees one site where all are near, and hosts far from each other as one each', () => {
+  it('finds one site if all hosts are close, and one per host if all are far apart', () => {
     expect(sites(chartOf(around('fra', 40, [5, 5]), 400, 300))).toEqual([' 40']);
     const far = [...around('a', 1, [0, 0]), ...around('b', 1, [90, 0]), ...around('c', 1, [0, 99])];
     expect(sites(chartOf(far, 400, 300))).toEqual(['a 1', 'b 1', 'c 1']);
   });
 
-  it.each([1, 3, 40, 3000])('gives each of %d members a dot inside the map, on none other', (count) => {
+  it.each([1, 3, 40, 3000])('gives each of %d members a dot inside the map, without overlap', (count) => {
     const members = [
       ...around('fra', Math.ceil(count * 0.6), [0, 0]),
       ...around('ams', Math.floor(count * 0.4), [30, 8]),

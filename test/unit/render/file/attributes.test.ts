@@ -61,8 +61,8 @@ describe('the swap of a file', () => {
   });
 });
 
-describe('a file that a sandbox has closed again', () => {
-  it('is told with the one step that opens it', () => {
+describe('a file that a sandbox has made read-only again', () => {
+  it('is reported with the step that makes it writable', () => {
     const system = (code: string) => Object.assign(new Error(`${code}: no`), { code });
     expect(whyNotWritten(system('EROFS'))).toMatch(
       /^EROFS: no; the systemd sandbox .* systemctl restart reeve$/,
@@ -107,7 +107,7 @@ describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-on
     expect([text(target()), readdirSync(etc()), result.commands]).toEqual(['theirs\n', ['hosts'], []]);
   });
 
-  it('where the file is not there either, it is an error that says what to make', async () => {
+  it('is an error that says what to create if the file is also missing', async () => {
     readOnly(undefined);
     const result = await rendered(files.path('spare'));
     expect('error' in result && result.error.message).toMatch(
@@ -137,7 +137,7 @@ describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-on
     expect([text(target()), readdirSync(files.path('spare'))]).toEqual(['theirs\n', []]);
   });
 
-  it('is an error where the file is not there yet: no journal makes one', async () => {
+  it('is an error if the file does not exist yet, even with a journal', async () => {
     readOnly(undefined);
     const result = await rendered(files.path('spare'));
     expect(outcomeOf(result)).toBe('ERR_RENDER_TARGET');

@@ -76,7 +76,7 @@ describe('a managed block', () => {
     expect(markerInside('a # END x\n', SPEC)).toBeUndefined();
   });
 
-  it('knows the words outside it, without comments and case', () => {
+  it('collects the words outside the block, ignoring comments and case', () => {
     const split = splitAtBlock('f', '1.2.3.4 Gate gw# db # x\n# BEGIN x\nweb\n# END x\nlast #y', SPEC);
     expect([...foreignWords(split, '#')]).toEqual(['1.2.3.4', 'gate', 'gw', 'last']);
     expect([...foreignWords(split, '')]).toContain('db');

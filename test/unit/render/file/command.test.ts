@@ -36,7 +36,7 @@ describe('a command', () => {
     expect(await run(argv)).toMatchObject({ step: 'check', argv, ok, outcome });
   });
 
-  it('keeps its two outputs apart, and of each the end', async () => {
+  it('keeps stdout and stderr separate, and retains the tail of each', async () => {
     const record = await run(sh('yes | head -c 100000; echo end; echo oops >&2'));
     expect([record.stdout.length, record.stdout.endsWith('\nend\n'), record.stderr]).toEqual([
       OUTPUT_TAIL_BYTES,

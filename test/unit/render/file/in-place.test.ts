@@ -34,7 +34,7 @@ describe('a write in place', () => {
     ['was torn', 'ned', 'completed', 'newer'],
     ['was torn before its cut', 'newer', 'whole', 'newer'],
     ['met zeros after a power cut', 'n\0\0', 'completed', 'newer'],
-  ])('that %s is told by its journal', (_title, now, outcome, then) => {
+  ])('that %s is detected from its journal', (_title, now, outcome, then) => {
     const paths = interrupted('old', 'newer', now);
     expect([recover(paths), text(paths.file)]).toEqual([outcome, then]);
     expect(existsSync(paths.journal)).toBe(false);
@@ -69,7 +69,7 @@ describe('a write in place', () => {
     expect([text(paths.file), text(paths.journal)]).toEqual(['old', 'reeve-journal-2 x\n']);
   });
 
-  it('refuses a journal that is none, and touches nothing', () => {
+  it('rejects an invalid journal and changes nothing', () => {
     const paths = openTarget(files.path('f'));
     put(paths.file, 'old');
     for (const journal of ['', 'x', 'reeve-journal-1 1 1 abc\nab', 'reeve-journal-1 9 9 abc\nab']) {

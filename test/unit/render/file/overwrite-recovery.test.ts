@@ -15,18 +15,18 @@ function meant(now: string, theirs = '1 one\n', ours = OURS): string | undefined
   return asContinued(latin1(now), { theirs: latin1(theirs), ours: latin1(ours) }, block)?.toString('latin1');
 }
 
-describe('a file that its other writer goes on with', () => {
+describe('a file that another writer continues to write', () => {
   it.each([
     '2 two\n',
     '2 two\n3 three\n',
     '# x\n',
     '#\n',
     '2 a line longer than all that stands there, markers and members\n',
-  ])('is what he wrote, without what is left of our block: %j', (more) => {
+  ])("is recovered as that writer's content, without remnants of the managed block: %j", (more) => {
     expect(meant(overlaid(OURS, 6, more))).toBe(`1 one\n${more}`);
   });
 
-  it('is that also when our block had become shorter than the one he knows', () => {
+  it('is also recovered if the managed block became shorter than the one that the writer saw', () => {
     const theirs = '1 one\n# BEGIN x\n10.0.0.2 a\n10.0.0.3 b\n10.0.0.4 c\n# END x\n';
     expect(meant(overlaid(OURS, theirs.length, '2 two\n'), theirs)).toBe(`${theirs}2 two\n`);
   });
@@ -41,7 +41,7 @@ describe('a file that its other writer goes on with', () => {
     expect(meant(now)).toBeUndefined();
   });
 
-  it('keeps each of his lines, whatever they are', () => {
+  it('keeps every line of the other writer, whatever it contains', () => {
     const line = fc.string({ unit: fc.constantFrom('1', '0', '.', ' ', 'a', '#'), maxLength: 30 });
     fc.assert(
       fc.property(

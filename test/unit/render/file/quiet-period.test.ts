@@ -55,7 +55,7 @@ describe('a file that others have changed is written', () => {
     expect(writtenAfter(2, changes)).toBe(300);
   });
 
-  it('at once when its last change is old, whoever has it open', () => {
+  it('immediately if its last change is old, even if it is open', () => {
     const look = { identity: 'x', ageMs: 400 * SECOND, lines: 2, isOpen: true, isNew: false };
     expect(new QuietPeriod(2).observe(0, look)).toBeUndefined();
   });

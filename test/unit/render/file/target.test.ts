@@ -19,7 +19,7 @@ describe.runIf(process.getuid?.() === 0)(
     }
     const roots = (): string => text(files.path('root/f'));
 
-    it('is written where it was found, also when the directory gives way to a link meanwhile', async () => {
+    it('is written where it was found, even if the directory is replaced by a symlink in the meantime', async () => {
       const target = theirs();
       put(target, 'old\n');
       const swap = `mv ${files.path('theirs')} ${files.path('moved')}; ln -s ${files.path('root')} ${files.path('theirs')}`;
@@ -28,14 +28,14 @@ describe.runIf(process.getuid?.() === 0)(
       expect([roots(), text(files.path('moved/f'))]).toEqual(['secret\n', '10.0.0.2 a\n']);
     });
 
-    it('is not written through a second name of a file of root', async () => {
+    it('is not written through a hard link to a file owned by root', async () => {
       const target = theirs();
       linkSync(files.path('root/f'), target);
       await run(spec(target, { inPlace: true }), [host('a', 2)]);
       expect(roots()).toBe('secret\n');
     });
 
-    it('takes no journal and no old version from them', async () => {
+    it('does not trust a journal or an old version from that user', async () => {
       const target = theirs();
       put(target, 'old\n');
       for (const helper of ['journal', 'pending', 'old']) {
@@ -48,7 +48,7 @@ describe.runIf(process.getuid?.() === 0)(
       expect(text(target)).toBe('old\n');
     });
 
-    it('leaves the places alone that planted links lead to', async () => {
+    it('does not touch the targets of planted symlinks', async () => {
       const target = theirs();
       put(target, 'old\n');
       for (const helper of ['new', 'old', 'pending', 'journal', 'lock'])

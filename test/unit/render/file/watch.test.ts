@@ -54,7 +54,7 @@ describe('a watched file', () => {
     expect(await watch.mayBeContinued()).toBe(false);
   });
 
-  it('is left alone while somebody has it open, and told of when that is over', async () => {
+  it('is not written while another process has it open, and triggers a notification when it is closed', async () => {
     put(watched(), 'one\n');
     isOpen = true;
     expect(await asked()).toEqual(['another program has it open for writing', 5]);
@@ -66,7 +66,7 @@ describe('a watched file', () => {
     expect(await asked()).toEqual([undefined, 0]);
   });
 
-  it('that is gone with the lines of others is not made anew at once; one that nobody had lines in is', async () => {
+  it('that was deleted is recreated immediately only if it had no lines from other programs', async () => {
     const target = watched();
     rmSync(target);
     expect(await asked()).toEqual([expect.stringContaining('everything outside the block is gone'), 5]);
@@ -74,14 +74,14 @@ describe('a watched file', () => {
     expect(await asked()).toEqual([undefined, 0]);
   });
 
-  it('is written soon when a whole one took its place, if nobody writes that', async () => {
+  it('is written soon after it was replaced by a complete file that no process is writing', async () => {
     const target = watched();
     put(files.path('other'), 'one\n');
     renameSync(files.path('other'), target);
     expect(await asked()).toEqual([undefined, 3]);
   });
 
-  it('may be open for a while after a change where nothing tells that', async () => {
+  it('is assumed to be open for a while after a change if open files cannot be detected', async () => {
     const target = watched();
     isOpen = undefined;
     expect(await watch.mayBeContinued()).toBe(false);

@@ -46,7 +46,7 @@ const ROWS: readonly Row[] = [
 ];
 
 describe('a grammar', () => {
-  it.each(ROWS)('%s takes what it is for, and nothing else', (grammar, good, bad) => {
+  it.each(ROWS)('%s accepts only valid values', (grammar, good, bad) => {
     const { test } = GRAMMARS[grammar];
     expect([good.filter((text) => !test(text)), bad.filter(test)]).toEqual([[], []]);
   });
@@ -55,7 +55,7 @@ describe('a grammar', () => {
 describe('the rules of fields', () => {
   const rules = (fields: Record<string, string>) => fieldRules(new Map(Object.entries(fields)));
 
-  it('keep out whoever could add a line to a file, where there are none', () => {
+  it('by default exclude members whose values could inject a line into a file', () => {
     const none = rules({});
     expect(exclusionReason(none, member('a b', 'alive', { note: 'x\ty' }))).toBeUndefined();
     expect(exclusionReason(none, member('a\nb'))).toBe(
@@ -72,7 +72,7 @@ describe('the rules of fields', () => {
     expect(exclusionReason(rules({ name: 'word' }), member('a', 'alive', { note: 'x\ny' }))).toBeUndefined();
   });
 
-  it('say why a member stays out', () => {
+  it('report why a member is excluded', () => {
     const subject = rules({ name: 'hostname', 'tags.port': 'port', 'tags.zone?': '/[a-z]+/' });
     expect(exclusionReason(subject, member('a', 'alive', { port: '80' }))).toBeUndefined();
     expect(exclusionReason(subject, member('a', 'alive', { port: '80', zone: 'eu' }))).toBeUndefined();
@@ -83,7 +83,7 @@ describe('the rules of fields', () => {
     );
   });
 
-  it('hold for addresses that a member does not have', () => {
+  it('also apply to addresses that a member does not have', () => {
     expect(exclusionReason(rules({ addr: 'ip' }), { ...member('a'), addr: new Uint8Array(0) })).toContain(
       'addr is ""',
     );

@@ -127,7 +127,7 @@ describe('a template', () => {
     expect(() => rendered(text)).toThrow(/^test: /);
   });
 
-  it('refuses one that is longer than any template', () => {
+  it('rejects a template over the size limit', () => {
     expect(() => compileTemplate('test', 'x'.repeat(MAX_TEMPLATE_LENGTH + 1))).toThrow('longer than');
   });
 });

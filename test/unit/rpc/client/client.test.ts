@@ -42,7 +42,7 @@ async function take<T>(stream: AsyncIterator<T>, count: number): Promise<T[]> {
 }
 
 describe('connecting', () => {
-  it('nobody there: the words of a Go client', async () => {
+  it("fails with the Go client's message if nothing is listening", async () => {
     const server = createServer().listen(0, HOST);
     await new Promise((resolve) => server.once('listening', resolve));
     const { port } = server.address() as { port: number };
@@ -57,7 +57,7 @@ describe('connecting', () => {
     });
   });
 
-  it('a good key opens, a bad one is the error of the agent, none is told when it matters', async () => {
+  it("a valid key is accepted, a wrong key returns the agent's error, and a missing key is reported when needed", async () => {
     await using rigged = await rig({ authKey: 'secret' });
     const { address } = rigged;
     await using good = await RpcClient.connect({ address, authKey: 'secret' });
@@ -75,7 +75,7 @@ describe('connecting', () => {
     await until(() => rigged.server.clients === 2);
   });
 
-  it('an agent that accepts and says nothing is given up, and nothing stays open', async () => {
+  it('times out on an agent that accepts but never responds, and leaves nothing open', async () => {
     const server = createServer().listen(0, HOST);
     await new Promise((resolve) => server.once('listening', resolve));
     const gone = new Promise((resolve) =>
@@ -112,7 +112,7 @@ describe('connecting', () => {
 });
 
 describe('calls against our server', () => {
-  it('a forced removal says so, any other key command does not', async () => {
+  it('only a forced key removal sends the force flag', async () => {
     await using rigged = await rig();
     await using client = await RpcClient.connect({ address: rigged.address });
     rigged.backend.onKeys = ({ force }) => Promise.resolve({ ...NO_REPORT, error: String(force) });
@@ -196,7 +196,7 @@ describe('calls against our server', () => {
     expect([members, joined, stats]).toEqual([[], 1, new Map()]);
   });
 
-  it('a query that says when it may end hears last who gave no sign; any other ends in the plain way', async () => {
+  it('a query with an end condition finally receives the silent members; other queries end normally', async () => {
     await using rigged = await rig();
     const { backend } = rigged;
     backend.onQuery = () => ({
@@ -323,7 +323,7 @@ describe('calls against our server', () => {
   });
 });
 
-describe('calls against an odd agent', () => {
+describe('calls against a misbehaving agent', () => {
   it('answers of unknown numbers, with or without body, are skipped', async () => {
     await using agent = await scripted((socket) => {
       socket.write(frame(77, ''));
@@ -414,7 +414,7 @@ describe('calls against an odd agent', () => {
     });
   });
 
-  it('records from nobody around the deadline of a query are no end and no record', async () => {
+  it('query records without a sender near the deadline are ignored and do not end the query', async () => {
     await using agent = await scripted((socket) => {
       socket.write(frame(2, ''));
       socket.write(frame(2, '', { From: '', Payload: null, Type: 'ack' }));

@@ -5,7 +5,7 @@ import { member } from '../../../support/member.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { HOST, rig } from '../harness.ts';
 
-it('reads the history and an explanation over RPC, as whoever may list members', async () => {
+it('reads the history and an explanation over RPC with only the permission to list members', async () => {
   const backend = new FakeBackend();
   backend.problems = ['this node hears nobody'];
   backend.memberList = [member('db1', { status: 'failed' })];

@@ -32,7 +32,7 @@ describe('renderers over RPC', () => {
     expect(backend.calls).toEqual([['runRenderer', 'hosts']]);
   });
 
-  it('are not shown to strangers, who learn which socket would do', async () => {
+  it('are hidden from unprivileged clients, which are pointed to the right socket', async () => {
     const path = join(directory, 's');
     const listeners = [{ host: HOST, port: 0 }, { path }];
     await using server = await rig({ listeners, others: 'all', userOf: async () => 4711 });
@@ -44,7 +44,7 @@ describe('renderers over RPC', () => {
     expect(server.backend.calls).toEqual([]);
   });
 
-  it('say why they could not be asked', async () => {
+  it('report why the request failed', async () => {
     await expect(ask('tcp', (client) => client.previewRenderer('x'))).rejects.toThrow('no such renderer');
   });
 });

@@ -40,13 +40,13 @@ describe('simple commands', () => {
     expect(await client.ask('stop', 2, { Stop: 0 })).toEqual([ok(2)]);
   });
 
-  it('join without addresses is zero and asks nobody', async () => {
+  it('join without addresses returns zero and contacts no node', async () => {
     const backend = new FakeBackend();
     expect(await ask(backend, 'join', { Existing: [], Replay: false }, 2)).toEqual([ok(1), { Num: 0 }]);
     expect(backend.calls).toEqual([]);
   });
 
-  it('join tells what may part the agent from the others, to those who ask for it alone', async () => {
+  it('join returns warnings about incompatibilities only to clients that request them', async () => {
     const backend = new FakeBackend();
     backend.joinWarnings = ['the name is taken'];
     const body = { Existing: ['a'], Replay: false };
@@ -57,7 +57,7 @@ describe('simple commands', () => {
     ]);
   });
 
-  it('filtered members tell why the agent may be wrong, to those who ask for it alone', async () => {
+  it('filtered members include warnings that the list may be wrong only for clients that request them', async () => {
     const backend = new FakeBackend();
     backend.problems = ['this node has received no gossip since 14:02'];
     expect(await ask(backend, 'members-filtered', {}, 2)).toEqual([ok(1), { Members: [] }]);
@@ -137,7 +137,7 @@ describe('members', () => {
     ]);
   });
 
-  it('nobody is an empty array, never nil', async () => {
+  it('no members is an empty array, never nil', async () => {
     expect(await ask(new FakeBackend(), 'members', undefined, 2)).toEqual([ok(1), { Members: [] }]);
   });
 });
@@ -216,7 +216,7 @@ describe('members-filtered', () => {
     expect(await ask(slow, 'members-filtered', { Name: '(a*)*b' }, 2)).toEqual([ok(1), { Members: [] }]);
   });
 
-  it('an expression that would keep the agent from its work is given up, and asked once for each name', async () => {
+  it('an expression that would block the agent is aborted, and is evaluated once per name', async () => {
     let now = 0;
     // Each look takes 100 ms.
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 100));
@@ -290,7 +290,7 @@ describe('keys', () => {
 });
 
 describe('leave', () => {
-  it('is answered after the leave is over, and only then may the agent go', async () => {
+  it('is answered after the leave completes, and only then may the agent exit', async () => {
     const backend = new FakeBackend();
     let finish: () => void = () => {};
     backend.onLeave = () => new Promise((resolve) => (finish = resolve));
@@ -306,7 +306,7 @@ describe('leave', () => {
     expect(rigged.logs).toContain('[INFO] agent.ipc: Graceful leave triggered');
   });
 
-  it('the agent goes after a failed leave too, but not when another leave is under way', async () => {
+  it('the agent also exits after a failed leave, but not while another leave is in progress', async () => {
     const failing = new FakeBackend();
     failing.onLeave = () => Promise.reject(new Error('timeout while waiting for graceful leave'));
     expect(await ask(failing, 'leave')).toEqual([failed(1, 'timeout while waiting for graceful leave')]);
@@ -317,7 +317,7 @@ describe('leave', () => {
     expect(second.calls).toEqual([['leave']]);
   });
 
-  it('the agent goes also when the client did not wait', async () => {
+  it('the agent exits even if the client did not wait', async () => {
     const backend = new FakeBackend();
     let finish: () => void = () => {};
     backend.onLeave = () => new Promise((resolve) => (finish = resolve));

@@ -18,7 +18,7 @@ describe('docs/rpc.md', () => {
     expect(texts.filter((text) => !words.includes(text.trim()))).toEqual([]);
   });
 
-  it('states the limits there are', () => {
+  it('states the current limits', () => {
     for (const limit of [
       `${MAX_CLIENTS} clients`,
       `${MAX_STREAMS} event streams`,

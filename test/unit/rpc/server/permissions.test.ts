@@ -35,7 +35,7 @@ const SERF = [
   'list-keys',
 ];
 
-describe('what strangers may do over a port without a key', () => {
+describe('permissions of unprivileged clients on a port without a key', () => {
   it.each([
     ['none', SHARED],
     ['read', [...SHARED, ...READ]],
@@ -72,7 +72,7 @@ describe('what strangers may do over a port without a key', () => {
     expect(answer).toMatchObject({ Error: expect.stringContaining("'list-keys' is for root") });
   });
 
-  it('they see which events have handlers and how renderers are, not the commands and what those print', async () => {
+  it('they see which events have handlers and the status of renderers, but not commands or their output', async () => {
     const backend = new FakeBackend();
     const failure = 'idle, 2 members; failed: check failed, the file was not touched: nginx: exit 1: sesame';
     backend.stats = () =>
@@ -92,7 +92,7 @@ describe('what strangers may do over a port without a key', () => {
   });
 });
 
-describe('who is trusted', () => {
+describe('trusted clients', () => {
   it.each([
     ['root', async () => 0],
     ["the agent's own user", async () => process.getuid?.()],
@@ -102,14 +102,14 @@ describe('who is trusted', () => {
     expect((await client.ask('handlers', 1, undefined, 2))[0]).toEqual(ok(1));
   });
 
-  it('a peer nobody can name is a stranger', async () => {
+  it('a peer whose user cannot be identified is unprivileged', async () => {
     await using rigged = await rig({ userOf: async () => undefined, others: 'none' });
     const client = await rigged.client();
     const [answer] = await client.ask('members', 1, undefined, 2);
     expect(answer).toMatchObject({ Error: expect.stringContaining('Permission denied') });
   });
 
-  it('with a key the key decides, whoever asks', async () => {
+  it('if a key is set, access depends on the key and not on the user', async () => {
     await using rigged = await rig({ ...STRANGER, authKey: 'k' });
     const client = await rigged.client();
     expect(await client.ask('members', 1)).toEqual([failed(1, 'Authentication required')]);
@@ -117,7 +117,7 @@ describe('who is trusted', () => {
     expect((await client.ask('list-keys', 3, undefined, 2))[0]).toEqual(ok(3));
   });
 
-  it('through the unix socket nobody needs a key, and one that is shown does no harm', async () => {
+  it('the unix socket needs no key, and accepts a client that sends one', async () => {
     const path = join(folder, 's');
     await using _rigged = await rig({ authKey: 'k', listeners: [{ host: HOST, port: 0 }, { path }] });
     using client = await RawClient.connect({ path });

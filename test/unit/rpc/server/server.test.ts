@@ -58,7 +58,7 @@ describe('listening', () => {
   });
 
   it.runIf(HAS_V6)(
-    'every IPv4 address is every address, and clients keep the names they have in Serf',
+    'the IPv4 wildcard listens on all addresses, and clients are named as in Serf',
     async () => {
       const lines: string[] = [];
       await using server = await RpcServer.listen({
@@ -103,7 +103,7 @@ describe('listening', () => {
     await until(() => server.clients >= 1);
   });
 
-  it('a socket may come later than the port, and what failed to open closes nothing', async () => {
+  it('a socket can be opened after the port, and a failure to open it closes nothing else', async () => {
     const path = join(folder, 'later', 's.sock');
     await using server = await listen([{ host: HOST, port: 0 }]);
     await expect(server.open({ path })).rejects.toThrow('later');
@@ -119,7 +119,7 @@ describe('listening', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('one that is about to come when the server closes is gone afterwards', async () => {
+  it('a socket that is still opening when the server closes is removed', async () => {
     const path = socketPath();
     const server = await listen([{ host: HOST, port: 0 }]);
     const opening = server.open({ path });
@@ -188,7 +188,7 @@ describe('listening', () => {
 });
 
 describe('connections', () => {
-  it('one too many takes the place of the client that has been idle for longest', async () => {
+  it('a client over the limit evicts the longest-idle client', async () => {
     let now = 0;
     await using rigged = await rig({ maxClients: 2, now: () => now });
     const first = await rigged.client();
@@ -212,7 +212,7 @@ describe('connections', () => {
     expect(await half.rest()).toEqual([]);
   });
 
-  it('one too many is refused and counted while all others are served', async () => {
+  it('a client over the limit is refused and counted if all others are busy', async () => {
     await using rigged = await rig({ maxClients: 1 });
     const first = await rigged.client();
     await first.ask('stream', 1, { Type: '*' });
@@ -225,7 +225,7 @@ describe('connections', () => {
     expect(await third.ask('stop', 1, { Stop: 0 })).toEqual([ok(1)]);
   });
 
-  it('those that read nothing of long answers cannot fill the memory', async () => {
+  it('clients that do not read long responses cannot exhaust memory', async () => {
     await using rigged = await rig({ maxUnreadBytes: 40 * MIB });
     const tags = new Map([['long', 'x'.repeat(16 * MIB)]]);
     rigged.backend.memberList = [member('a', { tags })];
@@ -241,7 +241,7 @@ describe('connections', () => {
     expect(rigged.server.counters.get('drop:rpc-unread')).toBe(1);
   });
 
-  it('a user who holds all places makes room for another, though he is busy', async () => {
+  it('a user who holds all connection slots loses one to another user, even if busy', async () => {
     const users = [1000, 1000, 1001];
     await using rigged = await rig({ maxClients: 2, userOf: async () => users.shift() });
     const first = await rigged.client();
@@ -254,7 +254,7 @@ describe('connections', () => {
     expect(await first.ask('stop', 2, { Stop: 0 })).toEqual([ok(2)]);
   });
 
-  it('clients over TCP take no place of those through the unix socket', async () => {
+  it('TCP clients do not use the connection slots of unix socket clients', async () => {
     const path = socketPath();
     await using rigged = await rig({ maxClients: 1, listeners: [{ host: HOST, port: 0 }, { path }] });
     const far = await rigged.client();

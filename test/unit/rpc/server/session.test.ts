@@ -50,7 +50,7 @@ describe('handshake', () => {
     expect(await client.read(4)).toEqual([ok(1), ok(2), ok(3), { Members: [] }]);
   });
 
-  it('a client that never completes it is let go', async () => {
+  it('a client that never completes it is disconnected', async () => {
     const timeout = holdTimers(250);
     await using rigged = await rig({ handshakeTimeoutMs: 250, authKey: 'k' });
     const silent = await rigged.client({ handshake: false });
@@ -93,7 +93,7 @@ describe('authentication', () => {
     expect(rigged.backend.calls).toEqual([['members']]);
   });
 
-  it('a wrong token is refused, also a longer or empty one, and takes nothing back after a good one', async () => {
+  it('a wrong token is refused, even a longer or empty one, and does not revoke an earlier successful auth', async () => {
     await using rigged = await rig({ authKey: 'secret' });
     const client = await rigged.client();
     for (const [seq, key] of ['wrong', '', 'secret2', 'secre'].entries()) {
@@ -118,7 +118,7 @@ describe('authentication', () => {
     expect(await client.ask('members', 3, undefined, 2)).toEqual([ok(3), { Members: [] }]);
   });
 
-  it('a stranger may not send large values', async () => {
+  it('an unauthenticated client may not send large values', async () => {
     await using rigged = await rig({ authKey: 'k' });
     const client = await rigged.client();
     client.send('event', 1, { Name: 'x', Payload: new Uint8Array(100_000) });
@@ -276,7 +276,7 @@ describe('requests', () => {
     expect(await client.rest()).toEqual([ok(1), { Num: 1 }, ok(2), { Members: [] }]);
   });
 
-  it('thousands of requests sent together let others in between', async () => {
+  it('thousands of pipelined requests do not starve other clients', async () => {
     await using rigged = await rig();
     const { calls } = rigged.backend;
     const client = await rigged.client();
@@ -310,7 +310,7 @@ describe('requests', () => {
     expect(backend.calls.filter(([name]) => name === 'stats')).toHaveLength(16);
   });
 
-  it('the table has a body beside errors exactly for the commands clients read one after', () => {
+  it('the command table sends a body with an error exactly for the commands whose clients read one', () => {
     for (const [name, shape] of Object.entries(COMMANDS)) {
       const command = COMMAND_TABLE[name as CommandName];
       expect([name, 'emptyBody' in command]).toEqual([name, shape.answer]);

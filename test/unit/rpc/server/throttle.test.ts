@@ -4,7 +4,7 @@ import { encodeFrame } from '../../../../src/rpc/wire/codec.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { rig } from '../harness.ts';
 
-it('after a costly request strangers wait as long as it took, and root does not', async () => {
+it('after an expensive request, unprivileged clients wait as long as it took, and root does not', async () => {
   let now = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now);
   vi.useFakeTimers({ toFake: ['setTimeout'] });
@@ -34,7 +34,7 @@ it('after a costly request strangers wait as long as it took, and root does not'
   expect(order).toEqual(['first', 'root', 'second', 'third']);
 });
 
-it('a stranger who sends many requests at once lets the agent work between them', async () => {
+it('the agent does other work between the pipelined requests of an unprivileged client', async () => {
   let turn = 0;
   const counting = setInterval(() => (turn += 1), 1);
   onTestFinished(() => clearInterval(counting));

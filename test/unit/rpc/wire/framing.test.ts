@@ -124,7 +124,7 @@ describe('reading frames', () => {
     expect(readAll(hex('81 a2c328 01'))).toEqual([{ '0xc328': 1 }]);
   });
 
-  it('names of a prototype are just names', () => {
+  it('prototype property names are treated as ordinary keys', () => {
     expect(
       readAll(
         encodeFrame(
@@ -143,7 +143,7 @@ describe('reading frames', () => {
     );
   });
 
-  it('a large value in one-byte pieces costs time in proportion', () => {
+  it('a large value in one-byte pieces takes linear time', () => {
     const bytes = Buffer.concat([hex('c600020000'), Buffer.alloc(0x20000)]);
     const reader = new FrameReader({ depth: 4, bytes: 200_000, items: 50 });
     for (const byte of bytes.subarray(0, -1)) {

@@ -8,7 +8,7 @@ function client(text: string): CountedClient & { readonly text: string } {
   return { text, owner, isTrusted: owner !== owner.toLowerCase(), idleSince };
 }
 
-describe('of too many clients there go', () => {
+describe('over the connection limit, eviction picks', () => {
   it.each([
     ['none while there is room', 'a1 b2', 2, ''],
     ['whoever was idle for longest, of one user', 'a3 a1 a2', 2, 'a1'],
@@ -23,7 +23,7 @@ describe('of too many clients there go', () => {
     expect(chosen.map(({ text }) => text).join(' ')).toBe(gone);
   });
 
-  it('the last to come and no other, when the user who has most is busy', () => {
+  it('only the newest client, if the user with the most connections is busy', () => {
     const clients = ['a', 'a', 'a', 'b1'].map(client);
     expect(surplus(clients, 3)).toEqual([clients[2]]);
     expect(surplus(clients, 3)[0]).toBe(clients[2]);

@@ -23,18 +23,18 @@ describe('a script that does not run', () => {
       0o755,
       "asks for the interpreter '/usr/bin/pythn', which does not exist",
     ],
-  ])('for its %s is told so', (name, text, mode, mistake) => {
+  ])('because of its %s gets that diagnosis', (name, text, mode, mistake) => {
     expect(diagnoseScript(script(name.replaceAll(' ', '-'), text, mode))).toContain(mistake);
   });
 
-  it('is looked for where the system looks', () => {
+  it('is searched for in the same places as the system searches', () => {
     script('tool', 'x', 0o644);
     expect(diagnoseScript('tool', { path: `/nowhere:${folder}` })).toContain('not executable');
     expect(diagnoseScript('./tool', { directory: folder })).toContain('not executable');
     expect(diagnoseScript('tool', { path: '/nowhere' })).toBeUndefined();
   });
 
-  it('may be a directory, and one without a mistake has none', () => {
+  it('is diagnosed if it is a directory, and a valid script gets no diagnosis', () => {
     mkdirSync(join(folder, 'd'));
     expect(diagnoseScript(join(folder, 'd'))).toContain('is a directory');
     expect(diagnoseScript(script('fine', '#!/bin/sh\n'))).toBeUndefined();
@@ -43,7 +43,7 @@ describe('a script that does not run', () => {
 });
 
 describe('a command line that fails', () => {
-  it('has the mistake of a file it names, as far as its exit code allows', () => {
+  it('gets the diagnosis of a file that it names, if its exit code is consistent with that', () => {
     const [data, windows] = [script('data', 'x\n', 0o644), script('windows', 'exit 2\r\n', 0o644)];
     expect(diagnoseCommand(`A=1 ${data} -x`, 126)).toContain('not executable');
     expect(diagnoseCommand(`grep x ${data}`, 1)).toBeUndefined();

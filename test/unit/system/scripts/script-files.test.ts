@@ -69,26 +69,23 @@ describe.runIf(isRoot)('a program of an agent that runs as root (skipped for oth
       () => chmodSync(join(folder, 'bin'), 0o777),
       "because every user can change it through 'DIR/bin'; run: chmod go-w DIR/bin",
     ],
-  ])(
-    'is refused %s, also after it has run before, and runs again once that is closed',
-    (_what, open, why) => {
-      expect(refusal(line('SCRIPT --now'))).toBe('');
-      open();
-      expect(refusal(line('SCRIPT --now'))).toContain(`'DIR/bin/h.sh' is not run as root, ${why}`);
-      for (const path of [script, join(folder, 'bin')]) {
-        chownSync(path, 0, 0);
-        chmodSync(path, 0o755);
-      }
-      expect(refusal(line('SCRIPT --now'))).toBe('');
-    },
-  );
+  ])('is refused %s, even after it has run before, and runs again once that is fixed', (_what, open, why) => {
+    expect(refusal(line('SCRIPT --now'))).toBe('');
+    open();
+    expect(refusal(line('SCRIPT --now'))).toContain(`'DIR/bin/h.sh' is not run as root, ${why}`);
+    for (const path of [script, join(folder, 'bin')]) {
+      chownSync(path, 0, 0);
+      chmodSync(path, 0o755);
+    }
+    expect(refusal(line('SCRIPT --now'))).toBe('');
+  });
 
-  it('may lie in a directory like /tmp, where nobody removes what is not his', () => {
+  it('may be in a sticky directory like /tmp', () => {
     chmodSync(join(folder, 'bin'), 0o1777);
     expect(refusal([script])).toBe('');
   });
 
-  it('is refused behind a link that whoever comes by could have made, and told of behind one of another user', () => {
+  it("is refused behind a symlink that any user could have made, and is reported behind another user's symlink", () => {
     const shared = join(folder, 'shared');
     const link = join(shared, 'link');
     mkdirSync(shared);
@@ -138,7 +135,7 @@ describe.runIf(isRoot)('a program of an agent that runs as root (skipped for oth
     },
   );
 
-  it('may belong to another user and his own group, of which is told', () => {
+  it("may belong to another user and that user's own group, which is reported", () => {
     chownSync(script, STRANGER, STRANGER);
     chmodSync(script, 0o775);
     expect(refusal([script])).toBe('');
@@ -157,7 +154,7 @@ describe('a script', () => {
     ['links in a circle', 'cat LOOP'],
     ['a name below a file', 'ls SCRIPT/below'],
     ['a word too long for a name', `echo /${'a'.repeat(300)}`],
-  ])('runs with %s, which is for its shell to judge', (_what, text) => {
+  ])('runs with %s, which is left to its shell to resolve', (_what, text) => {
     const loop = join(folder, 'loop');
     symlinkSync(loop, loop);
     const line = text.replace('LOOP', loop).replace('SCRIPT', script);
@@ -174,7 +171,7 @@ describe('a script', () => {
     expect(() => refuseForeignProgram(['/bin/sh', '-c', 'perl -pe s/a/b/'])).not.toThrow();
   });
 
-  it('finds in a named pipe what was written for it: nobody else reads from there', () => {
+  it('receives everything written to a named pipe, because reeve does not read from it', () => {
     const pipe = join(folder, 'pipe');
     execFileSync('mkfifo', [pipe]);
     const end = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);

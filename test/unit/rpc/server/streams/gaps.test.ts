@@ -32,7 +32,7 @@ function play(steps: readonly boolean[]): { told: (number | { gap: number })[]; 
 }
 
 describe('gaps', () => {
-  it('stand exactly where items are missing, and count each', () => {
+  it('appear exactly where items are missing, and count them', () => {
     assert(
       property(fc.array(fc.boolean(), { maxLength: 60 }), (steps) => {
         const { told, offered } = play(steps);
@@ -48,7 +48,7 @@ describe('gaps', () => {
     );
   });
 
-  it('are told once', () => {
+  it('are reported once', () => {
     const gaps = new Gaps(0);
     gaps.lost();
     gaps.lost();

@@ -216,7 +216,7 @@ describe('slow clients', () => {
     );
   });
 
-  it('lost log lines are told once a stall, outside the log path', async () => {
+  it('lost log lines are reported once per stall, outside the log path', async () => {
     await using rigged = await rig();
     const { logFeed } = rigged.backend;
     const client = await rigged.client();
@@ -248,7 +248,7 @@ describe('slow clients', () => {
 });
 
 describe('monitor', () => {
-  it('a client of both gets an event after the line of the log about it, as from Serf', async () => {
+  it('a client of both stream and monitor gets an event after its log line, as with Serf', async () => {
     await using rigged = await rig();
     const { eventFeed, logFeed } = rigged.backend;
     const client = await rigged.client();
@@ -289,7 +289,7 @@ describe('monitor', () => {
     expect(await client.read(2)).toEqual([ok(4), { Log: 'e [ERR] yes' }]);
   });
 
-  it('the level is checked before whether there is a monitor; stop frees the place', async () => {
+  it('the level is validated before the check for an existing monitor; stop allows a new monitor', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     expect(await client.ask('monitor', 1, { LogLevel: 'zzz' })).toEqual([
@@ -324,7 +324,7 @@ describe('monitor', () => {
 });
 
 describe('query', () => {
-  it('acks and responses in order of arrival, then done; nothing from nobody; the Seq is free again', async () => {
+  it('sends acks and responses in order of arrival, then done, with no senderless records, and frees the Seq', async () => {
     await using rigged = await rig();
     rigged.backend.onQuery = async function* () {
       yield { type: 'response', from: 'b', payload: Buffer.from('pong') };
@@ -389,7 +389,7 @@ describe('query', () => {
     ]);
   });
 
-  it('an end of another kind than acks and responses is refused', async () => {
+  it('an end condition other than acks or responses is rejected', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     expect(await client.ask('query', 1, { Name: 'q', Until: 'dawn' })).toEqual([
@@ -482,7 +482,7 @@ describe('respond', () => {
     ]);
   });
 
-  it('ids of the past leave nothing behind and a flood is bounded', () => {
+  it('expired ids are freed, and a flood is bounded', () => {
     let now = 0;
     const pending = new PendingQueries(() => now);
     for (let i = 0; i < 5000; i += 1) pending.register(i, 10 + i);
