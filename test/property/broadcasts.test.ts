@@ -58,7 +58,7 @@ const step = fc.oneof(
 );
 
 describe('the queue of broadcasts', () => {
-  it('sends, keeps and ends what a sorted list would, in the same order', () => {
+  it('sends, keeps and finishes the same broadcasts as a sorted list, in the same order', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), fc.integer({ min: 1, max: 9 }), (steps, maxParts) => {
         const ended: number[] = [];

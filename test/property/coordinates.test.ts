@@ -40,7 +40,7 @@ const updates = (other: fc.Arbitrary<Coordinate>, rttMs: fc.Arbitrary<number>) =
   fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c'), other, rttMs), { maxLength: 40 });
 
 describe('coordinates', () => {
-  it('whatever peers say, ours stays finite and in its space', () => {
+  it('the local coordinate stays finite and keeps its dimensions for any peer input', () => {
     fc.assert(
       fc.property(updates(anyCoordinate, fc.oneof(anyDouble, seconds(0, 10_000))), (steps) => {
         const client = fresh();
@@ -55,7 +55,7 @@ describe('coordinates', () => {
     );
   });
 
-  it('among honest peers the error stays within its bounds, the height above its least, without a reset', () => {
+  it('with honest peers, error and height stay within bounds and no reset occurs', () => {
     fc.assert(
       fc.property(updates(honest, seconds(0, 10_000)), (steps) => {
         const client = fresh();
@@ -70,7 +70,7 @@ describe('coordinates', () => {
     );
   });
 
-  it('a distance is the same both ways, positive, and a whole number of nanoseconds', () => {
+  it('a distance is symmetric, positive, and a whole number of nanoseconds', () => {
     fc.assert(
       fc.property(honest, honest, (a, b) => {
         const there = distance(a, b);
@@ -82,7 +82,7 @@ describe('coordinates', () => {
     );
   });
 
-  it('survive the wire to the last bit', () => {
+  it('round-trip through the wire format exactly', () => {
     fc.assert(
       fc.property(anyCoordinate, (coordinate) => {
         expect(decodePingPayload(encodePingPayload(coordinate))).toEqual(coordinate);
@@ -90,7 +90,7 @@ describe('coordinates', () => {
     );
   });
 
-  it('any payload is a coordinate or a WireError', () => {
+  it('any payload decodes to a coordinate or throws a WireError', () => {
     const cut = fc
       .tuple(anyCoordinate, fc.nat(200), fc.nat(255))
       .map(([coordinate, at, byte]) =>

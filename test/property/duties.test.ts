@@ -13,7 +13,7 @@ const candidates = fc.uniqueArray(fc.record({ name, weight: fc.integer({ min: 1,
 });
 
 describe('rendezvous hashing', () => {
-  it('moves nothing between the others when a member comes or goes', () => {
+  it('moves no duty between the other members when a member joins or leaves', () => {
     fc.assert(
       fc.property(name, candidates, fc.nat(), (duty, all, index) => {
         const gone = all[index % all.length]?.name;
@@ -34,7 +34,7 @@ describe('rendezvous hashing', () => {
     );
   });
 
-  it('gives a member whose weight grows no later place', () => {
+  it('never ranks a member lower when its weight increases', () => {
     fc.assert(
       fc.property(name, candidates, fc.nat(), (duty, all, index) => {
         const grown = all[index % all.length]?.name ?? '';
@@ -53,7 +53,7 @@ describe('owners of a duty', () => {
     { selector: (one) => one.name, minLength: 1, maxLength: 9 },
   );
 
-  it('are the same for every node that sees the same cluster, and no more than there should be', () => {
+  it('are the same on every node with the same view, and never exceed the configured number', () => {
     fc.assert(
       fc.property(members, fc.integer({ min: 1, max: 3 }), fc.boolean(), (all, count, sticky) => {
         const infos = all.map(({ name: node, epoch, weight }) =>
@@ -70,7 +70,7 @@ describe('owners of a duty', () => {
     );
   });
 
-  it('read from tags what was written into them', () => {
+  it('round-trip through tags', () => {
     fc.assert(
       fc.property(candidates, fc.integer({ min: 1, max: 999_999_999_999_999 }), (all, epoch) => {
         const offers = new Map(all.map((one) => [one.name, one.weight]));

@@ -13,7 +13,7 @@ const CLUSTERS = fc.record({
   pauses: fc.array(fc.constantFrom(0, 5, 150, 2_000), { minLength: 1, maxLength: 40, size: 'max' }),
 });
 
-it("no member sends an event more often than Serf's limit, however often it hears it", () => {
+it("no member sends an event more often than Serf's limit, however often it receives it", () => {
   const isThrifty = fc.property(CLUSTERS, ({ seed, profile, areSerfs, pauses }) => {
     const cluster = new SimCluster({ seed });
     const { world } = cluster;

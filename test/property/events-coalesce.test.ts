@@ -56,7 +56,7 @@ function collapsed(changes: readonly Change[]): Change[] {
   });
 }
 
-test('every member transition comes out once, in its order, and none is held beyond the period', () => {
+test('every member transition is emitted once, in order, and within the coalesce period', () => {
   fc.assert(
     fc.property(history, (steps) => {
       const taken: { window: number; event: ClusterEvent }[] = [];
@@ -111,7 +111,7 @@ test('every member transition comes out once, in its order, and none is held bey
   );
 });
 
-test('one flush never tells of a member twice in one event, nor emits more events than transitions', () => {
+test('a flush never lists a member twice in one event, nor emits more events than transitions', () => {
   fc.assert(
     fc.property(history, (steps) => {
       const taken: ClusterEvent[] = [];

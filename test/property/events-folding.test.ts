@@ -148,7 +148,7 @@ function fireDue(now: number, { on }: Machine): void {
 }
 
 test.each([true, false])(
-  'coalescing %s: folding what comes out gives the member list, after every history',
+  'coalescing %s: replaying the emitted events gives the member list, for any history',
   (coalesce) => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
@@ -256,7 +256,7 @@ class UserModel {
   }
 }
 
-test('user events per name come out as the model says, at the end of every step', () => {
+test('emitted user events match the model for each name after every step', () => {
   const sent = fc.record({
     after: fc.oneof(fc.integer({ min: 0, max: 700 }), fc.constant(1_000)),
     name: fc.constantFrom('x', 'y'),
@@ -292,7 +292,7 @@ function told(events: readonly ClusterEvent[]): Map<string, string[]> {
   return out;
 }
 
-test('user events of a push/pull come in Lamport order, each once, held ones of their name before them', () => {
+test('user events from a push/pull are emitted once, in Lamport order, after held events of the same name', () => {
   const slots = fc.uniqueArray(
     fc.record({
       ltime: fc.integer({ min: 1, max: 200 }),

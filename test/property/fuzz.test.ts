@@ -10,9 +10,9 @@ const INPUTS = 1_000;
 const INPUTS_DEAR = 500;
 const DEAR = ['machine', 'rpc-session', 'keyring'];
 
-describe('whatever bytes come from outside', () => {
+describe('fuzzing external input', () => {
   it.each(TARGETS.map((target) => [target.name, target] as const))(
-    '%s: captured and changed inputs break nothing',
+    '%s: captured and mutated inputs cause no failure',
     async (name, target) => {
       const wanted = DEAR.includes(name) ? INPUTS_DEAR : INPUTS;
       const { breaks, executions } = await fuzz(target, { seed: SEED, goesOn: (done) => done < wanted });
@@ -22,7 +22,7 @@ describe('whatever bytes come from outside', () => {
   );
 
   it.each(TARGETS.map((target) => [target.name, target] as const))(
-    '%s: inputs that once broke something do so no more',
+    '%s: inputs that once caused a failure now pass',
     async (_name, target) => {
       for (const hex of kept(target).regressions) {
         expect(await tryInput(target, Uint8Array.from(Buffer.from(hex, 'hex')))).toBeUndefined();
@@ -30,7 +30,7 @@ describe('whatever bytes come from outside', () => {
     },
   );
 
-  it('a target that throws, rejects or takes too long is noticed', async () => {
+  it('detects a target that throws, rejects or takes too long', async () => {
     const seeds = () => [];
     const broken = { name: 'broken', seeds, run: () => Promise.reject(new Error('broken: a rule')) };
     expect(await tryInput(broken, new Uint8Array(0))).toContain('broken: a rule');

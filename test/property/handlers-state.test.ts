@@ -149,7 +149,7 @@ async function settle(): Promise<void> {
 }
 
 describe('a state handler', () => {
-  test('whatever events are lost, runs fail and agents restart: the last run saw the truth', async () => {
+  test('the last run sees the current state despite lost events, failed runs and agent restarts', async () => {
     let failed = 0;
     let lost = 0;
     await fc.assert(

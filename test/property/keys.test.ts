@@ -167,7 +167,7 @@ describe('key operations', () => {
     );
   });
 
-  it('one after another: a removal without force makes no member deaf to another, whatever gets lost', () => {
+  it('in sequence: an unforced removal never leaves a member unable to decrypt another, despite packet loss', () => {
     let removals = 0;
     const losses = fc.array(fc.record({ reached: fc.nat({ max: 3 }), lost: fc.boolean() }), {
       maxLength: 20,

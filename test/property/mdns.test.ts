@@ -71,11 +71,11 @@ describe('DNS messages', () => {
     );
   });
 
-  it('of any bytes do no harm', () => {
+  it('are parsed safely from arbitrary bytes', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), handle), { numRuns: RUNS });
   });
 
-  it('cut short or changed in any place do no harm', () => {
+  it('are parsed safely when truncated or mutated at any position', () => {
     const valid = fc.oneof(
       message.map(encodeDns),
       fc.constant(encodeDns(pollQuery(zone.service))),

@@ -12,7 +12,7 @@ interface Item {
 const step = fc.record({ name: fc.integer({ min: 0, max: 60 }), remove: fc.boolean(), value: fc.nat() });
 
 describe('NamedRows', () => {
-  it('is a map by name whose rows stay where they are', () => {
+  it('behaves as a map by name with stable row numbers', () => {
     fc.assert(
       fc.property(fc.integer(), fc.array(step, { maxLength: 400 }), (seed, steps) => {
         const rows = new NamedRows<Item>(seed);
@@ -46,7 +46,7 @@ describe('NamedRows', () => {
     );
   });
 
-  it('finds everybody however many there are, and after room was made for more', () => {
+  it('finds every name at any size, also after growing', () => {
     const rows = new NamedRows<Item>(7);
     for (let i = 0; i < 3000; i += 1) rows.add({ name: `n${i}`, value: i });
     rows.reserve(9000);
@@ -57,7 +57,7 @@ describe('NamedRows', () => {
 });
 
 describe('a name in a message', () => {
-  it('is recognised when its bytes are ASCII, and never taken for another', () => {
+  it('is recognised when its bytes are ASCII, and never mistaken for another name', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 20 }), (name) => {
         const bytes = Buffer.from(`<${name}>`, 'utf8');

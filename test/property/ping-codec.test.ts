@@ -55,8 +55,8 @@ function plainQuestion(body: Uint8Array) {
   return { seqNo: read.seqNo, source: ip === undefined ? FROM : { ip, port: read.sourcePort } };
 }
 
-describe('pings and acks at known places', () => {
-  it('are written as the tables write them', () => {
+describe('the fixed-offset codec for pings and acks', () => {
+  it('encodes the same bytes as the general codec', () => {
     fc.assert(
       fc.property(ping, ack, (asked, answered) => {
         expect(Buffer.from(encodePing(asked))).toEqual(Buffer.from(general.encodePing(asked)));
@@ -65,7 +65,7 @@ describe('pings and acks at known places', () => {
     );
   });
 
-  it('are read as the tables read them, whole or damaged', () => {
+  it('decodes like the general codec, for intact and damaged messages', () => {
     let quick = 0;
     fc.assert(
       fc.property(ping, ack, damage, (asked, answered, harm) => {
@@ -83,7 +83,7 @@ describe('pings and acks at known places', () => {
     expect(quick).toBeGreaterThan(0);
   });
 
-  it('of everyday pings are always read so', () => {
+  it('always handles ordinary pings', () => {
     const message = general.encodePing({
       seqNo: 70_000,
       node: 'me',
@@ -98,7 +98,7 @@ describe('pings and acks at known places', () => {
 });
 
 describe('the text of an address', () => {
-  it('is known without being made', () => {
+  it('can be compared with address bytes without formatting them', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 4 }), fc.nat({ max: 3 }), (addr, at) => {
         const text = ipText(addr) as string;

@@ -73,11 +73,11 @@ function play(subject: Governor, steps: readonly Step[], last: string): Played {
 
 const namesOf = (action: Action | undefined) => action?.view.members.map(({ name }) => name).join(' ');
 
-describe('a governor, whatever happens', () => {
+describe('a governor, for any sequence of inputs', () => {
   const wait = { minMs: 50, maxMs: 200 };
   const retry = { firstMs: 100, maxMs: 1_000 };
 
-  it('acts last, and with success, on the view as it is', () => {
+  it('ends with a successful action on the current view', () => {
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
         const { actions } = play(governor({ wait, retry, splayMs: 100 }), steps, names.join(' '));
@@ -99,7 +99,7 @@ describe('a governor, whatever happens', () => {
     );
   });
 
-  it('never replaces content by nothing, nor removes more in a window than allowed', () => {
+  it('never replaces content with an empty view, nor exceeds the removal limit of a window', () => {
     const guards = { maxRemoved: { count: 2 }, removedWindowMs: 500 };
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodePooled, encodeWith } from '../../src/wire/msgpack.ts';
 
-describe('brief results', () => {
-  it('are what lasting ones are, and none touches another', () => {
+describe('pooled encoding results', () => {
+  it('equal unpooled results and do not overwrite each other', () => {
     const sizes = fc.array(fc.oneof(fc.nat({ max: 200 }), fc.nat({ max: 20_000 })), { maxLength: 200 });
     fc.assert(
       fc.property(sizes, (lengths) => {

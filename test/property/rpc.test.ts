@@ -108,7 +108,7 @@ function bytesOf(list: readonly Request[]): Buffer {
 }
 
 describe('frames', () => {
-  it('however a stream is cut, it means the same', () => {
+  it('decode the same however the stream is chunked', () => {
     assert(
       property(fc.oneof(requests.map(bytesOf), fc.uint8Array({ maxLength: 200 })), cuts, (bytes, pieces) => {
         const whole = read(bytes, [bytes.length || 1]);
@@ -119,7 +119,7 @@ describe('frames', () => {
     );
   });
 
-  it('what is written is read back, text of any bytes included', () => {
+  it('round-trip, including strings of arbitrary bytes', () => {
     const text = fc.oneof(fc.string(), fc.string({ unit: 'grapheme' }), fc.constant('\udcff\udc80x'));
     assert(
       property(
@@ -143,7 +143,7 @@ describe('frames', () => {
 });
 
 describe('server', () => {
-  it('no bytes crash it, hang it, or leave a listener or a subscription behind', async () => {
+  it('no input crashes it, hangs it, or leaks a listener or a subscription', async () => {
     await using rigged = await rig({ handshakeTimeoutMs: 60_000 });
     rigged.backend.memberList = [member('a'), member('b', { tags: new Map([['role', 'web']]) })];
     const start = fc.boolean();

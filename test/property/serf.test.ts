@@ -26,7 +26,7 @@ const userEvent = fc.record({
 });
 
 describe('user events', () => {
-  it('each is delivered exactly once while it is young enough, and never after', () => {
+  it('each is delivered exactly once while it is recent enough, and never afterwards', () => {
     fc.assert(
       fc.property(fc.array(userEvent, { maxLength: STREAM }), (messages) => {
         const on = bench();
@@ -46,7 +46,7 @@ describe('user events', () => {
     );
   });
 
-  it('a push/pull of a whole ring repeats nothing', () => {
+  it('a push/pull of a whole event ring delivers no duplicates', () => {
     fc.assert(
       fc.property(fc.array(userEvent, { maxLength: 100 }), (messages) => {
         const events = userEventsOn(bench());
@@ -77,7 +77,7 @@ const intents = fc
   );
 
 describe('intents', () => {
-  it('the latest one decides, in whatever order they come and whenever the member appears', () => {
+  it('the latest intent wins, regardless of arrival order and of when the member appears', () => {
     fc.assert(
       fc.property(intents, ([list, order, appearsAfter]) => {
         const on = bench();
@@ -150,7 +150,7 @@ describe('codecs', () => {
     );
   });
 
-  it('damaged states and relays are wire errors and nothing else', () => {
+  it('damaged states and relays throw only wire errors', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         for (const decode of [

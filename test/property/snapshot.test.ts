@@ -54,7 +54,7 @@ function fileOf(content: readonly string[]): Buffer {
 }
 
 describe('a snapshot', () => {
-  it('cut off anywhere says what it said at some earlier moment', () => {
+  it('truncated at any point replays to an earlier state', () => {
     fc.assert(
       fc.property(
         lines,
@@ -71,7 +71,7 @@ describe('a snapshot', () => {
     );
   });
 
-  it('says the same after a compaction, whatever is appended then', () => {
+  it('replays to the same state after a compaction, whatever is appended afterwards', () => {
     fc.assert(
       fc.property(lines, lines, fc.boolean(), (before, after, rejoin) => {
         const snapshot = new Snapshot(rejoin);
@@ -83,7 +83,7 @@ describe('a snapshot', () => {
     );
   });
 
-  it('of any bytes, in pieces of any size, is read without an error and the same way', () => {
+  it('of arbitrary bytes is read without an error, with the same result for any chunking', () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 400 }),
       lines.map((content) => new Uint8Array(fileOf(content))),

@@ -31,8 +31,8 @@ const node = fc.record<PushPullNode>({
   vsn: fc.oneof(fc.constant(Uint8Array.of(1, 5, 2, 2, 5, 5)), bytes(8)),
 });
 
-describe('a state that was read', () => {
-  it('holds what the message says, the first time and when all of it was heard before', () => {
+describe('a decoded state', () => {
+  it('matches the message, both on the first read and when every entry is already known', () => {
     fc.assert(
       fc.property(fc.array(node, { maxLength: 8 }), fc.boolean(), bytes(20), (nodes, join, userState) => {
         const body = encodePushPull({ join, nodes, userState }).subarray(1);
@@ -54,7 +54,7 @@ describe('a state that was read', () => {
     );
   });
 
-  it('shares the facts of a member between two reads, and no longer once they changed', () => {
+  it('shares the facts of a member between two reads until they change', () => {
     const read = (meta: string) => {
       const entry: PushPullNode = {
         name: 'shared-once',
@@ -74,7 +74,7 @@ describe('a state that was read', () => {
     expect(Buffer.from(first.meta).toString()).toBe('one');
   });
 
-  it('shares nothing of a size that no ordinary member has', () => {
+  it('does not share unusually large entries', () => {
     const read = (name: string, meta: number) =>
       factsOf(
         { addr: Uint8Array.of(10, 1, 2, 3), port: 1, meta: new Uint8Array(meta), vsn: new Uint8Array(6) },
@@ -86,7 +86,7 @@ describe('a state that was read', () => {
     expect(read('large', 513)).not.toBe(read('large', 513));
   });
 
-  it('has our own port where a member gives none, however often it was heard', () => {
+  it('uses the local port for a member without one, also on repeated reads', () => {
     const entry: PushPullNode = {
       name: 'portless',
       addr: Uint8Array.of(10, 1, 2, 3),
@@ -104,7 +104,7 @@ describe('a state that was read', () => {
   });
 });
 
-describe('a state that was written', () => {
+describe('an encoded state', () => {
   it('lists every member of the table', () => {
     fc.assert(
       fc.property(fc.uniqueArray(node, { selector: ({ name }) => name, maxLength: 8 }), (nodes) => {
@@ -126,7 +126,7 @@ describe('a state that was written', () => {
 });
 
 describe('an alive message', () => {
-  it('means the same the first time and when its bytes came before', () => {
+  it('decodes the same on the first and on repeated reads', () => {
     fc.assert(
       fc.property(node, ({ name, ...fields }) => {
         const body = encodeAlive({ ...fields, node: name }).subarray(1);

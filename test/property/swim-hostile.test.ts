@@ -205,8 +205,8 @@ function survives(node: LoneSwim, steps: readonly Step[]): void {
   expect(node.sent.length).toBe(sent + 1);
 }
 
-describe('whatever a peer sends, and in whatever order', () => {
-  it('a node lives on, stays itself and answers', () => {
+describe('for any messages from a peer, in any order', () => {
+  it('a node keeps running, keeps its identity and responds', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.nat(1000), (steps, seed) => {
         survives(loneSwim({ pushPullIntervalMs: 5000, deadNodeReclaimTimeMs: 1000 }, seed), steps);
@@ -215,7 +215,7 @@ describe('whatever a peer sends, and in whatever order', () => {
     );
   });
 
-  it('a node with keys that also takes plaintext lives on', () => {
+  it('a node with keys that also accepts plaintext keeps running', () => {
     const keyring = new Keyring([], Buffer.from('0123456789abcdef'));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
@@ -225,7 +225,7 @@ describe('whatever a peer sends, and in whatever order', () => {
     );
   });
 
-  it('a node that insists on keys learns nothing from plaintext', () => {
+  it('a node that requires encryption ignores plaintext', () => {
     const keyring = new Keyring([], Buffer.from('0123456789abcdef'));
     fc.assert(
       fc.property(fc.array(packet, { maxLength: 40 }), (packets) => {
@@ -239,7 +239,7 @@ describe('whatever a peer sends, and in whatever order', () => {
     );
   });
 
-  it('a flood of new members with news too large to tell leaves a bounded queue and bounded datagrams', () => {
+  it('a flood of new members with oversized broadcasts keeps the queue and datagrams bounded', () => {
     const node = loneSwim({ probeIntervalMs: 0, gossipNodes: 1, retransmitMult: 1, pushPullIntervalMs: 0 });
     const meta = Uint8Array.from({ length: 30_000 }, (_, i) => (i * 7919) >> 3);
     for (let i = 0; i < 20_000; i += 1) {

@@ -52,7 +52,7 @@ function roundTrips<T>(
   });
 }
 
-describe('every message reads back as it was written', () => {
+describe('every message round-trips', () => {
   roundTrips('ping', fc.record({ seqNo: u32, node: name, ...source }), m.encodePing, m.decodePing);
   roundTrips(
     'indirect ping',
@@ -80,7 +80,7 @@ describe('every message reads back as it was written', () => {
   roundTrips('stream user message', payload, m.encodeUserStream, m.decodeUserStream);
 });
 
-describe('every layer gives back what it was given', () => {
+describe('every layer round-trips', () => {
   it('LZW', () => {
     fc.assert(
       fc.property(payload, (input) => {
@@ -90,7 +90,7 @@ describe('every layer gives back what it was given', () => {
     );
   });
 
-  it('LZW gives up within a limit exactly where the whole reaches it, however alike the bytes are', () => {
+  it('LZW with a limit gives up exactly when the full output would reach it, however repetitive the input', () => {
     const alike = fc
       .integer({ min: 1, max: 256 })
       .chain((letters) =>
@@ -120,7 +120,7 @@ describe('every layer gives back what it was given', () => {
     );
   });
 
-  it('compounds, also when cut', () => {
+  it('compounds, also when truncated', () => {
     fc.assert(
       fc.property(fc.array(bytes, { maxLength: 127 }), fc.nat(100), (parts, cut) => {
         const whole = encodeCompound(parts);
@@ -182,7 +182,7 @@ describe('every layer gives back what it was given', () => {
   });
 });
 
-describe('msgpackr agrees with our codec where the dialects do', () => {
+describe('msgpackr agrees with our codec where the dialects overlap', () => {
   interface Everything {
     readonly text: string;
     readonly flag: boolean;
@@ -229,7 +229,7 @@ describe('msgpackr agrees with our codec where the dialects do', () => {
     );
   });
 
-  it('it reads what we write, bytes aside, which it takes for text', () => {
+  it('it reads what we write, except bytes, which it decodes as strings', () => {
     const unpackr = new Unpackr({ ...options, int64AsType: 'number' });
     fc.assert(
       fc.property(everything, (value) => {
@@ -256,7 +256,7 @@ describe('msgpackr agrees with our codec where the dialects do', () => {
   });
 });
 
-describe('hostile bytes give WireErrors and nothing else', () => {
+describe('malformed bytes cause only WireErrors', () => {
   const readers: Readonly<Record<string, (input: Uint8Array) => unknown>> = {
     ping: m.decodePing,
     indirectPing: m.decodeIndirectPing,
@@ -353,7 +353,7 @@ describe('hostile bytes give WireErrors and nothing else', () => {
     );
   });
 
-  it('no input makes a decoder allocate far more than it brought', () => {
+  it('no input makes a decoder allocate far more than the input size', () => {
     const announcing = ['dd7fffffff', 'df7fffffff', 'db7fffffff', 'c67fffffff'];
     const before = process.memoryUsage().arrayBuffers;
     let peak = 0;

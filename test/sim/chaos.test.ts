@@ -89,7 +89,7 @@ function folded(node: SerfNode): string[] {
 describe('after chaos', () => {
   const faults: Faults = { kills: 0, restarts: 0, pauses: 0, partitions: 0 };
 
-  it.each(SEEDS)('seed %i: one cluster, whose events add up to its member list', (seed) => {
+  it.each(SEEDS)('seed %i: the cluster converges and its events match its member list', (seed) => {
     const world = new World(seed);
     const random = seededRandom(seed, 'chaos');
     const nodes = form(world);
@@ -114,7 +114,7 @@ describe('after chaos', () => {
     }
   });
 
-  it('every kind of fault happened', () => {
+  it('every kind of fault was injected', () => {
     for (const [kind, count] of Object.entries(faults)) expect(count, kind).toBeGreaterThan(0);
   });
 });

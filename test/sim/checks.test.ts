@@ -54,7 +54,7 @@ function infoOf(node: SimNode, name: string): MemberInfo {
 }
 
 describe('the checks catch', () => {
-  it('an incarnation that falls', () => {
+  it('an incarnation that decreases', () => {
     const { cluster, a, complaints } = rig('incarnations');
     const record = tamper(a, 'n2');
     record.incarnation = 7;
@@ -96,13 +96,13 @@ describe('the checks catch', () => {
     [['member-leave', 'member-failed'], 'published member-failed of n2, which was left'],
     [['member-failed', 'member-update'], 'published member-update of n2, which was failed'],
     [['member-failed', 'member-reap', 'member-leave'], 'published member-leave of n2, which was unknown'],
-  ] as const)('events in an order that makes no sense: %j', (types, text) => {
+  ] as const)('events in an impossible order: %j', (types, text) => {
     const { a, publish, complaints } = rig('event-order');
     for (const type of types) publish(a, { type, members: [infoOf(a, 'n2')] });
     expect(complaints()).toEqual([`n1 ${text}`]);
   });
 
-  it('a live member that moves to where it is not', () => {
+  it('a live member recorded at a wrong address', () => {
     const { cluster, a, complaints } = rig('addresses');
     const record = tamper(a, 'n2');
     cluster.world.run(100);
@@ -113,7 +113,7 @@ describe('the checks catch', () => {
     ]);
   });
 
-  it('events that do not add up to the member list', () => {
+  it('events that do not match the member list', () => {
     const { cluster, a, b, publish, complaints } = rig('events-add-up');
     publish(a, { type: 'member-failed', members: [infoOf(a, 'n2')] });
     publish(b, { type: 'member-update', members: [{ ...infoOf(b, 'n3'), tags: new Map([['x', 'y']]) }] });
@@ -134,7 +134,7 @@ describe('the checks catch', () => {
     expect(complaints()).toEqual(['n1 published member-failed of n2, which had left']);
   });
 
-  it('a user event told twice, and not one told again in a later life', () => {
+  it('a user event delivered twice, but not one delivered again after a restart', () => {
     const { a, publish, complaints } = rig('event-once');
     const event = { type: 'user', ltime: 3, name: 'e', payload: null, coalesce: false } as const;
     publish(a, event);
@@ -186,7 +186,7 @@ describe('the checks catch', () => {
     expect(complaints[0]).toContain(text);
   });
 
-  it('an answer that comes twice, or after the end', () => {
+  it('a duplicate answer, or an answer after the query has ended', () => {
     const cluster = new SimCluster({ seed: 1 });
     const [a] = formed(cluster, 1) as [SimNode];
     const complaints: string[] = [];
@@ -218,7 +218,7 @@ describe('a whole run catches', () => {
   };
   const when = (stage: Stage, at: number, action: () => void): void => stage.cluster.world.after(at, action);
 
-  it('nothing where nothing is wrong', () => {
+  it('no violation in a healthy cluster', () => {
     expect(broken(() => {}, ['leave', 'restart', 'rotate', 'events'])).toEqual([]);
   });
 
@@ -232,13 +232,13 @@ describe('a whole run catches', () => {
     }
   };
 
-  it('a cluster that never agrees again', () => {
+  it('a cluster that never converges again', () => {
     expect(broken((stage) => when(stage, 5_000, () => cutOff(stage, stage.cluster.node('n1'))))).toEqual([
       'convergence',
     ]);
   });
 
-  it('an event that does not reach somebody', () => {
+  it('an event that does not reach every member', () => {
     expect(
       broken((stage) =>
         when(stage, 9_000, () => {
@@ -251,7 +251,7 @@ describe('a whole run catches', () => {
     ).toEqual(['event-reaches-all', 'quick-news']);
   });
 
-  it('a snapshot that forgets somebody', () => {
+  it('a snapshot that omits a member', () => {
     expect(
       broken((stage) =>
         when(stage, 8_000, () => stage.cluster.node('n2').disk.record(8_000, 'not-alive: n1')),
@@ -259,19 +259,19 @@ describe('a whole run catches', () => {
     ).toContain('snapshot');
   });
 
-  it('a cluster that is cut in two when it should be calm: nobody agrees, and what waits to be told goes on waiting', () => {
+  it('a partition during the calm phase: views diverge and broadcasts stay queued', () => {
     const plant = (stage: Stage): void =>
       stage.cluster.watch({ ended: (node, how) => (how === 'crashed' ? cutOff(stage, node) : undefined) });
     expect(broken(plant, ['restart'])).toEqual(expect.arrayContaining(['same-view', 'queues-drain']));
   });
 
-  it('a restart that does not find its way back', () => {
+  it('a restarted node that does not rejoin', () => {
     const plant = (stage: Stage): void =>
       stage.cluster.watch({ ended: (node, how) => (how === 'crashed' ? cutOff(stage, node) : undefined) });
     expect(broken(plant, ['restart'])).toEqual(expect.arrayContaining(['restart', 'convergence']));
   });
 
-  it('a key that somebody did not take', () => {
+  it('a key that a member did not install', () => {
     expect(
       broken(
         (stage) =>
@@ -284,7 +284,7 @@ describe('a whole run catches', () => {
     ).toEqual(['key-rotation']);
   });
 
-  it('a machine that breaks an invariant', () => {
+  it('a state machine that breaks an invariant', () => {
     expect(
       broken((stage) =>
         when(stage, 6_000, () => {
@@ -296,7 +296,7 @@ describe('a whole run catches', () => {
     ).toEqual(['crash']);
   });
 
-  it('a run that is not the same twice', () => {
+  it('a nondeterministic run', () => {
     const first = runScenario(scenarioOf(2));
     const second = runScenario(scenarioOf(2), {
       prepare: (stage) => when(stage, 20_000, () => stage.cluster.world.addToDigest('x')),

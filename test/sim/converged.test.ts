@@ -6,7 +6,7 @@ import { historyOf, keepHistory } from './randomized/history.ts';
 const SIZE = 20;
 
 describe('a world that begins converged', () => {
-  it('knows everybody at once, tells nobody, and keeps probing', () => {
+  it('starts with full membership, broadcasts nothing, and keeps probing', () => {
     const cluster = new SimCluster({ seed: 3 });
     keepHistory(cluster);
     const nodes = formConverged(cluster, SIZE);
@@ -24,14 +24,14 @@ describe('a world that begins converged', () => {
     expect(Math.min(...sent)).toBeGreaterThan(60);
   });
 
-  it('shares what is known of a member between all tables', () => {
+  it('shares the facts of a member between all tables', () => {
     const cluster = new SimCluster({ seed: 3 });
     const [a, b, c] = formConverged(cluster, 3);
     expect(b!.swim.members.get('n1')!.facts).toBe(a!.swim.self.facts);
     expect(c!.swim.members.get('n1')!.facts).toBe(a!.swim.self.facts);
   });
 
-  it('finds out who dies, and takes who comes', () => {
+  it('detects failures and accepts new members', () => {
     const cluster = new SimCluster({ seed: 4 });
     const nodes = formConverged(cluster, SIZE);
     nodes[7]!.crash();

@@ -9,7 +9,7 @@ import { MEMBERLIST_ONLY } from '../support/machines/memberlist-only.ts';
 import { formConverged } from './converged.ts';
 
 describe('a steady trickle of events, in virtual time', () => {
-  it.each([3, 5, 10, 20])('takes as few datagrams as rounds alone would: %i a second', (perSecond) => {
+  it.each([3, 5, 10, 20])('needs no more datagrams than periodic gossip alone: %i a second', (perSecond) => {
     const run = { nodes: 24, perSecond, seconds: 30, loss: 0, seed: 3 };
     const ours = measureStream({ ...run, newsAtOnce: true });
     expect(ours.delivered).toBe(1);
@@ -21,22 +21,25 @@ describe('a steady trickle of events, in virtual time', () => {
     [24, 20],
     [24, 100],
     [64, 20],
-  ])('is faster than rounds, by no more datagrams, when all of %i send: %i a second', (nodes, perSecond) => {
-    const run = { nodes, senders: nodes, perSecond, seconds: 15, loss: 0, seed: 3 };
-    const ours = measureStream({ ...run, newsAtOnce: true });
-    const rounds = measureStream({ ...run, newsAtOnce: false });
-    expect(ours.delivered).toBe(1);
-    expect(median(ours.each)).toBeLessThan(median(rounds.each));
-    expect(ours.packets / rounds.packets).toBeLessThan(1.03);
-  });
+  ])(
+    'is faster than periodic gossip without more datagrams when all %i members send: %i a second',
+    (nodes, perSecond) => {
+      const run = { nodes, senders: nodes, perSecond, seconds: 15, loss: 0, seed: 3 };
+      const ours = measureStream({ ...run, newsAtOnce: true });
+      const rounds = measureStream({ ...run, newsAtOnce: false });
+      expect(ours.delivered).toBe(1);
+      expect(median(ours.each)).toBeLessThan(median(rounds.each));
+      expect(ours.packets / rounds.packets).toBeLessThan(1.03);
+    },
+  );
 
-  it('takes no more datagrams than rounds where half of the members are like Serf', () => {
+  it('needs no more datagrams than periodic gossip when half of the members behave like Serf', () => {
     const run = { nodes: 24, perSecond: 20, seconds: 30, loss: 0, seed: 3 };
     const mixed = measureStream({ ...run, newsAtOnce: true, serfs: 12 });
     expect(mixed.packets / measureStream({ ...run, newsAtOnce: false }).packets).toBeLessThan(1.03);
   });
 
-  it('does not keep a query from its rounds', () => {
+  it('does not starve a query of gossip rounds', () => {
     const cluster = new SimCluster({ seed: 1 });
     const [node] = formConverged(cluster, 120, { snapshot: false }) as [SimNode];
     for (let i = 0; i < 20; i += 1) {
@@ -48,7 +51,7 @@ describe('a steady trickle of events, in virtual time', () => {
   });
 });
 
-describe('an agent of Serf among few of ours, in virtual time', () => {
+describe('a Serf agent among a few reeve agents, in virtual time', () => {
   it.each([
     [4, 2],
     [5, 2],
@@ -57,7 +60,7 @@ describe('an agent of Serf among few of ours, in virtual time', () => {
     [7, 4],
     [9, 4],
   ])(
-    'hears every user event without a push/pull: %i members, retransmit_mult %i',
+    'receives every user event without a push/pull: %i members, retransmit_mult %i',
     (members, retransmitMult) => {
       const cluster = new SimCluster({ seed: 1 });
       const { world } = cluster;

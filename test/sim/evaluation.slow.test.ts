@@ -73,7 +73,7 @@ describe('an experiment', () => {
     });
   });
 
-  it('counts whole protocol periods as SWIM does, and part ones beside them', () => {
+  it('reports both whole protocol periods, as SWIM counts them, and fractional ones', () => {
     const result = {
       firstPingMs: [100, 1_200],
       datagramsPerSecond: 2,
@@ -98,14 +98,14 @@ describe('the tables', () => {
     expect(sumOf(wholeCells(QUICK, store), 'swim')).toEqual({ fp: 3, fpMinus: 2, stopped: 1 });
   });
 
-  it('tell jobs apart by everything that decides their result', () => {
+  it('distinguish jobs by every parameter that affects their result', () => {
     const all = jobsOf(QUICK);
     expect(new Set(all.map(keyOf)).size).toBe(all.length);
   });
 });
 
 describe('a page', () => {
-  it('keeps everything outside the section that is written anew', () => {
+  it('keeps everything outside the regenerated section', () => {
     const page = '# Evaluation\n\nby hand\n';
     const once = withSection(page, 'swim', 'old');
     const more = `${once}\n## Scale\n`;
@@ -113,25 +113,25 @@ describe('a page', () => {
     expect(withSection(withSection(more, 'serf', 'x'), 'swim', 'old')).toContain('by hand');
   });
 
-  it('with one mark only is left alone', () => {
+  it('is rejected when it has only one of the two section markers', () => {
     expect(() => withSection('<!-- evaluation: swim -->', 'swim', 'x')).toThrow(/one of the marks/);
   });
 });
 
 describe('a Markdown table', () => {
-  it('has names to the left and figures to the right', () => {
+  it('aligns names left and numbers right', () => {
     expect(markdownTable(['arm', 'FP'], [['SWIM', '12']])).toBe(
       '| arm | FP |\n| --- | ---: |\n| SWIM | 12 |\n',
     );
   });
 
-  it('keeps bars and line ends inside their cell', () => {
+  it('keeps pipes and newlines inside their cell', () => {
     expect(markdownTable(['a'], [['x|y\nz']])).toContain('| x\\|y z |');
   });
 });
 
-describe('an axis of powers', () => {
-  it('has a tick at each, and no place for 0', () => {
+describe('a logarithmic axis', () => {
+  it('has a tick at each power and no position for 0', () => {
     const scale = scaleOf({ label: '', scale: log2Scale }, [8, 40, 0]);
     expect(scale.ticks).toEqual([8, 16, 32, 64]);
     expect([scale.at(8), scale.at(64)]).toEqual([0, 1]);

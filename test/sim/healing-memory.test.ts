@@ -46,7 +46,7 @@ function restarted(
   return next;
 }
 
-describe('anchors, when all memory of the other half is gone', () => {
+describe('anchors, when each half has forgotten the other', () => {
   /** Both halves have been started again without a snapshot. */
   function forgetful(seed: number) {
     const { world, nodes } = halves(seed);
@@ -88,7 +88,7 @@ describe('anchors, when all memory of the other half is gone', () => {
     });
   }
 
-  it('they alone bring the halves together within a minute, though one of them is gone for good', async () => {
+  it('reunite the halves within a minute, even if one anchor is permanently gone', async () => {
     for (const seed of [1, 2]) {
       const { world, nodes } = forgetful(seed);
       const sleeps = new VirtualSleep(world);
@@ -107,7 +107,7 @@ describe('anchors, when all memory of the other half is gone', () => {
     }
   });
 
-  it('without them such halves stay apart, so it is they who do it', () => {
+  it('are necessary: without them the halves stay partitioned', () => {
     const { world, nodes } = forgetful(1);
     world.heal();
     world.run(10 * MINUTE);
@@ -115,7 +115,7 @@ describe('anchors, when all memory of the other half is gone', () => {
   });
 });
 
-describe('a snapshot, when a whole half is started again while it is alone', () => {
+describe('a snapshot, when a whole half restarts during a partition', () => {
   const STARTED = 1_000_000;
 
   /** The settings of the next run from what one recorded, when it is read so many seconds later. */
@@ -127,7 +127,7 @@ describe('a snapshot, when a whole half is started again while it is alone', () 
     return { ...REAPS_SOON, lastTimes, previousNodes: { alive, failed } };
   }
 
-  it('its lines about failed members find the other half within a minute', () => {
+  it('reconnects to the other half within a minute through its failed-member lines', () => {
     for (const seed of [1, 2, 3]) {
       const { world, nodes } = halves(seed);
       // The other half knows nothing either: it was started again with nothing at all.
@@ -140,7 +140,7 @@ describe('a snapshot, when a whole half is started again while it is alone', () 
     }
   });
 
-  it('a line of more than a week is not followed any more', () => {
+  it('ignores a failed-member line that is older than a week', () => {
     const { world, nodes } = halves(1);
     const a = restarted(world, nodes.slice(0, 3), (node) => nextRun(node, SNAPSHOT_FAILED_SECONDS + 1));
     const b = restarted(world, nodes.slice(3), () => REAPS_SOON);

@@ -74,23 +74,26 @@ const CASES: readonly Case[] = [
   { sides: [20, 20], gone: atCap([20, 20]), seeds: [1] },
 ];
 
-describe('halves apart for longer than the reap time', () => {
-  it.each(CASES)('$sides nodes, $gone others gone for good: one cluster within a minute', (one) => {
-    const took = one.seeds.map((seed) => {
-      const world = new World(seed);
-      const [first, second] = one.sides;
-      const nodes = clusterWithMemory(world, first + second, one.gone, REAPS_SOON);
-      expect(whole(nodes)).toBe(true);
-      world.partition(cutAfter(nodes, first));
-      // Each side forgets the other: nobody is listed as failed any more.
-      const apart = () =>
-        nodes.every((node, i) => node.serf.members().length === (i < first ? first : second));
-      expect(tookMs(world, apart, 20 * MINUTE)).toBeLessThan(20 * MINUTE);
-      world.run(AWAY_MS + seed * 3_700);
-      // The gone stay silent, they refuse nothing: what is sent there vanishes.
-      world.partition((_from, to) => to.ip.startsWith('127.1.'));
-      return tookMs(world, () => whole(nodes), 5 * MINUTE);
-    });
-    expect(Math.max(...took)).toBeLessThanOrEqual(HEAL_MS);
-  });
+describe('a partition that lasts longer than the reap time', () => {
+  it.each(CASES)(
+    '$sides nodes, $gone others permanently gone: merges into one cluster within a minute',
+    (one) => {
+      const took = one.seeds.map((seed) => {
+        const world = new World(seed);
+        const [first, second] = one.sides;
+        const nodes = clusterWithMemory(world, first + second, one.gone, REAPS_SOON);
+        expect(whole(nodes)).toBe(true);
+        world.partition(cutAfter(nodes, first));
+        // Each side forgets the other: nobody is listed as failed any more.
+        const apart = () =>
+          nodes.every((node, i) => node.serf.members().length === (i < first ? first : second));
+        expect(tookMs(world, apart, 20 * MINUTE)).toBeLessThan(20 * MINUTE);
+        world.run(AWAY_MS + seed * 3_700);
+        // The gone stay silent, they refuse nothing: what is sent there vanishes.
+        world.partition((_from, to) => to.ip.startsWith('127.1.'));
+        return tookMs(world, () => whole(nodes), 5 * MINUTE);
+      });
+      expect(Math.max(...took)).toBeLessThanOrEqual(HEAL_MS);
+    },
+  );
 });

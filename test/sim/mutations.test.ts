@@ -4,14 +4,14 @@ import { describe, expect, it } from 'vitest';
 import { mutate } from './mutations/mutation.ts';
 import { MUTATIONS } from './mutations/table.ts';
 
-describe('deliberate protocol bugs', () => {
-  it('are at least 25, each with a name of its own', () => {
+describe('protocol mutations', () => {
+  it('number at least 25 and have unique names', () => {
     expect(MUTATIONS.length).toBeGreaterThanOrEqual(25);
     expect(new Set(MUTATIONS.map(({ name }) => name)).size).toBe(MUTATIONS.length);
   });
 
   it.each(MUTATIONS.map((mutation) => [mutation.name, mutation] as const))(
-    'have their place in the source, which stays a program: %s',
+    'apply to the source and leave it syntactically valid: %s',
     (_name, mutation) => {
       const source = readFileSync(new URL(`../../${mutation.file}`, import.meta.url), 'utf8');
       const changed = mutate(source, mutation);
@@ -20,7 +20,7 @@ describe('deliberate protocol bugs', () => {
     },
   );
 
-  it('are refused where the source has changed', () => {
+  it('are rejected when the source has changed', () => {
     const [mutation] = MUTATIONS;
     if (mutation === undefined) throw new Error('no mutations');
     expect(() => mutate('something else', mutation)).toThrow('stands 0 times');

@@ -16,7 +16,7 @@ describe('chaos, then calm', () => {
   let faults: FaultCounts | undefined;
   const reached = { asked: 0, answered: 0 };
 
-  it.each(BAND.filter((seed) => seed % CHUNK === 1))('seeds from %i break no rule', (from) => {
+  it.each(BAND.filter((seed) => seed % CHUNK === 1))('seeds from %i violate no invariant', (from) => {
     for (let seed = from; seed < from + CHUNK; seed += 1) {
       const result = runScenario(scenarioOf(seed));
       expect(told(result), `npm run sim -- --seed ${seed}`).toEqual([]);
@@ -26,12 +26,12 @@ describe('chaos, then calm', () => {
     }
   });
 
-  it('every kind of fault happened', () => {
+  it('every kind of fault was injected', () => {
     const silent = FAULT_NAMES.filter((name) => (faults?.[name] ?? 0) === 0);
     expect(silent).toEqual([]);
   });
 
-  it('queries in the calm are answered by nearly everybody', () => {
+  it('nearly all members answer queries in the calm phase', () => {
     expect(reached.asked).toBeGreaterThan(0);
     expect(reached.answered / reached.asked).toBeGreaterThan(0.95);
   });

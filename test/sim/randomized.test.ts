@@ -13,25 +13,25 @@ function told({ violations }: RunResult): string[] {
 
 describe('chaos, then calm', () => {
   // The full band of seeds is in randomized.slow.test.ts.
-  it.each([1, 2, 3, 4, 5])('seed %i breaks no rule', (seed) => {
+  it.each([1, 2, 3, 4, 5])('seed %i violates no invariant', (seed) => {
     expect(told(runScenario(scenarioOf(seed))), `npm run sim -- --seed ${seed}`).toEqual([]);
   });
 
-  it('a seed gives the same run to the last byte', () => {
+  it('a seed reproduces the same run byte for byte', () => {
     const first = runScenario(scenarioOf(7));
     expect(runScenario(scenarioOf(7)).hash).toBe(first.hash);
     expect(runScenario(scenarioOf(8)).hash).not.toBe(first.hash);
   });
 });
 
-describe('faults of old', () => {
+describe('regression scenarios', () => {
   it.each(REGRESSIONS)('seed $scenario.seed: $what', ({ scenario }) => {
     expect(told(runScenario(scenario))).toEqual([]);
   });
 });
 
-describe('the bound of convergence', () => {
-  it('is made of the configuration, and grows with the names there ever were', () => {
+describe('the convergence bound', () => {
+  it('is derived from the configuration and grows with the number of names ever used', () => {
     const small = convergenceBound(PROFILES.lan, 30_000, 3);
     expect(small).toEqual({
       streamsOver: 30_000,
@@ -58,7 +58,7 @@ describe('shrinking', () => {
     expect([small.size, small.finale]).toEqual([2, []]);
   });
 
-  it('keeps to the rule that was broken', () => {
+  it('preserves which invariant was violated', () => {
     const { scenario } = REGRESSIONS[0] as (typeof REGRESSIONS)[number];
     expect(failsLike(['convergence'])(scenario)).toBe(false);
     const violations = [

@@ -51,7 +51,7 @@ describe('a member pruned after it was reaped', () => {
     ['whose incarnation is remembered', false],
     ['of whom nothing is known but the name', true],
   ])(
-    '%s does not come back by a peer that missed it, and the peer learns that it is gone',
+    '%s is not revived by a peer that missed the prune, and the peer learns that it is gone',
     (_what, forgetful) => {
       const { world, a, b, sleeper } = withSleeper(forgetful);
       const told = [a, b].map((node) => node.eventTypes('n3'));
@@ -73,7 +73,7 @@ describe('a member pruned after it was reaped', () => {
     ['at another address, through who pruned it', false, 9, 'a'],
     ['at its old address, when nothing but its name was known', true, 3, 'a'],
     ['at another address, when nothing but its name was known', true, 9, 'sleeper'],
-  ] as const)('comes back when it starts again itself, %s', (_where, forgetful, host, through) => {
+  ] as const)('rejoins when it restarts, %s', (_where, forgetful, host, through) => {
     const { world, a, b, sleeper } = withSleeper(forgetful);
     world.resume(sleeper.address);
     sleeper.join(a);
@@ -100,7 +100,7 @@ describe('a member pruned after it was reaped', () => {
     expect(b.member('ghost')?.status).toBe('alive');
   });
 
-  it('join intents not newer than the prune are not passed on; a newer one is', () => {
+  it('only join intents newer than the prune are rebroadcast', () => {
     const world = new World(19);
     const [a, b] = serfCluster(world, 2) as [SerfNode, SerfNode];
     a.run((now, operation) => a.serf.forceLeave(now, operation, 'ghost', true));

@@ -54,7 +54,7 @@ describe('a process that dies', () => {
     { members: 24 },
     { members: 64 },
     { members: 24, plain: 12 },
-  ])('has failed for all others within two seconds: %o', (setting) => {
+  ])('is marked failed by all other members within two seconds: %o', (setting) => {
     for (const seed of [1, 2, 3, 4]) {
       const { world, nodes, victim = nodes[0] as SimNode, failures } = scene({ ...setting, seed });
       const killedAt = world.now;
@@ -69,7 +69,7 @@ describe('a process that dies', () => {
 
 describe('half of all processes killed at once', () => {
   it.each([1, 2, 3])(
-    "have failed for all others within 20 seconds, sooner than by Serf's rules: seed %i",
+    "are marked failed by all others within 20 seconds, sooner than under Serf's rules: seed %i",
     (seed) => {
       const { world, nodes, failures } = scene({ members: 64, seed });
       const killed = nodes.slice(32);
@@ -96,7 +96,7 @@ describe('a host without power', () => {
     return sum;
   }
 
-  it("has failed for all others after 0.7 x the time of Serf's rules, and no later where half are Serf's", () => {
+  it("is marked failed by all others in 0.7 x the time of Serf's rules, and no later when half are Serf agents", () => {
     const serfs = lastReports({ members: 16, plain: 16 });
     expect(lastReports({ members: 16 })).toBeLessThanOrEqual(0.7 * serfs);
     expect(lastReports({ members: 16, plain: 8 })).toBeLessThanOrEqual(serfs);
@@ -104,7 +104,7 @@ describe('a host without power', () => {
 });
 
 describe('half of a cluster that dies at once', () => {
-  it('has failed for all others within half a minute, as with Serf', () => {
+  it('is marked failed by all others within half a minute, as with Serf', () => {
     for (const seed of [1, 2, 3]) {
       const { world, nodes, failures } = scene({ members: 20, seed });
       const killedAt = world.now;
@@ -215,7 +215,7 @@ function refuseStreams({ world, nodes }: Scene): void {
 }
 
 describe('a process that comes back at another port', () => {
-  it('has failed at the old one, as with Serf: the first address keeps a name', () => {
+  it('is marked failed at the old port, as with Serf, because the first address keeps the name', () => {
     const { victim, nodes, world, failures } = scene({ members: 8, seed: 1 });
     const { ip, port } = victim.address;
     victim.crash();
@@ -227,7 +227,7 @@ describe('a process that comes back at another port', () => {
   });
 });
 
-describe('nobody has failed after', () => {
+describe('no member is marked failed after', () => {
   it.each(CAUSES)('%s', (_what, act) => {
     for (const seed of [1, 2, 3, 4]) {
       const on = scene({ members: 16, seed });

@@ -34,11 +34,11 @@ function leave(seed: number, ours: number): { told: Set<string>; lastMs: number 
 }
 
 describe('a member that leaves', () => {
-  it('has left for everybody, and failed for nobody, where most are agents of Serf', () => {
+  it('is seen as left by all and as failed by none when most members are Serf agents', () => {
     for (let seed = 1; seed <= 40; seed += 1) expect(leave(seed, 4).told).toEqual(new Set(['member-leave']));
   });
 
-  it('has left within 300 ms where all are ours', () => {
+  it('is seen as left within 300 ms when all members are reeve agents', () => {
     for (let seed = 1; seed <= 10; seed += 1) {
       const { told, lastMs } = leave(seed, MEMBERS);
       expect(told).toEqual(new Set(['member-leave']));

@@ -25,7 +25,7 @@ function story(scenario: Pick<Scenario, 'steps' | 'chaosMs'>): string[] {
   return lines.filter((line) => !/ (?:user-event|query): /.test(line));
 }
 
-describe('stories', () => {
+describe('scenarios', () => {
   it('a member dies and stays dead', () => {
     const crash = { type: 'crash', node: 'n3', disk: 'kept', powerLoss: true, newAddress: false } as const;
     expect(

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAULTS, LOSES_MOST, told } from './unstable.ts';
 
-describe('among 24 members no healthy one fails, and handlers hear of few failures, where some', () => {
+describe('among 24 members, no healthy member is marked failed and handlers see few failures when some', () => {
   it.each(FAULTS)('%s', (_what, fault) => {
     for (const seed of [1, 2, 3]) {
       const { healthy, fails, returns, repeats } = told(fault, 24, seed, 'ours');
@@ -12,7 +12,7 @@ describe('among 24 members no healthy one fails, and handlers hear of few failur
   });
 });
 
-it("a member that loses most packets makes healthy ones fail only where both it and they follow Serf's rules", () => {
+it("a member that loses most packets gets healthy members marked failed only if all follow Serf's rules", () => {
   const wrong = (healthy: 'ours' | 'serf', faulty: 'ours' | 'serf'): number =>
     [1, 2, 3, 4].reduce((sum, seed) => sum + told(LOSES_MOST, 12, seed, healthy, faulty).healthy, 0);
   expect(wrong('serf', 'serf')).toBeGreaterThan(0);

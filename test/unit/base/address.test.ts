@@ -32,12 +32,12 @@ describe('IP text and bytes', () => {
     ':::',
     '1::2::3',
     '1:2:3:4:5:6:7',
-  ])('%j is no address', (text) => {
+  ])('%j is not an address', (text) => {
     expect(ipBytes(text)).toBeUndefined();
   });
 
   it.each(['1:2:3:4:5:6:7:8:9', '1:2:3:4:5:6:7::8', '12345::', 'g::', '::1.2.3', '1.2.3.4::', 'example.org'])(
-    '%j is no address either',
+    '%j is not an address either',
     (text) => {
       expect(ipBytes(text)).toBeUndefined();
     },
@@ -50,17 +50,17 @@ describe('IP text and bytes', () => {
     expect(isMappedV4(bytes('10.0.0.1'))).toBe(false);
   });
 
-  it('bytes of another length are no address', () => {
+  it('bytes of another length are not an address', () => {
     for (const length of [0, 3, 5, 15, 17]) expect(ipText(new Uint8Array(length))).toBeUndefined();
   });
 
-  it('mapped and plain IPv4 are the same place; garbage is no place at all', () => {
+  it('mapped and plain IPv4 are the same address; invalid input is not an address', () => {
     expect(sameIp(bytes('10.0.0.1'), bytes('::ffff:10.0.0.1'))).toBe(true);
     expect(sameIp(bytes('10.0.0.1'), bytes('10.0.0.2'))).toBe(false);
     expect(sameIp(new Uint8Array(3), new Uint8Array(3))).toBe(false);
   });
 
-  it('a port is set off from IPv6 by brackets', () => {
+  it('an IPv6 address with a port is written in brackets', () => {
     expect(hostPort({ ip: '10.0.0.1', port: 7946 })).toBe('10.0.0.1:7946');
     expect(hostPort({ ip: '::1', port: 7946 })).toBe('[::1]:7946');
   });

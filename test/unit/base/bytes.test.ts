@@ -3,8 +3,8 @@ import { asBuffer, bytesOfText, copyBytes, equalBytes, textOfBytes } from '../..
 
 const of = (...values: number[]): Uint8Array => Uint8Array.of(...values);
 
-describe('text of bytes', () => {
-  it('is UTF-8 where the bytes are', () => {
+describe('bytes decoded as a string', () => {
+  it('are decoded as UTF-8 when they are valid UTF-8', () => {
     for (const text of ['', 'node-a', 'café', '€', '😀', 'a\0b', '\ufffd']) {
       expect(textOfBytes(Buffer.from(text))).toBe(text);
       expect(Buffer.from(bytesOfText(text)).toString()).toBe(text);
@@ -25,7 +25,7 @@ describe('text of bytes', () => {
     expect(bytesOfText(textOfBytes(of(...values)))).toEqual(Buffer.from(values));
   });
 
-  it('never makes two byte strings one text', () => {
+  it('never map two different byte sequences to the same string', () => {
     const texts = new Set<string>();
     for (let a = 0; a < 256; a += 1) for (let b = 0; b < 256; b += 1) texts.add(textOfBytes(of(a, b)));
     expect(texts.size).toBe(65_536);
@@ -45,7 +45,7 @@ describe('byte helpers', () => {
     expect(bytes).toEqual(of(9, 3));
   });
 
-  it('copy a range into memory of its own, from a Buffer too', () => {
+  it('copy a range into new memory, also from a Buffer', () => {
     const buffer = Buffer.of(1, 2, 3, 4);
     const copies = [copyBytes(buffer), copyBytes(buffer, 1), copyBytes(buffer, 1, 3)];
     buffer.fill(0);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Counters } from '../../../src/base/counters.ts';
 
 describe('a tally', () => {
-  it('is counted in whenever its counters are read, once', () => {
+  it('is added to its counter exactly once when the counters are read', () => {
     const counters = new Counters();
     const tally = counters.tally('datagrams');
     expect([...counters.values]).toEqual([]);

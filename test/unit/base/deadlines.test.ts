@@ -32,7 +32,7 @@ describe('deadlines', () => {
     expect([deadlines.next(), deadlines.size]).toEqual([Number.POSITIVE_INFINITY, 0]);
   });
 
-  it('that are set again move, do what was said last, and go to the end of their instant', () => {
+  it('that are set again move, use the latest action, and fire last among those of their instant', () => {
     const { deadlines, say, drain } = talking();
     deadlines.set('a', 5, say('old'));
     deadlines.set('b', 5, say('b'));
@@ -54,7 +54,7 @@ describe('deadlines', () => {
     expect(drain(9)).toEqual(['b']);
   });
 
-  it('without a name keep their order among the others, move, are cancelled and set again', () => {
+  it('without a name keep their order among the others and can be moved, cancelled and set again', () => {
     const { deadlines, say, drain } = talking();
     const slot = deadlines.slot(say('slot'));
     expect([slot.cancel(), deadlines.size]).toEqual([false, 0]);

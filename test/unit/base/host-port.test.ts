@@ -24,11 +24,11 @@ describe('host:port', () => {
     ['[::1]:7:8', 'address [::1]:7:8: too many colons in address'],
     ['a[b:7', "address a[b:7: unexpected '[' in address"],
     ['a]b:7', "address a]b:7: unexpected ']' in address"],
-  ])('%j is refused in the words of Go', (text, message) => {
+  ])("%j is rejected with Go's error message", (text, message) => {
     expect(() => splitHostPort(text)).toThrow(expect.objectContaining({ code: 'ERR_ADDRESS', message }));
   });
 
-  it('has a port of at most 65535, and none is 0', () => {
+  it('accepts ports up to 65535 and reads an empty port as 0', () => {
     expect([readPort(''), readPort('0'), readPort('65535')]).toEqual([0, 0, 65_535]);
     expect(() => readPort('65536')).toThrow('address 65536: invalid port');
     expect(() => readPort('http')).toThrow('address tcp/http: unknown port');

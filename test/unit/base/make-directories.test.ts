@@ -33,7 +33,10 @@ describe('directories', () => {
     expect(made).toEqual(expected);
   });
 
-  it.each(['/proc/x', '/proc/x/y'])('are an error where none can be made, and no endless one: %s', (path) => {
-    expect(() => makeDirectories(path, system().make)).toThrow('ENOENT');
-  });
+  it.each(['/proc/x', '/proc/x/y'])(
+    'cause an error instead of an endless loop when they cannot be created: %s',
+    (path) => {
+      expect(() => makeDirectories(path, system().make)).toThrow('ENOENT');
+    },
+  );
 });

@@ -20,29 +20,29 @@ describe('logarithms', () => {
     ['log', log, Math.log],
     ['log2', log2, Math.log2],
     ['log10', log10, Math.log10],
-  ] as const)('%s is what the engine says but for the last bits', (_name, ours, theirs) => {
+  ] as const)('%s matches the JavaScript engine except for the last bits', (_name, ours, theirs) => {
     fc.assert(fc.property(positive, (x) => ulps(ours(x), theirs(x)) <= 3));
     for (const x of [Number.NaN, -1, 0, Number.POSITIVE_INFINITY]) expect(ours(x)).toBe(theirs(x));
   });
 
-  it('are whole for whole powers', () => {
+  it('are integers for exact powers', () => {
     for (let power = -1074; power <= 1023; power += 1) expect(log2(2 ** power)).toBe(power);
     for (let power = 0; power <= 22; power += 1) expect(log10(Number(`1e${power}`))).toBe(power);
     expect(Object.is(log(1), 0)).toBe(true);
   });
 
-  it('round up as the digits of a number do, for every cluster size', () => {
+  it('round up consistently with the digit count, for every cluster size', () => {
     const wrong = upTo(200_000).filter((n) => Math.ceil(log10(n + 1)) !== String(n).length);
     expect(wrong).toEqual([]);
   });
 
-  it('never fall as their argument rises', () => {
+  it('are monotonic', () => {
     for (const measure of [log, log2, log10]) {
       expect(upTo(20_000).filter((n) => !(measure(n + 1) > measure(n)))).toEqual([]);
     }
   });
 
-  it('give these bits on every engine', () => {
+  it('give the same bits on every engine', () => {
     const view = new DataView(new ArrayBuffer(8));
     const bits = (x: number): string => {
       view.setFloat64(0, x);

@@ -16,7 +16,7 @@ describe('the nearest word', () => {
     expect(nearest(word, WORDS)).toBe(expected);
   });
 
-  it.each(['xyzzy', '', 'm', 'restart', 'x'.repeat(10_000)])('to %j does not exist', (word) => {
+  it.each(['xyzzy', '', 'm', 'restart', 'x'.repeat(10_000)])('to %j is not found', (word) => {
     expect(nearest(word, WORDS)).toBeUndefined();
   });
 });

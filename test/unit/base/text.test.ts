@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { jsonText, shellWord, soundText } from '../../../src/base/text.ts';
 
-it('JSON for strict parsers holds no lone surrogate, and everything else as it was', () => {
+it('JSON for strict parsers contains no lone surrogate and is otherwise unchanged', () => {
   const told = jsonText({ 'k\udc80': ['caf\udce9', '\ud83d', '😀', '\\udce9', '\\\udce9', 'a\\'] });
   expect(told).not.toMatch(/[^\\](?:\\\\)*\\ud/);
   expect(JSON.parse(told)).toEqual({
@@ -10,7 +10,7 @@ it('JSON for strict parsers holds no lone surrogate, and everything else as it w
   expect(soundText('caf\udce9 😀')).toBe('caf\ufffd 😀');
 });
 
-it('a name in a command to copy is one word, whatever it holds', () => {
+it('a name in a suggested command is one shell word, whatever characters it contains', () => {
   expect(['db2', 'web-1.example', 'x; reboot', "a'$(id)", ''].map(shellWord)).toEqual([
     ...['db2', 'web-1.example', "'x; reboot'", "'a'\\''$(id)'", "''"],
   ]);

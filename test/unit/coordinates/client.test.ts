@@ -33,11 +33,11 @@ const fixed = (...floats: readonly number[]): Random => {
 };
 
 describe('distance', () => {
-  it('is that of the positions and both heights', () => {
+  it('is the distance between the positions plus both heights', () => {
     expect(rawDistance(at([0, 0.003], { height: 0.001 }), at([0.004, 0], { height: 0.002 }))).toBe(0.008);
   });
 
-  it('counts adjustments while the sum stays above zero, which zero itself is not', () => {
+  it('includes adjustments only while the sum is strictly positive', () => {
     const near = at([0.001, 0, 0]);
     const here = at([0, 0, 0]);
     expect(distance(near, { ...here, adjustment: 0.0005 })).toBe(0.0015);
@@ -46,12 +46,12 @@ describe('distance', () => {
     expect(distance(near, { ...here, adjustment: -0.002 })).toBe(0.001);
   });
 
-  it('is cut, not rounded, to whole nanoseconds', () => {
+  it('is truncated, not rounded, to whole nanoseconds', () => {
     expect(distance(at([0.0000000019]), at([0]))).toBe(1e-9);
     expect(distance(at([1.9999999999]), at([0]))).toBe(1.999999999);
   });
 
-  it('of coordinates of different spaces is a mistake of the program', () => {
+  it('between coordinates of different dimensions is a programming error', () => {
     expect(() => distance(at([0]), at([0, 0]))).toThrow('coordinates of one space');
   });
 });
@@ -75,21 +75,21 @@ describe('a force', () => {
     expect(applyForce(FLAT, random, at([0, 0, 1]), -0.25, at([0, 0, 0])).vec).toEqual([0, 0, 0.75]);
   });
 
-  it('changes the height in proportion, never below the least', () => {
+  it('changes the height proportionally, never below the minimum', () => {
     const config = { ...FLAT, heightMin: 0.01 };
     const other = at([0, 0, 1], { height: 0.01 });
     expect(applyForce(config, random, at([0, 0, 0], { height: 0.01 }), 0.5, other).height).toBe(0.02);
     expect(applyForce(config, random, at([0, 0, 0], { height: 0.01 }), -5, other).height).toBe(0.01);
   });
 
-  it('between coinciding points goes anywhere and leaves the height alone', () => {
+  it('between coinciding points takes a random direction and leaves the height unchanged', () => {
     const from = at([1, 1, 1], { height: 0.5 });
     const moved = applyForce(FLAT, fixed(0.5, 0.9, 0.2), from, 1, from);
     expect(moved.vec.map((value) => value.toFixed(3))).toEqual(['1.000', '1.800', '0.400']);
     expect(moved.height).toBe(0.5);
   });
 
-  it('takes the first axis when chance finds no direction either', () => {
+  it('uses the first axis when the random direction is also zero', () => {
     const from = at([0, 0, 0]);
     expect(applyForce(FLAT, fixed(0.5, 0.5, 0.5), from, 2, from).vec).toEqual([2, 0, 0]);
   });
@@ -123,7 +123,7 @@ describe('an update', () => {
     expect(client.update('n', far(0, { error: Number.NaN }), -1)).toBe('coordinate is invalid');
   });
 
-  it('takes zero and ten seconds; zero is counted', () => {
+  it('accepts round trips of zero and ten seconds, and counts zero', () => {
     const { client, counters } = fresh();
     expect(client.update('n', far(0), 10_000)).toBeUndefined();
     expect(counters.get('serf.coordinate.zero-rtt')).toBe(0);
@@ -132,7 +132,7 @@ describe('an update', () => {
     expect(counters.get('serf.coordinate.rejected')).toBe(0);
   });
 
-  it('moves towards where the distance would be the one measured', () => {
+  it('moves the coordinate towards the measured distance', () => {
     const { client } = fresh();
     const before = distance(client.coordinate, far(0));
     client.update('n', far(0), 300);
@@ -143,7 +143,7 @@ describe('an update', () => {
     expect(client.coordinate.vec[0]).toBeGreaterThan(between);
   });
 
-  it('out of the origin, from the origin, goes where chance says', () => {
+  it('moves in a random direction when both coordinates are at the origin', () => {
     const vecs = [1, 2].map((seed) => {
       const { client } = fresh(seededRandom(seed));
       client.update('n', ORIGIN, 50);
@@ -168,7 +168,7 @@ describe('an update', () => {
     expect(seen([40, 10])).toEqual(effective([40, 40]));
   });
 
-  it('starts the filter of a forgotten node anew', () => {
+  it('resets the latency filter of a forgotten node', () => {
     const { client } = fresh();
     const other = fresh().client;
     client.update('n', far(0), 10);
@@ -185,7 +185,7 @@ describe('an update', () => {
     expect(client.coordinate.adjustment).toBeCloseTo(shortfall / 40, 12);
   });
 
-  it('that leaves the finite numbers starts again at the origin, is counted, and spoils no later one', () => {
+  it('that gives a non-finite coordinate resets to the origin, is counted, and does not affect later updates', () => {
     const { client } = fresh();
     expect(client.update('n', far(0, { vec: new Array(8).fill(1e300) }), 10)).toBeUndefined();
     expect(client.coordinate).toEqual(ORIGIN);

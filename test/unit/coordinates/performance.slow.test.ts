@@ -99,7 +99,7 @@ describe("the runs of Serf's own performance tests", () => {
 });
 
 describe(`over ${SEEDS.length} seeds of our own`, () => {
-  it.each(TOPOLOGIES)("$name: the middle run is as good as Serf's middle run", (topology) => {
+  it.each(TOPOLOGIES)("$name: the median run is as good as Serf's median run", (topology) => {
     const runs = SEEDS.map((seed) => settle(topology, seed));
     const mean = median(runs.map((run) => run.errors.mean));
     const max = median(runs.map((run) => run.errors.max));

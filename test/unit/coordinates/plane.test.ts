@@ -16,8 +16,8 @@ function sites(noise: (i: number) => number): readonly Point[] {
   });
 }
 
-describe('places on a plane', () => {
-  it('are as far from each other as in their space, where they lie flat', () => {
+describe('positions projected on a plane', () => {
+  it('keep their distances when the coordinates are coplanar', () => {
     const places = sites(() => 0);
     const plane = new Plane();
     for (let count = 0; count < 20; count += 1) plane.draw(places);
@@ -31,7 +31,7 @@ describe('places on a plane', () => {
     expect(drawn.reduce((sum, [x]) => sum + x, 0)).toBeCloseTo(0, 9);
   });
 
-  it('hardly move when they hardly moved', () => {
+  it('move little when the coordinates move little', () => {
     const plane = new Plane();
     const wave = (phase: number) => (i: number) =>
       0.0005 * (((i * 7919 + phase * 104_729) % 1000) / 1000 - 0.5);

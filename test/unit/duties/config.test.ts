@@ -29,7 +29,7 @@ describe('duties in a configuration file', () => {
     expect(specs({ vip: {} })).toEqual([{ rule, program: undefined }]);
   });
 
-  it('state everything else, and have the program of a handler', () => {
+  it('accept every other option, and a program specified as for a handler', () => {
     const given = { count: 2, weight: 3, sticky: false, quorum: '50%', grace: '7s' };
     const [duty] = specs({ vip: { ...given, run: './vip.sh', timeout: '9s', directory: '/srv' } });
     expect(duty?.rule).toEqual({
@@ -61,7 +61,7 @@ describe('duties in a configuration file', () => {
     [{ stikcy: true }, "unknown key 'stikcy', did you mean 'sticky'?"],
     [{ events: ['*'] }, "unknown key 'events'"],
     [{ run: 'x', user: 'nobody-here' }, "user 'nobody-here' does not exist"],
-  ])('%j is refused with words', (duty, text) => {
+  ])('%j is rejected with an error message', (duty, text) => {
     expect(failureOf(duty)).toContain(text);
   });
 
@@ -69,7 +69,7 @@ describe('duties in a configuration file', () => {
     expect(failureOf({}, 'a,b')).toContain('the name of a duty must be 1 to 64 letters');
   });
 
-  it('are refused when a node that owned them all could not say so', () => {
+  it('are rejected when a node that owned them all could not fit them into its tags', () => {
     const room = (tag: number) => () =>
       checkDutyTagSize(specs({ vip: {}, nightly: {} }), new Map([['big', 'x'.repeat(tag)]]), 5);
     expect(room(400)).not.toThrow();

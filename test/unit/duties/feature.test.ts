@@ -45,7 +45,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
   return { keeper, tags, log, settings };
 }
 
-describe('a duty that is taken by hand', () => {
+describe('a duty that is taken manually', () => {
   it('is claimed', async () => {
     const { keeper, tags } = rig({ role: 'web' });
     await vi.advanceTimersByTimeAsync(40_000);
@@ -55,7 +55,7 @@ describe('a duty that is taken by hand', () => {
     keeper.stop();
   });
 
-  it('is refused, and not claimed, where others could not see that: the tags have no room', async () => {
+  it('is refused and not claimed when the claim does not fit into the tags', async () => {
     const { keeper, tags, log } = rig({ note: 'x'.repeat(490) });
     await vi.advanceTimersByTimeAsync(40_000);
     const next = /^cannot announce the claim to other members: No room for .*'reeve tags -delete'$/;

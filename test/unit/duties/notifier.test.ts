@@ -48,7 +48,7 @@ function owned(): Duty {
 }
 
 describe('the program of a duty', () => {
-  it('is told at the start that it has nothing, with what it needs to know', async () => {
+  it('is notified at startup that it does not own the duty, with the details it needs', async () => {
     const { duty, teller, runs } = rig();
     teller.wake();
     expect(Object.fromEntries(runs[0]?.work.about ?? [])).toEqual({
@@ -64,7 +64,7 @@ describe('the program of a duty', () => {
     expect(runs).toHaveLength(1);
   });
 
-  it('that fails to acquire is started again after a pause, for as long as the duty is ours', async () => {
+  it('is retried after a backoff when it fails to acquire, while this node owns the duty', async () => {
     const { duty, teller, runs, said } = rig(owned());
     teller.wake();
     await runs[0]?.end(false);
@@ -79,7 +79,7 @@ describe('the program of a duty', () => {
     expect(duty.pendingTransition).toBeUndefined();
   });
 
-  it('hears of the loss at once where it was still acquiring, or waited to try again', async () => {
+  it('is notified of a loss at once while it is acquiring or waiting to retry', async () => {
     const first = rig(owned());
     first.teller.wake();
     first.duty.retire('the agent is stopping');
@@ -97,7 +97,7 @@ describe('the program of a duty', () => {
     expect(second.said()).toEqual(['duty-acquired', 'duty-lost']);
   });
 
-  it('that cannot hear of a loss does not hold the duty for ever, and that is an error', async () => {
+  it('does not hold the duty indefinitely when the loss notification fails, and an error is reported', async () => {
     const { duty, teller, runs, log } = rig(owned());
     duty.retire('the agent is stopping');
     teller.wake();
@@ -112,7 +112,7 @@ describe('the program of a duty', () => {
     ]);
   });
 
-  it('is not waited for by an agent that must end', async () => {
+  it('is not awaited when the agent must exit', async () => {
     const { teller, runs } = rig();
     teller.wake();
     teller.abandon();

@@ -5,7 +5,7 @@ import { host, rule, Subject } from './samples.ts';
 const SECOND = 1_000;
 
 describe('a duty with a quorum', () => {
-  it('has the others called only while somebody is missing, and only by who owns it or is next', () => {
+  it('triggers reachability sweeps only while a member is missing, and only on the owner or its successor', () => {
     const calls = (quorum: number, more: object = {}) => {
       const pinged = new Set<string>();
       const me = new Subject([host('a', { duties: '' }), host('b', { duties: '' })], {
@@ -20,7 +20,7 @@ describe('a duty with a quorum', () => {
     expect(calls(0, { suspects: new Set(['a']) })).toEqual([]);
   });
 
-  it('is given up when too few answer, though nobody is held for failed yet', () => {
+  it('is released when too few members respond, before any is marked failed', () => {
     const others = ['a', 'b', 'c', 'd'].map((name) => host(name, { duties: '' }));
     const me = new Subject(others, { rules: [rule({ quorum: 0.5 })] });
     expect(me.run(20 * SECOND).phase).toBe('owning');

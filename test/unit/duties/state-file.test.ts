@@ -17,8 +17,8 @@ function rig(directory = folderOfTest()) {
 
 const MEMORY = { held: new Map([['vip', 500]]), seen: [['a', 5, '10.0.0.1 7946']] as const };
 
-describe('what an agent remembers of its duties', () => {
-  it('is there after a restart, with all that was seen as much older', () => {
+describe('the duty state file', () => {
+  it('is restored after a restart, with the elapsed time added to each age', () => {
     const { file, clock, path } = rig();
     expect(file.read()).toBeUndefined();
     file.write(MEMORY);
@@ -30,7 +30,7 @@ describe('what an agent remembers of its duties', () => {
   });
 
   it.each(['', 'null', '[]', '{"at":1}', '{"at":1,"held":null,"seen":[]}'])(
-    'is nothing in a file that is %j',
+    'is ignored when it contains %j',
     (text) => {
       const { file, path } = rig();
       writeFileSync(path, text);
@@ -38,13 +38,13 @@ describe('what an agent remembers of its duties', () => {
     },
   );
 
-  it('leaves out what nobody wrote', () => {
+  it('skips invalid entries', () => {
     const { file, path } = rig();
     writeFileSync(path, '{"at":1000000,"held":{"a":-1,"b":"x","c":3},"seen":[["d",1],["e"],7]}');
     expect(file.read()).toEqual({ held: new Map([['c', 3]]), seen: [['d', 1]] });
   });
 
-  it('that cannot be written is a warning, once, and stops nothing', () => {
+  it('causes one warning and no failure when it cannot be written', () => {
     const { file, warnings } = rig('/proc/none');
     file.write(MEMORY);
     file.write(MEMORY);
@@ -52,7 +52,7 @@ describe('what an agent remembers of its duties', () => {
     expect(warnings[0]).toMatch(/duties\.json: .*; this node will release its duties after a restart$/);
   });
 
-  it('is kept nowhere without a state directory', () => {
+  it('is not written without a state directory', () => {
     const { file, warnings } = rig('');
     file.write(MEMORY);
     expect([file.read(), warnings]).toEqual([undefined, []]);

@@ -41,19 +41,22 @@ describe('EventBus', () => {
   test.each([
     ['drop-oldest', ['b', 'c'], 'a'],
     ['drop-newest', ['a', 'b'], 'c'],
-  ] as const)('a full buffer does %s, tells whom it lost and counts', async (overflow, kept, lost) => {
-    const bus = new EventBus();
-    const dropped: ClusterEvent[] = [];
-    const events = bus.subscribe({ ...DEFAULTS, overflow, onDrop: (event) => dropped.push(event) });
-    for (const name of ['a', 'b', 'c']) bus.publish(user(name, 1));
-    expect(bus.stats).toEqual({ published: 3, dropped: 1, subscribers: 1 });
-    bus.close();
-    expect(await rest(events)).toEqual(kept);
-    expect(dropped).toEqual([user(lost, 1)]);
-    expect(bus.stats.dropped).toBe(1);
-  });
+  ] as const)(
+    'a full buffer applies %s, and reports and counts the lost events',
+    async (overflow, kept, lost) => {
+      const bus = new EventBus();
+      const dropped: ClusterEvent[] = [];
+      const events = bus.subscribe({ ...DEFAULTS, overflow, onDrop: (event) => dropped.push(event) });
+      for (const name of ['a', 'b', 'c']) bus.publish(user(name, 1));
+      expect(bus.stats).toEqual({ published: 3, dropped: 1, subscribers: 1 });
+      bus.close();
+      expect(await rest(events)).toEqual(kept);
+      expect(dropped).toEqual([user(lost, 1)]);
+      expect(bus.stats.dropped).toBe(1);
+    },
+  );
 
-  test('one slow reader costs another nothing', async () => {
+  test('a slow reader does not affect other readers', async () => {
     const bus = new EventBus();
     bus.subscribe({ ...DEFAULTS, capacity: 1 });
     const events = bus.subscribe({ ...DEFAULTS, capacity: 5 });

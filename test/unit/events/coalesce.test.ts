@@ -47,7 +47,7 @@ describe('member events', () => {
     expect(seen()).toHaveLength(1);
   });
 
-  test('the first change after a quiet time waits 20 ms, what follows it as long as ever', () => {
+  test('the first change after a quiet time waits 20 ms, and later changes wait the usual time', () => {
     const { coalescer, seen, change } = setup();
     change(0, 'member-join', 'a');
     coalescer.tick(1000);
@@ -68,7 +68,7 @@ describe('member events', () => {
     expect(coalescer.nextDeadline()).toBe(10_000);
   });
 
-  test('a window that ended before an event is let out before it, even without a tick', () => {
+  test('an expired window is flushed before the next event, even without a tick', () => {
     const { seen, change } = setup();
     change(0, 'member-join', 'a');
     change(5000, 'member-join', 'b');
@@ -119,7 +119,7 @@ describe('member events', () => {
     expect(seen()).toEqual(['member-failed b']);
   });
 
-  test('come out as few events: rounds by transition, grouped by type, members by name', () => {
+  test('are emitted as few events: in rounds by transition, grouped by type, with members sorted by name', () => {
     const { coalescer, seen, change } = setup();
     change(0, 'member-join', 'c', 'a');
     change(1, 'member-failed', 'd');
@@ -129,7 +129,7 @@ describe('member events', () => {
     expect(seen()).toEqual(['member-join a,b,c', 'member-failed d', 'member-update a,c', 'member-join d']);
   });
 
-  test('pass at once when either length is 0', () => {
+  test('pass through at once when either period is 0', () => {
     for (const off of [{ memberPeriodMs: 0 }, { memberQuiescentMs: 0 }]) {
       const { coalescer, seen, change } = setup(off);
       change(0, 'member-join', 'a');
@@ -138,7 +138,7 @@ describe('member events', () => {
     }
   });
 
-  test('beyond the limit are let out early and none is lost', () => {
+  test('above the limit are flushed early and none is lost', () => {
     const { coalescer, out, change } = setup();
     for (let i = 0; i <= MAX_HELD_TRANSITIONS; i += 1) change(0, 'member-join', `n${i}`);
     expect(out).toHaveLength(1);
@@ -173,7 +173,7 @@ describe('user events', () => {
     expect(seen()).toEqual(['early', 'late']);
   });
 
-  test('one that does not coalesce first lets a held one of its name out; other names stay', () => {
+  test('an event that does not coalesce first flushes a held event of the same name, but no others', () => {
     const { coalescer, out } = setup();
     const held = user('deploy', 1);
     const other = user('other', 1);
@@ -186,7 +186,7 @@ describe('user events', () => {
     expect(out).toEqual([held, plain, other]);
   });
 
-  test('do not end the window of member events, nor they theirs', () => {
+  test('have a window that is independent of that of member events', () => {
     const { coalescer, seen, change } = setup();
     change(0, 'member-join', 'a');
     coalescer.accept(500, user('deploy', 1));
@@ -202,7 +202,7 @@ describe('user events', () => {
     expect(seen()).toEqual(['deploy']);
   });
 
-  test('beyond the limit are let out early and none is lost', () => {
+  test('above the limit are flushed early and none is lost', () => {
     const { coalescer, out } = setup();
     for (let i = 0; i <= MAX_HELD_USER_EVENTS; i += 1) coalescer.accept(0, user('deploy', 1));
     expect(out).toHaveLength(MAX_HELD_USER_EVENTS);

@@ -16,14 +16,14 @@ describe('a governor', () => {
     expect(subject.nextDeadline(150)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('goes on when somebody joins a node that had nobody to join, though it asked nobody for the members yet', () => {
+  it('keeps acting when a member joins a node that had no join targets, even before any push/pull', () => {
     const subject = governor();
     expect(step(subject, 0, facts('a', { exchanges: 0, nobodyToJoin: true }))).toEqual(['a']);
     // Who joined is remembered, so that there is somebody to join from now on.
     expect(step(subject, 1, facts('a b', { exchanges: 0, nobodyToJoin: false }))).toEqual(['a', 'b']);
   });
 
-  it('does nothing about a change that is undone before its time', () => {
+  it('ignores a change that is reverted before the action is due', () => {
     const subject = governor({ wait: { minMs: 100, maxMs: 300 } });
     step(subject, 0, facts('a'));
     step(subject, 10, facts('a b'));
@@ -41,7 +41,7 @@ describe('a governor', () => {
     expect(step(subject, due, facts('a b'))).toEqual(['a', 'b']);
   });
 
-  it('tells why it acts and what is different', () => {
+  it('reports why it acts and what has changed', () => {
     const subject = governor({ resyncMs: 1_000 });
     const seen: string[] = [];
     const act = (now: number, text: string) => {
@@ -60,7 +60,7 @@ describe('a governor', () => {
     expect(seen).toEqual(['start +a -', 'change +b -a', 'reload + -', 'resync + -']);
   });
 
-  it('is busy until it is told how an action went, and misses nothing meanwhile', () => {
+  it('stays busy until it gets the result of an action, and misses no change meanwhile', () => {
     const subject = governor();
     subject.observe(0, facts('a'));
     expect(subject.tick(0)?.reason).toBe('start');
@@ -72,7 +72,7 @@ describe('a governor', () => {
     expect(subject.tick(5)?.view.members.map(({ name }) => name)).toEqual(['b']);
   });
 
-  it('tries again what failed, later each time, and at once when something changes', () => {
+  it('retries a failed action with backoff, and at once when the view changes', () => {
     const subject = governor({ retry: { firstMs: 100, maxMs: 300 } });
     expect(step(subject, 0, facts('a'), false)).toEqual(['a']);
     expect(subject.status.state).toBe('retrying');
@@ -85,7 +85,7 @@ describe('a governor', () => {
     expect([subject.counters.get('failed'), subject.counters.get('acted')]).toEqual([3, 1]);
   });
 
-  it('waits for a push/pull, for ever if need be', () => {
+  it('waits for a push/pull, indefinitely if necessary', () => {
     const subject = governor();
     expect(step(subject, 0, facts('me', { exchanges: 0 }))).toBeUndefined();
     expect(subject.status.holds.map(({ guard }) => guard)).toEqual(['settle']);
@@ -102,7 +102,7 @@ describe('a governor', () => {
     expect(step(subject, 1, facts('a'))).toEqual(['a']);
   });
 
-  it('holds what a guard refuses, counts it once, and looks again while it holds', () => {
+  it('holds a change that a guard refuses, counts the hold once, and rechecks during the hold', () => {
     const subject = governor({}, { maxRemoved: { count: 1 } });
     step(subject, 0, facts('a b c'));
     for (const now of [1, 2, 3]) expect(step(subject, now, facts('a'))).toBeUndefined();
@@ -121,7 +121,7 @@ describe('a governor', () => {
     expect(step(subject, 1_011, facts('a'))).toEqual(['a']);
   });
 
-  it('is overridden once by an approval, of a hold that stands', () => {
+  it('lets an approval override an active hold once', () => {
     const subject = governor({}, { minMembers: 2 });
     expect(subject.approve()).toBe(false);
     expect(step(subject, 0, facts('a'))).toBeUndefined();
@@ -132,7 +132,7 @@ describe('a governor', () => {
     expect(subject.counters.get('approved')).toBe(1);
   });
 
-  it('knows a partition by the cluster it saw before, and lets a shrinking one be', () => {
+  it('detects a partition by comparing with the earlier cluster, and allows a cluster to shrink', () => {
     const subject = governor({}, { requireQuorum: 0.5, holdWhenIsolated: true });
     step(subject, 0, facts('me a b c'));
     expect(step(subject, 1, facts('me -a -b -c'))).toBeUndefined();
@@ -141,7 +141,7 @@ describe('a governor', () => {
     expect(step(subject, 3, facts('me =a =b c', { exchanges: 2 }))).toEqual(['c', 'me']);
   });
 
-  it('keeps flapping nodes out, and lets them in again without an event', () => {
+  it('excludes flapping nodes and readmits them without an event', () => {
     const flap = { threshold: 2, halfLifeMs: 1_000, holdMs: 60_000 };
     const subject = governor({}, { flap });
     for (let at = 0; at < 4; at += 1) {
@@ -161,7 +161,7 @@ describe('members out of service', () => {
     facts('', { members: Object.entries(tags).map(([name, all]) => member(name, 'alive', all)) });
   const FAILING = { health: 'failing' };
 
-  it('that an operator took out are no removal for guards, and checks that fail are', () => {
+  it('count as removals for guards when their checks fail, but not when an operator took them out', () => {
     const one = governor({ filter }, { maxRemoved: { count: 1 } });
     expect(step(one, 0, seen({ a: {}, b: {}, c: {}, d: {} }))).toEqual(['a', 'b', 'c', 'd']);
     const resting = { a: { maint: 'on' }, b: { maint: 'on' } };
@@ -171,7 +171,7 @@ describe('members out of service', () => {
     expect(step(one, 4, seen({ a: FAILING, b: {}, c: {}, d: {} }))).toEqual(['b', 'c', 'd']);
   });
 
-  it('are a fault of the checks when they are all', () => {
+  it('cause a hold when the checks of all members fail', () => {
     const one = governor({ filter }, { allowEmpty: true });
     expect(step(one, 0, seen({ a: {}, b: {} }))).toEqual(['a', 'b']);
     expect(step(one, 1, seen({ a: FAILING, b: FAILING }))).toBeUndefined();
@@ -188,8 +188,8 @@ describe('members out of service', () => {
   });
 });
 
-describe('a resync that somebody asked for', () => {
-  it('is one, also where none comes by itself', () => {
+describe('a requested resync', () => {
+  it('runs even when no periodic resync is configured', () => {
     const subject = governor();
     step(subject, 0, facts('a'));
     subject.resync(10);
@@ -197,7 +197,7 @@ describe('a resync that somebody asked for', () => {
     expect(subject.nextDeadline(10)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('comes after the action that runs', () => {
+  it('runs after the current action', () => {
     const subject = governor({ resyncMs: 600_000 });
     subject.observe(0, facts('a'));
     subject.tick(0);
@@ -207,11 +207,11 @@ describe('a resync that somebody asked for', () => {
   });
 });
 
-describe('a member that is to be taken out for its failure', () => {
+describe('a failed member that is due for removal', () => {
   const guards = { requireQuorum: 0.5 };
   const silent = () => ({ reachability: reachabilitySweep((name, answered) => name === 'x' && answered()) });
 
-  it('stays until the others were called, also when another one returns at that moment', () => {
+  it('stays until the reachability sweep is done, even if another member returns at that moment', () => {
     const subject = governor({}, guards);
     const cutOff = silent();
     step(subject, 0, facts('me -x b c d e f', cutOff));
@@ -220,7 +220,7 @@ describe('a member that is to be taken out for its failure', () => {
     }
   });
 
-  it('stays also at a reload, and goes at once when somebody waits for it', () => {
+  it('stays after a reload, but is removed at once when a caller waits for the reload', () => {
     const subject = governor({}, guards);
     const cutOff = silent();
     step(subject, 0, facts('me x b c d e f', cutOff));

@@ -140,7 +140,7 @@ describe('guards', () => {
     expect(holds.map(({ guard }) => guard).join(' ')).toBe(held);
   });
 
-  it('say when enough is forgotten to go ahead, and nothing of it where that is not enough', () => {
+  it('report when a hold will expire, unless expiry would not lift it', () => {
     const config: GuardConfig = { ...DEFAULT_GUARDS, maxRemoved: { share: 0.5 } };
     const textOf = (facts: Partial<GuardFacts>): string =>
       holdsOf(config, { ...CALM, ...facts })
@@ -151,7 +151,7 @@ describe('guards', () => {
     expect(textOf({ ...second, size: 0, removedNow: 2 })).toMatch(/ the limit is 50%$/);
   });
 
-  it('say what they saw and what they need', () => {
+  it('report the observed value and the limit', () => {
     const config: GuardConfig = { ...DEFAULT_GUARDS, maxRemoved: { share: 0.25 }, minMembers: 2 };
     const holds = holdsOf(config, {
       ...CALM,

@@ -22,7 +22,7 @@ describe('debounce', () => {
     expect(debounce.due(wait)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('never waits less than the quiet time because the longest is shorter', () => {
+  it('waits at least the quiet time even when the maximum wait is shorter', () => {
     const debounce = new Debounce();
     debounce.touch(0);
     expect(debounce.due({ minMs: 100, maxMs: 10 })).toBe(100);
@@ -70,7 +70,7 @@ describe('flap damping', () => {
     expect(flap(3).observe(70, here(), config).size).toBe(0);
   });
 
-  it('keeps it out when it returns once too often, until its weight has halved', () => {
+  it('suppresses a node that returns too often, until its penalty has halved', () => {
     const flaps = flap(4);
     expect([...flaps.observe(81, here(), config)]).toEqual(['n']);
     const next = flaps.nextDeadline(config);
@@ -79,20 +79,20 @@ describe('flap damping', () => {
     expect(flaps.nextDeadline(config)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('keeps nobody out longer than the hold', () => {
+  it('suppresses no node for longer than the hold time', () => {
     const short = { ...config, holdMs: 50 };
     const flaps = flap(8);
     expect([...flaps.observe(200, here(), short)]).toEqual(['n'].filter(() => 160 + 50 > 200));
     expect([...flaps.observe(210, here(), short)]).toEqual([]);
   });
 
-  it('counts a node that moves as one that returns', () => {
+  it('counts an address change as a return', () => {
     const flaps = new FlapDamping();
     for (let at = 0; at < 5; at += 1) flaps.observe(at, here(`place ${at}`), config);
     expect([...flaps.observe(5, here('place 4'), config)]).toEqual(['n']);
   });
 
-  it('forgives with time: slow comings and goings never count', () => {
+  it('decays over time, so slow flapping never counts', () => {
     const flaps = new FlapDamping();
     for (let at = 0; at < 50; at += 1) {
       flaps.observe(at * 10_000, here(), config);
@@ -114,8 +114,8 @@ describe('removals', () => {
   });
 });
 
-describe('the memory of a cluster', () => {
-  it('holds who was alive lately, without those that left, for as long as the window', () => {
+describe('the remembered cluster', () => {
+  it('contains recently alive members, except those that left, for the length of the window', () => {
     const memory = new RecentMembers();
     const sized = (now: number, text: string) => {
       const { alive, failed, largest } = memory.observe(now, facts(text), 100);
@@ -126,7 +126,7 @@ describe('the memory of a cluster', () => {
     expect(sized(101, 'a')).toEqual({ alive: 1, failed: 0, largest: 1 });
   });
 
-  it('goes on from what an earlier run has seen', () => {
+  it('continues from the state of an earlier run', () => {
     const earlier = new RecentMembers();
     earlier.observe(0, facts('a b'), 100);
     earlier.observe(30, facts('b c'), 100);

@@ -82,8 +82,8 @@ const failed = (count: number): string =>
 
 const suspects = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
-describe('a balancer that is cut off', () => {
-  it('holds from the first member that fails, for it hears nobody, and writes nothing when all are back', () => {
+describe('a partitioned load balancer', () => {
+  it('holds from the first failure because it receives no traffic, and writes nothing when all members return', () => {
     const watch = new Watch({ holdWhenIsolated: true });
     watch.sees(TEN, MINUTE);
     // Members fail over a minute, as suspicions run out.
@@ -98,7 +98,7 @@ describe('a balancer that is cut off', () => {
     expect(new Set(watch.written)).toEqual(new Set([TEN]));
   });
 
-  it('takes out who is really gone once a push/pull was completed and nothing has changed for a while', () => {
+  it('removes members that are really gone after a completed push/pull and a stable period', () => {
     const watch = new Watch({ holdWhenIsolated: true });
     watch
       .sees(TEN, MINUTE)
@@ -113,7 +113,7 @@ describe('a balancer that is cut off', () => {
     expect([watch.held, watch.file]).toEqual(['', 'w1 w2 w3 w4 w5 w6 w7 w8 w9']);
   });
 
-  it('does not wait for ever for a rest that never comes', () => {
+  it('does not wait indefinitely for a cluster that never settles', () => {
     const watch = new Watch({ maxRemoved: { count: 3 } });
     watch.sees(TEN, MINUTE).sees(failed(5), MINUTE);
     expect(watch.held).toBe('max_removed');
@@ -124,7 +124,7 @@ describe('a balancer that is cut off', () => {
     expect(watch.written.some((text) => text.split(' ').length < 8)).toBe(false);
   });
 
-  it('has nothing to wait for when nobody was lost', () => {
+  it('does not wait when no member was lost', () => {
     const watch = new Watch({ holdWhenIsolated: true });
     watch.sees(TEN, MINUTE);
     watch.subject.reload();
@@ -134,7 +134,7 @@ describe('a balancer that is cut off', () => {
     expect([watch.held, watch.written]).toEqual(['', [TEN, TEN]]);
   });
 
-  it('with nobody else left to wait for goes on alone', () => {
+  it('continues alone when no other member is left to wait for', () => {
     const watch = new Watch({ requireQuorum: 0.5, allowEmpty: true });
     watch.sees('w0 w1', MINUTE).sees('-w0 -w1', MINUTE);
     expect(watch.held).toBe('require_quorum');
@@ -143,8 +143,8 @@ describe('a balancer that is cut off', () => {
   });
 });
 
-describe('a partition that leaves some company', () => {
-  it('holds before the first removal, for those on the other side are suspected together', () => {
+describe('a partition that leaves some peers reachable', () => {
+  it('holds before the first removal, because the members on the other side are suspected together', () => {
     const watch = new Watch({ requireQuorum: 0.5, maxRemoved: { share: 0.5 } });
     watch.sees(TEN, MINUTE);
     watch.sees(failed(1), 6 * SECOND, { suspects: suspects('w1 w2 w3 w4 w5') });
@@ -154,7 +154,7 @@ describe('a partition that leaves some company', () => {
     expect(new Set(watch.written)).toEqual(new Set([TEN]));
   });
 
-  it('holds before the first removal also where nobody is suspected yet, for the others are called', () => {
+  it('holds before the first removal even when no member is suspected yet, because of the reachability sweep', () => {
     const rollCalls = (away: string) => ({
       reachability: reachabilitySweep((name, answered) => {
         if (!away.includes(name)) answered();
@@ -175,7 +175,7 @@ describe('a partition that leaves some company', () => {
     expect([blind.held, blind.file]).toEqual(['', 'w1 w2 w3 w4 w5 w6 w7 w8 w9']);
   });
 
-  it('does not begin and end to hold while it goes on', () => {
+  it('does not toggle the hold while the partition lasts', () => {
     const watch = new Watch({ maxRemoved: { count: 2 } });
     watch.sees(TEN, MINUTE);
     for (let count = 3; count <= 8; count += 1) watch.sees(failed(count), 1_500);
@@ -191,13 +191,13 @@ describe('a restarted balancer', () => {
     return watch.subject.savedState(watch.now) as GuardState;
   };
 
-  it('that reaches nobody leaves the file, also when its settle time is over', () => {
+  it('leaves the file unchanged when it reaches no member, even after its settle time', () => {
     const watch = new Watch({ settleMs: 30 * SECOND, holdWhenIsolated: true });
     watch.sees('', 60 * MINUTE, { exchanges: 0 });
     expect([watch.written, watch.held]).toEqual([[], 'allow_empty hold_when_isolated']);
   });
 
-  it('that reaches only a part of the cluster goes by what the run before knew', () => {
+  it('compares with the members of the previous run when it reaches only part of the cluster', () => {
     const alone = new Watch(guards).sees('w0 w1', MINUTE);
     expect(alone.file).toBe('w0 w1');
     const watch = new Watch(guards, memory());
@@ -207,7 +207,7 @@ describe('a restarted balancer', () => {
     expect([watch.file, watch.held]).toEqual([TEN, '']);
   });
 
-  it('together with everybody else waits until enough of them are back, and then for the others', () => {
+  it('waits after a full cluster restart until enough members are back, and then for the rest', () => {
     const watch = new Watch(guards, memory());
     const names = TEN.split(' ');
     for (let count = 1; count <= 10; count += 1) {
@@ -217,7 +217,7 @@ describe('a restarted balancer', () => {
     expect(new Set(watch.written)).toEqual(new Set([TEN]));
   });
 
-  it('waits for the cluster alone, and goes ahead as soon as nobody is missing', () => {
+  it('holds only to settle, and proceeds as soon as no member is missing', () => {
     const watch = new Watch(guards, memory());
     watch.sees('', 2 * SECOND, { exchanges: 0 });
     expect([watch.held, watch.subject.status.kept]).toEqual(['settle', []]);
@@ -225,7 +225,7 @@ describe('a restarted balancer', () => {
     expect([watch.file, watch.held]).toEqual([TEN, '']);
   });
 
-  it('that may go ahead remembers what it took out', () => {
+  it('remembers the members it removed once it may proceed', () => {
     const watch = new Watch({ maxRemoved: { count: 4 } }, memory());
     watch.sees('w0 w1 w2 w3 w4 w5 w6', 10 * SECOND);
     expect(watch.file).toBe('w0 w1 w2 w3 w4 w5 w6');
@@ -233,7 +233,7 @@ describe('a restarted balancer', () => {
     expect(watch.held).toBe('max_removed');
   });
 
-  it('does not compare with what was longer ago than the cluster is remembered', () => {
+  it('does not compare with state that is older than the memory window', () => {
     const hour = 60 * MINUTE;
     const old = {
       ...memory(),
@@ -244,7 +244,7 @@ describe('a restarted balancer', () => {
     expect(watch.file).toBe('w0 w1');
   });
 
-  it('has nothing to tell the next one before it has acted', () => {
+  it('has no state to save for the next run before it has acted', () => {
     const watch = new Watch(guards);
     watch.sees('', MINUTE, { exchanges: 0 });
     expect(watch.subject.savedState(watch.now)).toBeUndefined();
@@ -264,7 +264,7 @@ describe('removals that come one at a time', () => {
     expect(watch.subject.counters.get('held')).toBeUndefined();
   });
 
-  it('and do not come back are held in sum', () => {
+  it('are held when their total exceeds the limit and the members do not return', () => {
     const watch = new Watch({ maxRemoved: { count: 3 } });
     watch.sees(TEN, MINUTE);
     for (let count = 1; count <= 6; count += 1) watch.sees(failed(count), 20 * SECOND);
@@ -287,7 +287,7 @@ describe('removals that come one at a time', () => {
 });
 
 describe('approval', () => {
-  it('lets one write go ahead and no other, also while the same guard holds on', () => {
+  it('allows exactly one write, even while the same guard keeps holding', () => {
     const watch = new Watch({ minMembers: 5 });
     watch.sees(TEN, MINUTE).sees(failed(7), MINUTE);
     expect(watch.subject.approve()).toBe(true);
@@ -299,7 +299,7 @@ describe('approval', () => {
     expect(watch.subject.counters.get('approved')).toBe(1);
   });
 
-  it('is not needed where somebody loosens the guards, and a mere reload loosens nothing', () => {
+  it('is not needed when the guards are relaxed, and a reload alone does not relax them', () => {
     const guards = { holdWhenIsolated: true, allowEmpty: true };
     const watch = new Watch(guards);
     watch.sees(TEN, MINUTE).sees(failed(10), MINUTE).sees(failed(4), MINUTE);
@@ -322,7 +322,7 @@ describe('approval', () => {
 });
 
 describe('this node itself', () => {
-  it('is acted on when its tags change, though it is not in the view, and not when it leaves', () => {
+  it('triggers an action when its tags change, even outside the view, but not when it leaves', () => {
     const watch = new Watch({});
     const as = (tags: Record<string, string>, status: 'alive' | 'leaving' = 'alive') => ({
       members: [...members('w0'), member('me', status, tags)],

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { ReachabilitySweep } from '../../../src/policy/reachability.ts';
 import { members } from './samples.ts';
 
-describe('a roll call', () => {
+describe('a reachability sweep', () => {
   const names = members('a b me -failed =left');
 
-  it('finds out who misses three calls in a row, and who is there again', () => {
+  it('detects members that miss three pings in a row, and members that return', () => {
     const away = new Set(['b']);
     const answers: (() => void)[] = [];
     const call = new ReachabilitySweep((name, answered) => {
@@ -21,7 +21,7 @@ describe('a roll call', () => {
     expect(callAt(2_000)).toEqual([]);
   });
 
-  it('is over as soon as all have answered, or when the rest is known to be absent', () => {
+  it('ends as soon as all members have responded or the rest are known to be absent', () => {
     const away = new Set<string>();
     const call = new ReachabilitySweep((name, answered) => {
       if (!away.has(name)) answered();
@@ -36,7 +36,7 @@ describe('a roll call', () => {
     expect(overAt).toEqual([false, false, false, true]);
   });
 
-  it('calls nobody who is known to be there and not to answer us', () => {
+  it('skips members that are known to be up but not to respond to this node', () => {
     const called: string[] = [];
     const call = new ReachabilitySweep(
       (name) => called.push(name),
@@ -46,7 +46,7 @@ describe('a roll call', () => {
     expect(called).toEqual(['b']);
   });
 
-  it('finds out of a large cluster how much of it is missing, whatever the names', () => {
+  it('estimates how much of a large cluster is missing, regardless of member names', () => {
     const many = members(Array.from({ length: 2_000 }, (_, at) => `n${10_000 + at}`).join(' '));
     const pinged = new Set<string>();
     const call = new ReachabilitySweep((name, answered) => {
@@ -58,7 +58,7 @@ describe('a roll call', () => {
     expect(pinged.size).toBe(500);
   });
 
-  it('forgets what it knew of those who were not called for long', () => {
+  it('forgets results for members that were not pinged for a long time', () => {
     const call = new ReachabilitySweep(() => undefined);
     for (const now of [0, 500, 1_000]) call.sweep(now, 'me', names);
     expect(call.sweep(60_000, 'me', names).size).toBe(0);

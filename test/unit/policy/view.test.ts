@@ -40,7 +40,7 @@ describe('a view', () => {
     expect(names(select(all, whole, 'me').members).join(' ')).toBe(expected);
   });
 
-  it('reports whom it leaves out, and nobody that the filter would not list anyway', () => {
+  it('reports excluded members, except those that the filter would not list anyway', () => {
     const filter: ViewFilter = {
       statuses: new Set(['alive']),
       tags: new Map(),
@@ -54,7 +54,7 @@ describe('a view', () => {
 });
 
 describe('a change', () => {
-  it('names who came, went and is different', () => {
+  it('lists added, removed and changed members', () => {
     const change = changeBetween(members('a b c'), [...members('b d'), member('c', 'alive', { x: '1' })]);
     expect([names(change.added), names(change.removed), names(change.changed)]).toEqual([
       ['d'],
@@ -64,7 +64,7 @@ describe('a change', () => {
     expect(isUnchanged(change)).toBe(false);
   });
 
-  it('is none when only the order of tags differs', () => {
+  it('is not reported when only the order of tags differs', () => {
     const before = member('a', 'alive', { x: '1', y: '2' });
     const after = member('a', 'alive', { y: '2', x: '1' });
     expect(fingerprint(after)).toBe(fingerprint(before));
@@ -76,7 +76,7 @@ describe('a change', () => {
     ['address', member('a', 'alive', {}, [10, 0, 0, 2])],
     ['a tag', member('a', 'alive', { x: '' })],
     ['port', { ...member('a'), port: 1 }],
-  ])('is one when %s differs', (_what, after) => {
+  ])('is reported when %s differs', (_what, after) => {
     expect(names(changeBetween([member('a')], [after]).changed)).toEqual(['a']);
   });
 });
@@ -89,11 +89,11 @@ describe('members in service', () => {
     member('serf'),
   ];
 
-  it('are all where nothing is said, as in a hosts file', () => {
+  it('are not filtered by default, as a hosts file needs', () => {
     expect(select(all, viewFilter({}), 'me').members).toHaveLength(4);
   });
 
-  it('are those that pass and rest not; the others are left out with the reason', () => {
+  it('are those with passing checks and not in maintenance; the others are excluded with a reason', () => {
     const found = select(all, viewFilter({ service: 'in' }), 'me');
     expect(found.members.map(({ name }) => name)).toEqual(['fit', 'serf']);
     expect(found.leftOut).toEqual([

@@ -38,7 +38,7 @@ describe('serfConfigOf', () => {
     expect(serfConfigOf(options({ advertise: { ip: '10.0.0.1', port: 0 } }), 4_000).swim.port).toBe(4_000);
   });
 
-  it('refuses an advertised address that is none', () => {
+  it('rejects an invalid advertised address', () => {
     expect(() => serfConfigOf(options({ advertise: { ip: 'here' } }), 1)).toThrow(
       'Invalid advertise address: "here"',
     );
@@ -65,7 +65,7 @@ describe('serfConfigOf', () => {
     expect(() => serfConfigOf(options({ label: 'ü'.repeat(128) }), 1)).toThrow('256 bytes; at most 255');
   });
 
-  it("speaks Serf's newest protocol and coalesces only when told to", () => {
+  it("uses Serf's newest protocol and coalesces only when configured to", () => {
     const plain = serfConfigOf(options(), 1);
     expect([plain.protocolVersion, plain.coalescePeriodMs, plain.userQuiescentPeriodMs]).toEqual([5, 0, 0]);
     const coalesce = { memberPeriodMs: 1, memberQuiescentMs: 2, userPeriodMs: 3, userQuiescentMs: 4 };

@@ -9,8 +9,8 @@ function fails(): never {
   throw new Error('disk full');
 }
 
-describe('shielded', () => {
-  it('keeps whoever fails from stopping the machine, counts it, and logs the first failure of each', () => {
+describe('isolateObservers', () => {
+  it('keeps a failing observer from stopping the state machine, counts failures, and logs the first of each', () => {
     const logged: (string | undefined)[] = [];
     const counters = new Counters();
     const { metrics, onFinding } = isolateObservers(
@@ -38,13 +38,13 @@ describe('shielded', () => {
     ]);
   });
 
-  it('only counts a log that fails', () => {
+  it('only counts the failure when the logger itself fails', () => {
     const counters = new Counters();
     isolateObservers({ trace: { note: fails } }, counters, () => 0).trace?.note(RECORD);
     expect(counters.get('onlooker-failed:log')).toBe(1);
   });
 
-  it('hands on the error of work that is timed, and the time of work that succeeds', () => {
+  it('rethrows the error of timed work, and records the duration of work that succeeds', () => {
     const samples: [string, number][] = [];
     let now = 0;
     const hub = {

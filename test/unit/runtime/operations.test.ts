@@ -15,7 +15,7 @@ describe('Operations', () => {
     expect(await pending).toEqual({ type: 'timeout' });
   });
 
-  it('rejects with what the start threw, and with what broke the node', async () => {
+  it('rejects with the error thrown at the start, or with the error that crashed the node', async () => {
     const operations = new Operations();
     const refuse = (): never => {
       throw new Error('refused');
@@ -39,7 +39,7 @@ describe('systemRandom', () => {
     expect(random.bytes(0)).toHaveLength(0);
   });
 
-  it('gives bytes that later draws leave alone', () => {
+  it('returns bytes that later draws do not overwrite', () => {
     const random = systemRandom();
     const first = random.bytes(32);
     const copy = Uint8Array.from(first);

@@ -159,14 +159,14 @@ describe('Pump', () => {
     expect(loop.timersSet).toBe(2);
   });
 
-  it('waits no shorter than 0', async () => {
+  it('never sets a negative timeout', async () => {
     const { pump, loop, machine } = await start();
     machine.deadline = 10;
     pump.run(() => {});
     expect(loop.timer?.delayMs).toBe(0);
   });
 
-  it('drains before judging: a due tick waits until a turn brings no datagram', async () => {
+  it('drains input first: a due tick waits for an event loop turn without a datagram', async () => {
     const { pump, loop, machine } = await start();
     machine.deadline = 1_200;
     pump.run(() => {});
@@ -205,7 +205,7 @@ describe('Pump', () => {
     expect(machine.log.slice(1)).toEqual(['lagged 3', 'tick@1003']);
   });
 
-  it('judges after eight turns even if datagrams never end', async () => {
+  it('ticks after eight turns even if datagrams keep arriving', async () => {
     const { pump, loop, machine } = await start();
     machine.deadline = 1_000;
     pump.run(() => {});
@@ -275,7 +275,7 @@ describe('Pump', () => {
     expect(loop.timer).toBeUndefined();
   });
 
-  it('stops for good when the machine breaks, whatever the input, and describes that input', async () => {
+  it('stops permanently when any input crashes the state machine, and describes that input', async () => {
     const cases: [(pump: Pump<FakeMachine>) => void, string][] = [
       [
         (pump) => pump.stream(4, { type: 'data', bytes: Buffer.from([1, 255]) }),

@@ -42,8 +42,8 @@ function lone() {
   return { world, node, hear };
 }
 
-describe('queries from the future', () => {
-  it('are taken, as Serf does; older ones are then dropped and counted', () => {
+describe('queries with a future Lamport time', () => {
+  it('are accepted, as in Serf; older queries are then dropped and counted', () => {
     const { node, hear } = lone();
     hear(queryCodec.encode(question({ ltime: 1_000_000 })));
     hear(queryCodec.encode(question({ ltime: 5, name: 'old' })));
@@ -53,7 +53,7 @@ describe('queries from the future', () => {
   });
 });
 
-describe('a Lamport time from far ahead', () => {
+describe('an out-of-range Lamport time', () => {
   const TIMES = [2 ** 40, Number.MAX_SAFE_INTEGER, 2n ** 53n, 2n ** 63n, 2n ** 64n - 1n];
   const MESSAGES = {
     'a leave intent': (ltime: LamportTime) => leaveCodec.encode({ ltime, node: 'n1', prune: true }),
@@ -64,7 +64,7 @@ describe('a Lamport time from far ahead', () => {
   };
 
   it.each(Object.entries(MESSAGES))(
-    'in %s moves no clock, is counted, and tells who sent it',
+    'in %s advances no clock, is counted, and is logged with its sender',
     (_what, make) => {
       const { node, hear } = lone();
       const clocks = () =>
@@ -79,7 +79,7 @@ describe('a Lamport time from far ahead', () => {
   );
 });
 
-describe('filters that are no regular expression', () => {
+describe('filters with an invalid regular expression', () => {
   it.each(['(', '*', '[z-a]', 'a{2,1}', '(?<=x)y', '\\8'])(
     '%s in a query matches nobody and is counted',
     (expr) => {
@@ -95,7 +95,7 @@ describe('filters that are no regular expression', () => {
 describe('payloads over the limit', () => {
   const big = new Uint8Array(20_000);
 
-  it('of ours are refused by name', () => {
+  it('from this node are rejected with an error that names the limit', () => {
     const { node } = lone();
     expect(() => node.ask({ name: 'q', payload: big })).toThrow('query exceeds limit of 1024 bytes');
     expect(() => node.run((now) => node.serf.userEvent(now, 'e', big, false))).toThrow(
@@ -103,7 +103,7 @@ describe('payloads over the limit', () => {
     );
   });
 
-  it('of peers are delivered and not passed on, as no datagram holds them', () => {
+  it('from peers are delivered but not rebroadcast, because they fit in no datagram', () => {
     const { node, hear } = lone();
     hear(queryCodec.encode(question({ payload: big })));
     hear(userEventCodec.encode({ ltime: 9, name: 'far', payload: big, coalesce: false }));

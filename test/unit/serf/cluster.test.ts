@@ -90,7 +90,7 @@ describe('leaving', () => {
     expect(nodes[0]!.serf.stats().get('left')).toBe('1');
   });
 
-  it('a join that ends once we leave does not take the leave back', () => {
+  it('a join that completes during a leave does not undo the leave', () => {
     const { world, nodes } = three();
     nodes[2]!.join(nodes[0]!);
     nodes[2]!.run((now, id) => nodes[2]!.serf.leave(now, id));
@@ -99,7 +99,7 @@ describe('leaving', () => {
     for (const node of nodes) expect(node.view()).toEqual(['n1:alive', 'n2:alive', 'n3:left']);
   });
 
-  it('an exchange of states that overtakes the word of a leave does not hide it', () => {
+  it('a state exchange that overtakes a leave message does not hide the leave', () => {
     const { world, nodes } = three();
     nodes[2]!.run((now, id) => nodes[2]!.serf.leave(now, id));
     nodes[1]!.join(nodes[2]!);
@@ -156,7 +156,7 @@ describe('leaving', () => {
     expect(nodes[0]!.member('n3')?.tags).toEqual(new Map([['role', 'new']]));
   });
 
-  it('shutdown aborts what is under way and says that there was no leave', () => {
+  it('shutdown aborts running operations and reports that there was no leave', () => {
     const { world, nodes } = three();
     const leave = nodes[1]!.run((now, id) => nodes[1]!.serf.leave(now, id));
     const query = nodes[1]!.ask({ name: 'load' });
@@ -230,7 +230,7 @@ describe('failing', () => {
     expect(nodes[2]!.texts()).toContain('Refuting an older leave intent');
   });
 
-  it('the other one of two live members hears that it was declared gone, and objects', () => {
+  it('in a two-member cluster, a live member learns that it was declared gone and refutes it', () => {
     const world = new World(7);
     const [a] = serfCluster(world, 2);
     a!.run((now, id) => a!.serf.forceLeave(now, id, 'n2', false));
@@ -239,7 +239,7 @@ describe('failing', () => {
     expect(a!.member('n2')?.status).toBe('alive');
   });
 
-  it('a live member whom no gossip told that it was declared gone learns it from an exchange of states, and objects', () => {
+  it('a live member that missed the gossip declaring it gone learns of it by state exchange and refutes it', () => {
     const { world, nodes } = three();
     const [a, b, c] = nodes as [SerfNode, SerfNode, SerfNode];
     world.partition(separate([c.address]), 'deaf');
@@ -293,7 +293,7 @@ describe('user events', () => {
     });
   });
 
-  it('a joining node hears past events in Lamport order, unless it does not want them', () => {
+  it('a joining node receives past events in Lamport order, unless it ignores old events', () => {
     const { world, nodes } = three();
     for (const name of ['one', 'two', 'three'])
       nodes[0]!.run((now) => nodes[0]!.serf.userEvent(now, name, null, false));
@@ -448,7 +448,7 @@ describe('keys', () => {
     expect(nodes[0]!.serf.stats().get('encrypted')).toBe('true');
   });
 
-  it('a member without a keyring file warns of each change that its restart undoes', () => {
+  it('a member without a keyring file warns that each change will be lost on restart', () => {
     const { world, nodes } = encrypted(false);
     const warnings = (action: string, key: Uint8Array): boolean[] =>
       keyQuery(world, nodes[0]!, action, request(key)).map(({ message }) =>
@@ -504,7 +504,7 @@ describe('keys', () => {
 });
 
 describe('two nodes with one name', () => {
-  it('the later claimant loses the vote and must go', () => {
+  it('the later claimant loses the vote and must shut down', () => {
     const { world, nodes } = three();
     const twin = addSerf(world, 'n2', 9);
     twin.join(nodes[0]!);
@@ -519,7 +519,7 @@ describe('two nodes with one name', () => {
     ).toBe(true);
   });
 
-  it('with resolution off it is only told', () => {
+  it('the conflict is only reported when resolution is off', () => {
     const { world, nodes } = three();
     const twin = addSerf(world, 'n2', 9, { enableNameConflictResolution: false });
     twin.join(nodes[0]!);

@@ -9,14 +9,14 @@ const ADDRESS = { ip: '10.0.0.1', port: 7946 };
 const faults = (settings: SerfSettings, name = 'n1') =>
   serfConfigErrors(serfConfig(name, ADDRESS, settings)).map(({ message }) => message);
 
-describe('settings that cannot work', () => {
+describe('invalid settings', () => {
   it.each([
     [{ protocolVersion: 1 }, "Protocol version '1' too low. Must be in range: [2, 5]"],
     [{ protocolVersion: 6 }, "Protocol version '6' too high. Must be in range: [2, 5]"],
     [{ userEventSizeLimit: 9217 }, 'user event size limit exceeds limit of 9216 bytes'],
   ])('%j are refused', (settings, text) => expect(faults(settings)).toEqual([text]));
 
-  it('a node name is judged only when asked for', () => {
+  it('a node name is validated only when validation is enabled', () => {
     expect(faults({}, 'no good')).toEqual([]);
     expect(faults({ validateNodeNames: true }, 'no good')).toEqual([
       expect.stringContaining('Node name contains invalid characters'),
@@ -24,7 +24,7 @@ describe('settings that cannot work', () => {
     expect(faults({ validateNodeNames: true }, 'web-1.example')).toEqual([]);
   });
 
-  it('a node that nobody would take is refused, also by itself', () => {
+  it('a node that no peer would accept is also rejected locally', () => {
     expect(faults({}, 'x'.repeat(1_025))).toEqual([expect.stringContaining('Node name is 1025 characters')]);
     const config = serfConfig('n1', ADDRESS, {});
     const cidrsAllowed = [{ addr: Uint8Array.of(192, 168, 0, 0), bits: 16 }];
@@ -40,7 +40,7 @@ describe('settings that cannot work', () => {
     ['', 'Node name is 0 characters. Valid length is between 1 and 128 characters'],
   ])('name %#: %s', (name, fault) => expect(nodeNameError(name)).toBe(fault));
 
-  it('characters are judged before length', () => {
+  it('characters are validated before length', () => {
     expect(nodeNameError('_'.repeat(200))).toMatch(/^Node name contains invalid characters/);
   });
 

@@ -55,7 +55,7 @@ const KINDS: Readonly<Record<string, (i: number) => Uint8Array>> = {
 
 afterEach(() => void vi.restoreAllMocks());
 
-describe('a flood of packets does not have all members looked at for each:', () => {
+describe('a flood of packets does not cause a scan of all members per packet:', () => {
   it.each(Object.keys(KINDS))('%s', (kind) => {
     const world = new World(1);
     const { run, serf } = addSerf(world, 'self', 1);

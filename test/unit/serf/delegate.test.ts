@@ -270,7 +270,7 @@ describe('push/pull', () => {
     ]);
   });
 
-  it('left members come first and with their time plus one; one that joins later is up', () => {
+  it('left members are merged first, with their time plus one; a member that joins later is alive', () => {
     const { serf, delegate } = node();
     delegate.notice(0, { type: 'joined', member: member('x', 1) });
     delegate.receive(0, joinCodec.encode({ ltime: 5, node: 'x' }));
@@ -285,7 +285,7 @@ describe('push/pull', () => {
     expect(serf.members()[0]).toMatchObject({ name: 'early', status: 'alive' });
   });
 
-  it('who is up has not left, whatever a peer lists that missed the return', () => {
+  it('an alive member is not marked left by a peer that missed its return', () => {
     const { serf, delegate, up } = node();
     const x = member('x', 1);
     up.set('x', x);
@@ -312,7 +312,7 @@ describe('push/pull', () => {
     expect(gossip()).toEqual([]);
   });
 
-  it('times that the sender’s own clock does not explain are passed over, whatever they are about', () => {
+  it('times that are inconsistent with the clock of the sender are ignored, whatever they refer to', () => {
     const { serf, delegate, seen, texts } = node();
     const far = Number.MAX_SAFE_INTEGER;
     delegate.notice(0, { type: 'joined', member: member('x', 1) });
@@ -352,7 +352,7 @@ describe('push/pull', () => {
     expect(texts().at(-1)).toMatch(text);
   });
 
-  it('events from before are not for a node that meets others for the first time, whoever joined whom', () => {
+  it('a node that meets peers for the first time skips past events, regardless of which side joined', () => {
     const { delegate, seen, up } = node();
     const slot = (ltime: number) => ({ ltime, events: [{ name: `at ${ltime}`, payload: null }] });
     up.set('x', member('x', 1));
@@ -370,7 +370,7 @@ describe('push/pull', () => {
     expect(seen.events.flatMap((event) => (event.type === 'user' ? [event.name] : []))).toEqual(['at 4']);
   });
 
-  it('once others were met only a join that ignores the past raises the minimum, and only while it runs', () => {
+  it('after first contact, only a join that ignores old events raises the minimum time, and only while it runs', () => {
     const { serf, delegate, seen, up } = node();
     up.set('x', member('x', 1));
     const events = [{ ltime: 3, events: [{ name: 'old', payload: null }] }];
@@ -457,7 +457,7 @@ describe('operations', () => {
 });
 
 describe('the pipeline', () => {
-  it('coalesced events wait for their window, queries do not, and shutdown lets everything out', () => {
+  it('coalesced events wait for their window, queries do not, and shutdown flushes everything', () => {
     const { serf, delegate, seen } = node({ coalescePeriodMs: 3_000, quiescentPeriodMs: 1_000 });
     delegate.notice(10, { type: 'joined', member: member('x', 1) });
     expect(seen.events).toEqual([]);

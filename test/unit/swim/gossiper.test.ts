@@ -36,8 +36,8 @@ function hearers(node: LoneSwim, ms: number): Set<string> {
   return new Set(node.sent.slice(before).map(({ to }) => to.ip));
 }
 
-describe('whom gossip goes to', () => {
-  it('the living, the suspects and the recently dead; never us, never who left', () => {
+describe('gossip targets', () => {
+  it('are alive, suspect and recently dead members, never this node or members that left', () => {
     const node = loneSwim({ ...GOSSIPING, probeIntervalMs: 1e9, gossipToTheDeadTimeMs: 5000 });
     node.meet('b', 'c', 'd', 'e');
     node.receive(encodeSuspect({ node: 'c', incarnation: 1, from: 'x' }));
@@ -48,7 +48,7 @@ describe('whom gossip goes to', () => {
     expect(hearers(node, 5000)).toEqual(new Set(['10.0.0.2', '10.0.0.3']));
   });
 
-  it('as many a round as configured, each with a datagram of its own', () => {
+  it('number as configured per round, each with its own datagram', () => {
     const node = loneSwim({ ...GOSSIPING, gossipNodes: 3, retransmitMult: 3 });
     node.meet('b', 'c', 'd', 'e', 'f');
     node.pass(100);
@@ -60,7 +60,7 @@ describe('whom gossip goes to', () => {
     for (const { bytes } of node.sent) expect(messagesOf(bytes)).toHaveLength(6);
   });
 
-  it('while nothing waits there are no rounds, and the next one keeps the beat', () => {
+  it('no rounds run while the queue is empty, and the next round stays on schedule', () => {
     const node = loneSwim({ ...GOSSIPING, probeIntervalMs: 0 });
     node.meet('b');
     node.pass(1000);
@@ -83,7 +83,7 @@ describe('whom gossip goes to', () => {
     expect(offset).toBeCloseTo(Math.round(offset), 6);
   });
 
-  it('nodes or an interval of 0 turn it off', () => {
+  it('gossip is disabled when the node count or the interval is 0', () => {
     for (const off of [{ gossipNodes: 0 }, { gossipIntervalMs: 0 }]) {
       const node = loneSwim({ ...GOSSIPING, ...off });
       node.meet('b');
@@ -135,7 +135,7 @@ describe('what a datagram holds', () => {
     expect(types.slice(0, 3)).toEqual([MessageType.alive, MessageType.alive, MessageType.user]);
   });
 
-  it('a single message goes bare', () => {
+  it('a single message is sent without a compound wrapper', () => {
     const node = loneSwim({ ...GOSSIPING, gossipNodes: 1 });
     node.meet('b');
     node.pass(1000);

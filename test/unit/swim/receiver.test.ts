@@ -42,8 +42,8 @@ function heard(node: LoneSwim, type: number): { ip: string; body: Uint8Array }[]
     .map(({ to, message }) => ({ ip: to.ip, body: message.subarray(1) }));
 }
 
-describe('old accusations of us', () => {
-  it('many in one datagram get one answer, wherever its source may lead', () => {
+describe('stale suspicions of this node', () => {
+  it('get one answer per datagram, however many it contains and whatever its source', () => {
     const node = loneSwim({ ...STILL, retransmitMult: 1 });
     node.receive(ping('a'));
     node.takeSent();
@@ -79,7 +79,7 @@ describe('answers to pings', () => {
     expect(node.takeSent().map(({ message }) => message[0])).toEqual([MessageType.ack, MessageType.alive]);
   });
 
-  it('without anything waiting it goes bare', () => {
+  it('an ack is sent alone when no broadcast is queued', () => {
     const node = loneSwim({ ...STILL, retransmitMult: 1 });
     node.receive(ping('a', 1));
     node.receive(ping('a', 2));
@@ -102,7 +102,7 @@ describe('answers to pings', () => {
   });
 });
 
-describe('pings on another’s behalf', () => {
+describe('indirect pings', () => {
   const TARGET = ipBytes('10.0.0.7') ?? NOTHING;
   const request = (changes: Partial<Parameters<typeof encodeIndirectPing>[0]> = {}): Uint8Array =>
     encodeIndirectPing({
@@ -156,7 +156,7 @@ describe('pings on another’s behalf', () => {
     expect(node.takeSent()).toEqual([]);
   });
 
-  it('no nack for who wants none', () => {
+  it('no nack is sent unless requested', () => {
     const { node } = relaying({ nack: false });
     node.pass(1000);
     expect(node.takeSent()).toEqual([]);
@@ -172,7 +172,7 @@ describe('pings on another’s behalf', () => {
     expect(node.sent.slice(1).map(({ to }) => to)).toEqual([{ ip: '10.0.0.8', port: 8 }]);
   });
 
-  it('a target that is no address is dropped and counted', () => {
+  it('a target with an invalid address is dropped and counted', () => {
     const node = loneSwim(STILL);
     node.receive(request({ target: Uint8Array.of(1, 2, 3) }));
     expect(node.sent).toEqual([]);
@@ -203,7 +203,7 @@ describe('streams we accept', () => {
   const exchange = (nodes: readonly PushPullNode[], join = true): Uint8Array =>
     encodePushPull({ join, nodes, userState: NOTHING });
 
-  it('a ping by our name or none gets an ack without payload, and the end', () => {
+  it('a ping with the local name or no name gets an ack without payload, and the stream is closed', () => {
     for (const name of ['a', '']) {
       const stream = loneSwim(STILL).accept(ping(name, 77));
       expect(stream.closed).toBe(true);
@@ -212,7 +212,7 @@ describe('streams we accept', () => {
     }
   });
 
-  it('a ping for another gets the end and nothing else', () => {
+  it('a ping for another node closes the stream without a reply', () => {
     const stream = loneSwim(STILL).accept(ping('zz'));
     expect(stream).toMatchObject({ closed: true, written: [] });
   });
@@ -255,13 +255,13 @@ describe('streams we accept', () => {
     ['a user message of 2·10⁹ bytes', '0881aa557365724d73674c656ece77359400'],
     ['a message of type 7', '0700'],
     ['a message of type 12', '0c00'],
-  ])('%s closes the stream without a word', (_case, text) => {
+  ])('%s closes the stream without a reply', (_case, text) => {
     const node = loneSwim(STILL);
     expect(node.accept(Buffer.from(text, 'hex'))).toMatchObject({ closed: true, written: [] });
     expect([...node.swim.counters.keys()].some((key) => key.startsWith('drop:'))).toBe(true);
   });
 
-  it('a stream that ends or breaks before its message is forgotten without a word', () => {
+  it('a stream that ends or breaks before its message is silently discarded', () => {
     for (const end of [{ type: 'ended' }, { type: 'failed', why: 'reset' }] as const) {
       const node = loneSwim(STILL);
       const stream = node.accept(Uint8Array.of(6));
@@ -270,7 +270,7 @@ describe('streams we accept', () => {
     }
   });
 
-  it('a stream that says nothing is closed after the stream timeout', () => {
+  it('an idle stream is closed after the stream timeout', () => {
     const node = loneSwim({ ...STILL, tcpTimeoutMs: 1000 });
     const stream = node.accept(NOTHING);
     node.pass(999);
@@ -279,14 +279,14 @@ describe('streams we accept', () => {
     expect(stream).toMatchObject({ closed: true, written: [] });
   });
 
-  it('one stream too many costs the oldest its place, so that idle ones lock nobody out', () => {
+  it('a stream above the limit evicts the oldest, so that idle streams cannot lock peers out', () => {
     const node = loneSwim(STILL);
     const streams = Array.from({ length: 300 }, () => node.accept(NOTHING));
     expect(streams.map(({ closed }) => closed)).toEqual(streams.map((_, i) => i < 44));
     expect(node.swim.counters.get('drop:stream-limit')).toBe(44);
   });
 
-  it('the 128th request under way is closed without a word, and others go on', () => {
+  it('the 128th concurrent request is closed without a reply, and the others continue', () => {
     const node = loneSwim(STILL);
     const begun = Array.from({ length: 130 }, () => node.accept(Uint8Array.of(6)));
     expect(begun.map(({ closed }) => closed)).toEqual(begun.map((_, i) => i >= 127));
@@ -318,7 +318,7 @@ describe('streams we accept', () => {
     expect(node.received).toEqual(['']);
   });
 
-  it('what senders pack with the newest first is taken with the oldest first, who is alive before all', () => {
+  it('messages packed newest first are processed oldest first, with alive messages before all others', () => {
     const node = loneSwim(STILL);
     const user = (text: string): Uint8Array =>
       Buffer.concat([Uint8Array.of(MessageType.user), Buffer.from(text)]);
@@ -329,7 +329,7 @@ describe('streams we accept', () => {
     expect(heard(node, MessageType.ack)).toHaveLength(1);
   });
 
-  it('of one datagram no more messages wait than memberlist lets wait', () => {
+  it('no more messages are queued from one datagram than memberlist would queue', () => {
     const node = loneSwim(STILL);
     const many = encodeCompound(Array.from({ length: 127 }, () => Uint8Array.of(MessageType.user)));
     node.receive(encodeCompound(Array.from({ length: 10 }, () => many)));
@@ -349,7 +349,7 @@ describe('streams we accept', () => {
     expect(node.swim.members.get('b')?.status).toBe('alive');
   });
 
-  it('an encrypted stream without keys here, and nonsense, get an error reply and the end', () => {
+  it('an encrypted stream without local keys, or an invalid one, gets an error reply and is closed', () => {
     const node = loneSwim(STILL);
     const stream = node.accept(Buffer.from('0a00000026', 'hex'));
     expect(stream.closed).toBe(true);

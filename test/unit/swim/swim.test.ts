@@ -41,7 +41,7 @@ describe('joining', () => {
     expect(b.noticeTypes('a')).toEqual(['joined']);
   });
 
-  it('who is joined and met nobody before asks within a second what else there is', () => {
+  it('a lone node that is joined starts a push/pull within a second to discover the other members', () => {
     const world = new World(1);
     const [a, b, c] = [addSwim(world, 'a', 1), addSwim(world, 'b', 2), addSwim(world, 'c', 3)];
     b.join([a.address, c.address]);
@@ -50,7 +50,7 @@ describe('joining', () => {
     expect(a.view()).toEqual(['a:alive', 'b:alive', 'c:alive']);
   });
 
-  it('of few members everybody hears of a joiner at once, even where each message is sent only twice', () => {
+  it('in a small cluster all members learn of a joiner at once, even when each message is sent only twice', () => {
     // As two agents of Serf and two of ours find each other; the rounds of Serf's miss one of them now and then.
     for (let seed = 1; seed <= 30; seed += 1) {
       const world = new World(seed);
@@ -116,7 +116,7 @@ describe('joining', () => {
       /encrypted and encryption is not configured/i,
     ],
     ['we are encrypted, the peer is not', undefined, '0123456789abcdef', /not encrypted/i],
-  ])('a peer with %s refuses, and the reason is told', (_case, theirs, ours, reason) => {
+  ])('a peer with %s refuses, and the reason is reported', (_case, theirs, ours, reason) => {
     const world = new World(5);
     const ring = (key: string | undefined) => ({
       keyring: key === undefined ? undefined : new Keyring([], Buffer.from(key)),
@@ -215,7 +215,7 @@ describe('failure detection', () => {
     expect(nodes[0]!.swim.members.get('n5')!.incarnation).toBeGreaterThan(1);
   });
 
-  it('a quarter of all datagrams lost makes nobody fail', () => {
+  it('losing a quarter of all datagrams causes no member to be marked failed', () => {
     const world = new World(12);
     const nodes = cluster(world, 8);
     world.conditions.loss = 0.25;
@@ -235,7 +235,7 @@ describe('failure detection', () => {
     for (const node of nodes) expect(node.notices.some((n) => n.type === 'failed')).toBe(false);
   });
 
-  it('two halves that lose each other find back when one member joins the other half', () => {
+  it('two partitioned halves merge when one member joins the other half', () => {
     const world = new World(14);
     const nodes = cluster(world, 6);
     const half = (ip: string): boolean => Number(ip.split('.')[3]) > 3;
@@ -371,7 +371,7 @@ describe('user messages over a stream', () => {
     expect(a.outcomes.get(9100)).toEqual({ type: 'sent' });
   });
 
-  it('one that nobody takes is reported undelivered', () => {
+  it('a message that no peer accepts is reported as undelivered', () => {
     const world = new World(34);
     const a = addSwim(world, 'a', 1);
     const nobody = { ip: '127.0.0.77', port: 7946 };
@@ -511,7 +511,7 @@ describe('answering', () => {
 });
 
 describe('a lone node', () => {
-  it('forgets the dead it can no longer hear of', () => {
+  it('eventually forgets dead members', () => {
     const world = new World(50);
     const nodes = cluster(world, 2);
     world.kill(nodes[1]!.address);

@@ -42,7 +42,7 @@ describe('cipher block', () => {
     ['version 1 bound to a label', 1, [blue], v1Blue],
     ['version 0', 0, [], v0],
   ];
-  it.each(golden)('%s is what Go makes', (_, version, associated, block) => {
+  it.each(golden)('%s matches the output of Go', (_, version, associated, block) => {
     expect(hex(sealed(version, nack, associated))).toBe(block);
     expect(hex(decryptBlock(unhex(block), [key], associated))).toBe(hex(nack));
   });

@@ -32,7 +32,7 @@ function codeOf(bytes: Uint8Array, config: EnvelopeConfig): string {
 }
 
 describe('a sealed packet', () => {
-  it('is the message itself when nothing is on, in memory of its own', () => {
+  it('is a copy of the message when no layer is enabled', () => {
     const sealed = sealPacket(nack, envelope(), plain, random);
     expect(hex(sealed)).toBe(hex(nack));
     expect(sealed.buffer).not.toBe(nack.buffer);
@@ -56,7 +56,7 @@ describe('a sealed packet', () => {
     expect(hex(decompressMessage(sealed.subarray(1), 1000))).toBe(hex(longer));
   });
 
-  it('at the very length of its compressed form is sent as it is', () => {
+  it('is sent uncompressed when compression gives the same length', () => {
     // Grows a repeated message until compression first pays, and checks the step before.
     const config = envelope({ compression: true });
     let length = 1;
@@ -101,7 +101,7 @@ describe('a sealed packet', () => {
 });
 
 describe('opening a packet', () => {
-  it('names what is wrong', () => {
+  it('reports the reason for a failure', () => {
     const red = envelope({ label: label('red') });
     const encrypted = sealPacket(nack, envelope({ keyring: ring(keyHex) }), plain, random);
     const crc = sealPacket(nack, envelope(), { crc: true }, random);
@@ -119,7 +119,7 @@ describe('opening a packet', () => {
     expect(codeOf(unhex('f403726564'), red)).toBe('message-empty');
   });
 
-  it('takes off a label that is ours and leaves the rest intact', () => {
+  it('strips a matching label and leaves the rest intact', () => {
     const abc = envelope({ label: label('abc') });
     for (const rest of ['0b80', '0d80']) expect(hex(openPacket(unhex(`f403616263${rest}`), abc))).toBe(rest);
   });
@@ -132,7 +132,7 @@ describe('opening a packet', () => {
     expect(hex(openPacket(sealed.subarray(labelHeader(blue).length), skipping))).toBe(hex(nack));
   });
 
-  it('while migrating takes plaintext where encryption fails', () => {
+  it('accepts plaintext during migration when decryption fails', () => {
     const lenient = envelope({ keyring: ring(keyHex), verifyIncoming: false });
     expect(hex(openPacket(nack, lenient))).toBe(hex(nack));
     const encrypted = sealPacket(nack, lenient, plain, random);
@@ -203,7 +203,7 @@ describe('a sealed stream', () => {
     expect(sealed.length).toBeGreaterThan(nack.length);
   });
 
-  it('is a copy when nothing is on', () => {
+  it('is a copy when no layer is enabled', () => {
     const sealed = sealStream(nack, envelope(), random);
     expect(hex(sealed)).toBe(hex(nack));
     expect(sealed.buffer).not.toBe(nack.buffer);
@@ -215,7 +215,7 @@ describe('a compress message', () => {
     ['a', '0982a4416c676f00a3427566a400c30404'],
     ['hello hello hello hello', '0982a4416c676f00a3427566b200d19461c3e60d0881040d222c787060c180'],
     ['a'.repeat(24), '0982a4416c676f00a3427566ab00c3081c48b0a0c1810101'],
-  ])('of %j is what Go makes', (text, expected) => {
+  ])('of %j matches the output of Go', (text, expected) => {
     expect(hex(compressMessage(Buffer.from(text)) as Uint8Array)).toBe(expected);
     expect(Buffer.from(decompressMessage(unhex(expected).subarray(1), 100)).toString()).toBe(text);
   });

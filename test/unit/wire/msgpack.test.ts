@@ -99,7 +99,7 @@ describe('integers', () => {
     }
   });
 
-  it('that the wire cannot carry are our own mistake', () => {
+  it('that the wire format cannot represent are a programming error', () => {
     expect(() => k.encode(k.u64, 2 ** 53)).toThrow('broken invariant');
     expect(() => k.encode(k.u32, 1.5)).toThrow('broken invariant');
   });
@@ -264,7 +264,7 @@ describe('structs', () => {
     expect(k.decode(outer, unhex('c0'))).toEqual({ list: [], times: new Map() });
   });
 
-  it('hold names that JavaScript gives a meaning to', () => {
+  it('accept keys that have a special meaning in JavaScript', () => {
     const names = k.mapOf(k.text);
     const map = new Map([
       ['__proto__', 'x'],

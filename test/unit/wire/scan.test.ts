@@ -15,7 +15,7 @@ const VALUES = [
 ];
 
 describe('scanning a value', () => {
-  it.each(VALUES)('%s ends where it ends, whatever the chunks', (hex) => {
+  it.each(VALUES)('finds the end of %s for any chunking', (hex) => {
     const value = unhex(hex);
     const bytes = Uint8Array.of(0x91, ...value, 0xc1, 0xc1);
     const scan = new ValueScan(1);
@@ -45,7 +45,7 @@ describe('scanning a value', () => {
     expect(() => new ValueScan(0).advance(nested(MAX_DEPTH + 1), MAX_DEPTH + 2)).toThrow('1024 levels');
   });
 
-  it('knows at once that a value will be long', () => {
+  it('detects a long value from its header', () => {
     const scan = new ValueScan(0);
     expect(scan.advance(unhex('dbffffffff'), 5)).toBe(false);
     expect(scan.at).toBe(5 + 0xffff_ffff);

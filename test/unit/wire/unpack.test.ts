@@ -28,7 +28,7 @@ describe('unpacking a packet', () => {
     expect(unpack(message)).toEqual({ messages: ['0b01', '0802', '0b01'], dropped: [] });
   });
 
-  it('drops a bad part alone', () => {
+  it('drops only the bad part', () => {
     const message = encodeCompound([new Uint8Array(0), a, unhex('09c1'), unhex('0702'), b]);
     const { messages, dropped } = unpack(message);
     expect(messages).toEqual(['0b01', '0802']);
@@ -40,14 +40,14 @@ describe('unpacking a packet', () => {
     expect(unpack(cut)).toEqual({ messages: ['0b01'], dropped: ['compound-truncated'] });
   });
 
-  it('opens three containers inside each other and no fourth', () => {
+  it('opens up to three nested containers', () => {
     let message = a;
     for (let depth = 0; depth < 3; depth += 1) message = encodeCompound([message]);
     expect(unpack(message).messages).toEqual(['0b01']);
     expect(unpack(encodeCompound([message]))).toEqual({ messages: [], dropped: ['packet-nesting'] });
   });
 
-  it('unfolds at most the packet limit in all, not for each part', () => {
+  it('limits the total decompressed size per packet, not per part', () => {
     const half = compressed(new Uint8Array(MAX_PACKET_PLAINTEXT / 2).fill(8));
     const more = compressed(new Uint8Array(10).fill(8));
     const { messages, dropped } = unpack(encodeCompound([half, half, more]));

@@ -30,18 +30,21 @@ const BOUNDS: readonly (readonly [FaultName, Bounds])[] = [
 ];
 
 describe('a duty in a simulated cluster', () => {
-  it.each(BOUNDS)('%s: two owners, or none, no longer than promised, and one in the end', (fault, bounds) => {
-    for (const seed of [101, 102, 103]) {
-      const trial = tryFault(fault, { ...RULE, quorum: bounds.quorum ?? 0 }, seed);
-      expect(trial.owners, `seed ${seed}`).toBe(1);
-      expect(trial.twoMs, `seed ${seed}`).toBeLessThanOrEqual(bounds.twoMs);
-      expect(trial.nobodyMs, `seed ${seed}`).toBeLessThanOrEqual(bounds.nobodyMs);
-    }
-  });
+  it.each(BOUNDS)(
+    '%s: periods with two owners or none stay within the documented bounds, and one owner remains',
+    (fault, bounds) => {
+      for (const seed of [101, 102, 103]) {
+        const trial = tryFault(fault, { ...RULE, quorum: bounds.quorum ?? 0 }, seed);
+        expect(trial.owners, `seed ${seed}`).toBe(1);
+        expect(trial.twoMs, `seed ${seed}`).toBeLessThanOrEqual(bounds.twoMs);
+        expect(trial.nobodyMs, `seed ${seed}`).toBeLessThanOrEqual(bounds.nobodyMs);
+      }
+    },
+  );
 
   // In these the small side found the last members of the other one missing after that one had taken the duty.
   it.each([17, 91])(
-    'a partition with a quorum (seed %i): the small side lets go before others act',
+    'a partition with a quorum (seed %i): the minority releases the duty before the majority acquires it',
     (seed) => {
       const { twoMs, nobodyMs, owners } = tryFault('partition', { ...RULE, quorum: 0.5 }, seed);
       expect([twoMs, owners]).toEqual([0, 1]);

@@ -5,7 +5,7 @@ import { GRACE_MS, host, rule, Subject } from '../samples.ts';
 const SECOND = 1_000;
 
 describe('a duty without an owner', () => {
-  it('is claimed once the node knows its cluster and has waited, and owned when the claim is known', () => {
+  it('is claimed after the node has synced and waited, and owned once the claim has spread', () => {
     const me = new Subject([]);
     me.sight = { exchanges: 0 };
     me.run(10 * SECOND);
@@ -20,7 +20,7 @@ describe('a duty without an owner', () => {
     expect([me.phase, me.told]).toEqual(['owning', ['lost vip', 'acquired vip']]);
   });
 
-  it('is owned by no node whose claim the others cannot see', () => {
+  it('is not owned by a node whose claim the others cannot see', () => {
     const me = new Subject([host('a', { duties: '' })]);
     me.isFull = true;
     expect([me.run(60 * SECOND).phase, me.told]).toEqual(['claiming', ['lost vip']]);
@@ -28,20 +28,20 @@ describe('a duty without an owner', () => {
     expect(me.run(SECOND).phase).toBe('owning');
   });
 
-  it('is owned at once by a node that is its own cluster', () => {
+  it('is owned at once by the node of a single-node cluster', () => {
     const me = new Subject([]);
     me.sight = { exchanges: 0, nobodyToJoin: true };
     expect(me.run(3 * SECOND).phase).toBe('owning');
   });
 
-  it('is taken by a node that never reaches anybody, in the end', () => {
+  it('is eventually taken by a node that never reaches any peer', () => {
     const me = new Subject([]);
     me.sight = { exchanges: 0 };
     expect(me.run(30 * SECOND).phase).toBe('free');
     expect(me.run(GRACE_MS + 2 * SECOND).phase).toBe('owning');
   });
 
-  it('is left to the member that comes before this one', () => {
+  it('is left to a higher-ranked member', () => {
     // Of these names `b` comes before `me` for this duty.
     const me = new Subject([host('b')]);
     expect(me.run(2 * GRACE_MS).phase).toBe('free');
@@ -53,12 +53,12 @@ describe('a duty without an owner', () => {
     expect(new Subject([host('b', { health: 'failing' })]).run(60 * SECOND).phase).toBe('owning');
   });
 
-  it('is never left to an agent of Serf, whatever its tags say', () => {
+  it('is never left to a Serf agent, regardless of its tags', () => {
     const { agent: _, ...serf } = host('b', { 'duty.vip': '999999999999999' });
     expect(new Subject([serf]).run(60 * SECOND).phase).toBe('owning');
   });
 
-  it('is taken by a member whose check fails only when the checks of all fail', () => {
+  it('is taken by a member with a failing check only when the checks of all members fail', () => {
     const me = new Subject([host('a')]);
     me.own = { health: 'failing' };
     expect(me.run(60 * SECOND).phase).toBe('free');
@@ -70,7 +70,7 @@ describe('a duty without an owner', () => {
 describe('a duty that another member owns', () => {
   const owner = (more = {}) => host('a', { 'duty.vip': '500' }, more);
 
-  it('rests for the grace after that one failed, then its epoch grows', () => {
+  it('stays unowned for the grace period after the owner fails, then gets a higher epoch', () => {
     const me = new Subject([owner()]);
     me.run(20 * SECOND);
     me.members = [owner({ status: 'failed' })];
@@ -80,14 +80,14 @@ describe('a duty that another member owns', () => {
     expect(Number(me.duties.tags.get('duty.vip'))).toBeGreaterThan(500);
   });
 
-  it('is claimed at once when that one left, for then its program has been told', () => {
+  it('is claimed at once when the owner has left, because its program was already notified', () => {
     const me = new Subject([owner()]);
     me.run(20 * SECOND);
     me.members = [owner({ status: 'left' })];
     expect(me.run(2 * SECOND).phase).toBe('owning');
   });
 
-  it('moves by hand: the claim is announced, and counts when the owner has let go', () => {
+  it('can be moved manually: the claim is announced and takes effect when the owner releases the duty', () => {
     const me = new Subject([owner()]);
     me.run(20 * SECOND);
     expect(me.duties.take('vip')).toBeUndefined();
@@ -96,7 +96,7 @@ describe('a duty that another member owns', () => {
     expect(me.run(SECOND).phase).toBe('owning');
   });
 
-  it('does not move by hand where that cannot last', () => {
+  it('cannot be moved manually when the move would not last', () => {
     const me = new Subject([owner()], { rules: [rule({ sticky: false }), rule({ name: 'other' })] });
     expect(me.duties.take('vip')).toBe('this agent has just started');
     me.run(SECOND);
@@ -104,14 +104,14 @@ describe('a duty that another member owns', () => {
     expect(me.duties.take('nightly')).toBe("this agent does not offer 'nightly'");
   });
 
-  it('takes an epoch above that of the last owner also where its clock is ahead', () => {
+  it("gets an epoch above that of the last owner, even if the owner's clock is ahead", () => {
     const me = new Subject([host('a', { 'duty.vip': '5000000000000' })]);
     me.run(SECOND);
     me.duties.take('vip');
     expect(me.duties.tags.get('duty.vip')).toBe('5000000000001');
   });
 
-  it('is not kept from it by an epoch that somebody made up, which leaves no higher one', () => {
+  it('can still be taken after a forged epoch that leaves no higher value', () => {
     const me = new Subject([host('a', { 'duty.vip': '999999999999999' }, { status: 'left' })]);
     expect(me.run(60 * SECOND).phase).toBe('owning');
     expect(Number(me.duties.tags.get('duty.vip'))).toBeLessThan(5_000_000_000_000);
@@ -127,13 +127,13 @@ describe('an owner', () => {
     return me;
   };
 
-  it('keeps a duty that is sticky when a member comes that would be chosen before it', () => {
+  it('keeps a sticky duty when a higher-ranked member joins', () => {
     const me = owning();
     me.members = [host('a')];
     expect(me.run(60 * SECOND).phase).toBe('owning');
   });
 
-  it('hands over a duty that is not, and its tag stays until its program has been told', () => {
+  it('hands over a non-sticky duty and keeps its tag until its program has been notified', () => {
     const me = owning({ sticky: false });
     me.members = [host('b')];
     me.now += SECOND;
@@ -144,7 +144,7 @@ describe('an owner', () => {
     expect(me.duties.tags.has('duty.vip')).toBe(false);
   });
 
-  it('gives way to a higher epoch and not to a lower one', () => {
+  it('yields to a higher epoch but not to a lower one', () => {
     const me = owning();
     me.members = [host('a', { 'duty.vip': '7' })];
     expect(me.run(SECOND).phase).toBe('owning');
@@ -153,7 +153,7 @@ describe('an owner', () => {
     expect(me.why).toBe('a owns it with a higher epoch');
   });
 
-  it('gives it up without a quorum, and at once when nothing is heard any more', () => {
+  it('releases the duty without a quorum, and at once when it receives no more traffic', () => {
     const others = ['a', 'b', 'c', 'd'].map((name) => host(name, { duties: '' }));
     for (const sight of [{ silent: true }, { suspects: new Set(['a', 'b', 'c']) }]) {
       const me = owning({ quorum: 0.5 });
@@ -165,7 +165,7 @@ describe('an owner', () => {
     }
   });
 
-  it('counts no member that goes by another name now towards the quorum', () => {
+  it('does not count a renamed member towards the quorum', () => {
     const [a, b] = [host('a', { duties: '' }), host('b', { duties: '' })];
     const whyWith = (before: readonly MemberInfo[], renamed: MemberInfo) => {
       const me = new Subject([a, b], { rules: [rule({ quorum: 0.8 })] });
@@ -181,7 +181,7 @@ describe('an owner', () => {
     );
   });
 
-  it('holds no duty with exactly half of the cluster, which the other half has too', () => {
+  it('holds no duty with exactly half of the cluster, because the other half could do the same', () => {
     const me = owning({ quorum: 0.5 });
     me.members = [host('a'), host('b'), host('c')];
     me.run(SECOND);
@@ -189,7 +189,7 @@ describe('an owner', () => {
     expect(me.run(SECOND).phase).toBe('free');
   });
 
-  it('that slept longer than the grace gives it up before it looks, and waits for word of the others', () => {
+  it('that stalled for longer than the grace period releases the duty and waits for a state exchange', () => {
     const me = owning();
     me.members = [host('a')];
     me.run(SECOND);
@@ -205,7 +205,7 @@ describe('an owner', () => {
     expect(me.run(GRACE_MS + 3 * SECOND).phase).toBe('owning');
   });
 
-  it('tells its program of the loss when the duty is no longer configured, and forgets it then', () => {
+  it('notifies its program of the loss when the duty is no longer configured, then forgets the duty', () => {
     const me = owning();
     me.duties.configure(me.now, []);
     me.look({ isHeard: false });
@@ -215,7 +215,7 @@ describe('an owner', () => {
     expect([me.duties.all, me.duties.tags.size]).toEqual([[], 0]);
   });
 
-  it('is told again that it lost what it was just being told to have', () => {
+  it('is notified of the loss of a duty whose acquisition was still being notified', () => {
     const me = new Subject([]);
     me.run(GRACE_MS + SECOND);
     me.now += SECOND;
@@ -227,7 +227,7 @@ describe('an owner', () => {
 });
 
 describe('after a restart', () => {
-  it('a node goes on with what it owned, and tells its program again', () => {
+  it('a node resumes the duties it owned and notifies its program again', () => {
     const me = new Subject([host('a')], { held: { vip: 500 } });
     expect(me.duties.tags.get('duty.vip')).toBe('500');
     me.run(SECOND);
@@ -236,7 +236,7 @@ describe('after a restart', () => {
     expect([me.phase, me.told]).toEqual(['owning', ['acquired vip']]);
   });
 
-  it('it tells its program of the loss where another took it meanwhile', () => {
+  it('a node notifies its program of the loss if another member took the duty meanwhile', () => {
     const me = new Subject([host('a', { 'duty.vip': '501' })], { held: { vip: 500 } });
     me.run(SECOND);
     expect([me.phase, me.told]).toEqual(['free', ['lost vip']]);
@@ -244,7 +244,7 @@ describe('after a restart', () => {
 });
 
 describe('a duty of several members', () => {
-  it('has as many owners as it should, those with the highest epochs', () => {
+  it('has the configured number of owners: those with the highest epochs', () => {
     const rules = [rule({ count: 2 })];
     const others = [host('a', { 'duty.vip': '600' }), host('b', { 'duty.vip': '700' })];
     expect(new Subject(others, { rules }).run(60 * SECOND).phase).toBe('free');

@@ -19,13 +19,13 @@ describe('rendezvous hashing', () => {
     for (const count of shares(equal(10), 10_000).values()) expect(Math.abs(count - 1_000)).toBeLessThan(130);
   });
 
-  it('gives by weight', () => {
+  it('distributes duties by weight', () => {
     const counts = shares([...equal(3), { name: 'large', weight: 3 }], 12_000);
     expect(Math.abs((counts.get('large') ?? 0) - 6_000)).toBeLessThan(300);
     expect(Math.abs((counts.get('web1') ?? 0) - 2_000)).toBeLessThan(250);
   });
 
-  it('is the same on every node and in every release: members of both would not agree', () => {
+  it('gives the same result on every node and in every release, so that mixed clusters agree', () => {
     expect(byRendezvous('nightly', equal(5))).toMatchInlineSnapshot(`
       [
         "web3",

@@ -42,7 +42,7 @@ describe('isPrivate', () => {
   ])('refuses %s', (ip) => expect(isPrivate(ip)).toBe(false));
 });
 
-it('says what to give where the host tells no addresses', () => {
+it('suggests what to configure when the host reports no addresses', () => {
   const find = (): never => {
     throw new Error('uv_interface_addresses returned Unknown system error 97');
   };
@@ -110,7 +110,7 @@ describe('parseDefaultRoute', () => {
     expect(parseDefaultRoute(table)).toBe('eth0');
   });
 
-  it('finds none in a table without one, or in nonsense', () => {
+  it('finds no route in a table without a default route, or in invalid input', () => {
     expect(parseDefaultRoute(heading + route('eth0', '0000A8C0', 0, '00FFFFFF'))).toBeUndefined();
     expect(parseDefaultRoute('')).toBeUndefined();
     expect(parseDefaultRoute('a\nb\n\n')).toBeUndefined();

@@ -4,7 +4,7 @@ import { JoinFailures } from '../../../../src/runtime/network/join-failures.ts';
 const target = (host: number) => ({ address: { ip: `10.0.0.${host}`, port: 7946 }, label: `host ${host}` });
 const failure = (host: number, text: string) => ({ target: target(host), code: 'timeout', text });
 
-it('remembers of each address how its last attempt failed, and of no more than 64', () => {
+it('remembers the last failure of each address, for at most 64 addresses', () => {
   const failures = new JoinFailures();
   failures.tried([target(1), target(2)], [failure(1, 'first'), failure(2, 'first')]);
   failures.tried([target(1), target(3)], [failure(1, 'second')]);

@@ -54,7 +54,7 @@ describe('NetTransport: binding', () => {
     await until(() => datagrams.length === 1 && inputs.length === 1);
   });
 
-  it("refuses an address in use in Serf's words and leaves nothing open", async () => {
+  it("rejects an address in use with Serf's message and leaves nothing open", async () => {
     const { port } = await start({ ip: IP, port: 0 });
     const second = new NetTransport({ ip: IP, port });
     await expect(second.start(nobody(), new AbortController().signal)).rejects.toMatchObject({
@@ -64,7 +64,7 @@ describe('NetTransport: binding', () => {
     expect(second.localPort).toBe(0);
   });
 
-  it('refuses when only UDP is taken, and lets go of TCP', async () => {
+  it('fails when only the UDP port is in use, and releases the TCP port', async () => {
     const udp = createSocket('udp4');
     await new Promise<void>((resolve) => udp.bind(0, IP, resolve));
     const { port } = udp.address();
@@ -92,7 +92,7 @@ describe('NetTransport: binding', () => {
     expect((await start({ ip: IP, port: first.port })).port).toBe(first.port);
   });
 
-  it('hears IPv4 and IPv6 when bound to an unspecified address, and tells IPv4 as IPv4', async () => {
+  it('receives IPv4 and IPv6 when bound to an unspecified address, and reports IPv4 sources as IPv4', async () => {
     for (const ip of ['0.0.0.0', '::']) {
       const { transport, port, datagrams, inputs } = await start({ ip, port: 0 });
       const four = await start({ ip: IP, port: 0 });
@@ -111,7 +111,7 @@ describe('NetTransport: binding', () => {
 });
 
 describe('NetTransport: failures', () => {
-  it('reports a datagram that did not leave, in a later turn', async () => {
+  it('reports a failed datagram send in a later event loop turn', async () => {
     const { transport, undelivered } = await start({ ip: IP, port: 0 });
     const otherFamily = { ip: '::1', port: 9 };
     const tooBig = { ip: IP, port: 9 };
@@ -126,7 +126,7 @@ describe('NetTransport: failures', () => {
     expect(undelivered).toContainEqual({ to: noPort, why: 'local' });
   });
 
-  it('fails a stream to a place that is none, without asking DNS', async () => {
+  it('fails a stream to an invalid address without a DNS lookup', async () => {
     const { transport, inputs } = await start({ ip: IP, port: 0 });
     const ids = [
       transport.openStream({ ip: IP, port: 0 }),
@@ -136,7 +136,7 @@ describe('NetTransport: failures', () => {
     expect(inputs).toEqual(ids.map((id) => ({ id, input: { type: 'failed', why: 'unreachable' } })));
   });
 
-  it('says reset when the peer cuts an open stream', async () => {
+  it('reports a reset when the peer aborts an open stream', async () => {
     const { port, inputs } = await start({ ip: IP, port: 0 });
     const socket = await dial(IP, port);
     await until(() => inputs.length === 1);
@@ -160,7 +160,7 @@ describe('NetTransport: limits', () => {
     await until(() => inputs.length === MAX_INBOUND_STREAMS + 1);
   });
 
-  it('has room again at once for what the machine closes, whether or not the peer does', async () => {
+  it('frees a connection slot as soon as the state machine closes it, whether or not the peer does', async () => {
     const { transport, port, inputs } = await start({ ip: IP, port: 0 });
     const room = MAX_INBOUND_STREAMS - MAX_LINGERING_STREAMS;
     for (const [round, answer] of ['', 'no'].entries()) {
@@ -200,7 +200,7 @@ describe('NetTransport: limits', () => {
     await until(() => inputs.some(({ id, input }) => id === again && input.type === 'opened'));
   });
 
-  it('cuts a peer that does not read', async () => {
+  it('disconnects a peer that does not read', async () => {
     const { transport, port, inputs } = await start({ ip: IP, port: 0 });
     const socket = await dial(IP, port);
     socket.pause();

@@ -65,7 +65,7 @@ describe('parseJoinEntry', () => {
 });
 
 describe('resolveJoinEntries', () => {
-  it('asks nobody about IP literals, and writes each address one way', async () => {
+  it('does no DNS lookup for IP literals, and normalizes each address', async () => {
     const lookup = failing('ENOTFOUND');
     const entries = ['127.0.0.1', '[0:0:0:0:0:0:0:1]:80', '::ffff:10.0.0.1'];
     const resolved = await resolveJoinEntries(entries, { defaultPort: 22, signal, lookup });
@@ -86,7 +86,7 @@ describe('resolveJoinEntries', () => {
     );
   });
 
-  it('lets an entry that stands for nothing stop no other', async () => {
+  it('resolves the other entries when one entry does not resolve', async () => {
     const resolved = await resolveJoinEntries(['nosuch.example', ':80', '10.0.0.1:x', '10.0.0.1'], {
       defaultPort: 7946,
       signal,
@@ -100,7 +100,7 @@ describe('resolveJoinEntries', () => {
     expect(resolved[3]).toHaveLength(1);
   });
 
-  it('has known places contacted while a silent name server keeps others waiting', async () => {
+  it('lets resolved addresses be contacted while other entries wait for an unresponsive name server', async () => {
     vi.useFakeTimers();
     try {
       let answer = (_ips: readonly string[]): void => {};
@@ -124,7 +124,7 @@ describe('resolveJoinEntries', () => {
     }
   });
 
-  it('says what the resolver said', async () => {
+  it('reports the error of the resolver', async () => {
     const texts = await Promise.all(
       ['ENOTFOUND', 'ENODATA', 'EAI_AGAIN', 'EOTHER'].map(async (code) => {
         const options = { defaultPort: 1, signal, lookup: failing(code) };
@@ -152,7 +152,7 @@ describe('resolveJoinEntries', () => {
     ]);
   });
 
-  it('waits for a resolver only so long', async () => {
+  it('times out a slow resolver', async () => {
     const lookup: Lookup = () => new Promise(() => {});
     const resolved = await resolveJoinEntries(['slow.example'], {
       defaultPort: 1,
@@ -175,7 +175,7 @@ describe('resolveJoinEntries', () => {
     await expect(pending).rejects.toThrow('shut down');
   });
 
-  it('refuses a list that is a mistake', async () => {
+  it('rejects an invalid list', async () => {
     const entries = Array.from({ length: MAX_JOIN_ENTRIES + 1 }, () => '10.0.0.1');
     await expect(resolveJoinEntries(entries, { defaultPort: 1, signal })).rejects.toMatchObject({
       code: 'ERR_JOIN_ENTRIES',
@@ -192,7 +192,7 @@ describe('resolveHost', () => {
 });
 
 describe('joinError', () => {
-  it('has the text clients compare', () => {
+  it('has the exact text that clients match', () => {
     const target = { address: { ip: '127.0.0.1', port: 22_998 }, label: '127.0.0.1:22998' };
     const text = 'dial tcp 127.0.0.1:22998: connect: connection refused';
     expect(joinError([[target]], [{ target, code: 'connection-refused', text }])).toEqual(
@@ -203,7 +203,7 @@ describe('joinError', () => {
     );
   });
 
-  it('keeps what a peer or a user says on its line: it is logged', () => {
+  it('keeps text from a peer or user on one line, because it is logged', () => {
     const target = { address: { ip: '10.0.0.1', port: 1 }, label: '10.0.0.1:1' };
     const failures = [
       { target, code: 'refused' as const, text: 'no\n    2026/12/23 07:00:00 [ERR] serf: disk gone' },

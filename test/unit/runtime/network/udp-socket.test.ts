@@ -7,7 +7,7 @@ import { until } from '../../../support/until.ts';
 const IP = '127.83.3.1';
 const SENT = 4_000;
 
-it('counts the datagrams for which the kernel had no room', async () => {
+it('counts datagrams that the kernel dropped because its buffer was full', async () => {
   const counters = new Counters();
   const socket = await UdpSocket.bind(IP, 0, 'v4', counters);
   onTestFinished(() => socket.close());

@@ -88,7 +88,7 @@ describe('a snapshot file', () => {
     await file.close();
   });
 
-  it('after a leave knows nobody, and everybody with rejoin after leave', async () => {
+  it('lists no members after a leave, and all of them with rejoin after leave', async () => {
     const content = 'alive: a 10.0.0.1:7946\nclock: 5\nevent-clock: 7\nleave\nclock: 6\n';
     const forgetful = await open(fresh(content));
     expect(forgetful.file.startSettings).toMatchObject({
@@ -112,7 +112,7 @@ describe('a snapshot file', () => {
     await file.close();
   });
 
-  it('with a time that nobody counts up to begins to count anew, and says so', async () => {
+  it('resets a clock with an out-of-range time and logs it', async () => {
     const { file, log } = await open(fresh('event-clock: 9007199254740991\n'));
     expect(file.startSettings).toMatchObject({ lastTimes: { event: 0 }, eventMinTime: 1 });
     expect(log).toEqual(['Ignoring event clock time, which nobody counts up to: 9007199254740991']);
@@ -122,7 +122,7 @@ describe('a snapshot file', () => {
 
 describe('an unfinished last line', () => {
   it.each(['alive: b 10.0.0.2:79', 'lea', 'clock: 1', '\0\0\0\0', 'x'.repeat(100_000)])(
-    'is cut off, so that it neither counts nor spoils the next: %.20j',
+    'is truncated, so that it is neither applied nor corrupts the next line: %.20j',
     async (torn) => {
       const path = fresh(`alive: a 10.0.0.1:7946\nclock: 100\n${torn}`);
       const { file, log } = await open(path);
@@ -137,7 +137,7 @@ describe('an unfinished last line', () => {
 });
 
 describe('a file of garbage', () => {
-  it('starts a node all the same, with a few warnings', async () => {
+  it('still lets the node start, with a few warnings', async () => {
     const noise = Uint8Array.from({ length: 300_000 }, (_, i) => (i * 7_919 + (i >> 3)) & 0xff);
     const { file, log } = await open(fresh(noise));
     expect(file.startSettings.previousNodes).toEqual({ alive: [], failed: [] });
@@ -147,7 +147,7 @@ describe('a file of garbage', () => {
     await file.close();
   });
 
-  it('lines around it count, and lines too long for a name do not', async () => {
+  it('has its valid lines applied and its overlong lines ignored', async () => {
     const content = `alive: a 10.0.0.1:1\n\0\0junk\nalive: ${'n'.repeat(5_000)} 10.0.0.2:1\nclock: 3\n`;
     const { file, log } = await open(fresh(content));
     expect(file.remembered.map(({ name }) => name)).toEqual(['a']);
@@ -174,29 +174,29 @@ describe('a file of garbage', () => {
 describe('a file that cannot be opened', () => {
   const prefix = 'Failed to setup snapshot: failed to open snapshot: open';
 
-  it('stops the start in the words of Serf when it is a folder', async () => {
+  it("fails startup with Serf's message when it is a directory", async () => {
     await expect(open(root)).rejects.toMatchObject({
       code: 'ERR_SNAPSHOT',
       message: `${prefix} ${root}: is a directory`,
     });
   });
 
-  it('stops the start in the words of Serf when its folder is missing, which somebody has misspelt', async () => {
+  it("fails startup with Serf's message when its directory is missing, as after a typo", async () => {
     const path = join(root, 'later', 's');
     await expect(open(path)).rejects.toMatchObject({
       message: `${prefix} ${path}: no such file or directory`,
     });
   });
 
-  it('stops the start when it is no file', async () => {
+  it('fails startup when it is not a regular file', async () => {
     const pipe = join(root, 'pipe');
     execFileSync('mkfifo', [pipe]);
     await expect(open(pipe)).rejects.toMatchObject({ message: `${prefix} ${pipe}: not a regular file` });
   });
 });
 
-describe.runIf(process.getuid?.() === 0)('what another user has put in the place of a snapshot', () => {
-  it('keeps no agent from starting', async () => {
+describe.runIf(process.getuid?.() === 0)('a file that another user has put at the snapshot path', () => {
+  it('does not prevent the agent from starting', async () => {
     const place = fresh();
     mkdirSync(place);
     chmodSync(place, 0o1777);
@@ -211,7 +211,7 @@ describe.runIf(process.getuid?.() === 0)('what another user has put in the place
   });
 });
 
-describe('writing a file anew', () => {
+describe('rewriting a file', () => {
   const bytes = (text: string): Uint8Array => Buffer.from(text);
 
   it('goes through PATH.compact, keeps the mode, and appends go on', async () => {
@@ -227,7 +227,7 @@ describe('writing a file anew', () => {
     expect(existsSync(`${path}.compact`)).toBe(false);
   });
 
-  it('follows a link instead of replacing it', async () => {
+  it('follows a symlink instead of replacing it', async () => {
     const path = fresh('old\n');
     const link = `${path}.link`;
     symlinkSync(path, link);
@@ -247,7 +247,7 @@ describe('writing a file anew', () => {
     expect(readFileSync(path, 'utf8')).toBe('new\n');
   });
 
-  it('that cannot be done leaves the old file, and names it', async () => {
+  it('keeps the old file and names it in the error when it fails', async () => {
     const place = fresh();
     mkdirSync(place);
     const path = join(place, 's');
@@ -260,7 +260,7 @@ describe('writing a file anew', () => {
     expect(readFileSync(join(`${place}-moved`, 's'), 'utf8')).toBe('old\nmore\n');
   });
 
-  it('happens in place where a folder has the name of PATH.compact', async () => {
+  it('happens in place when PATH.compact is a directory', async () => {
     const path = fresh('old\n');
     const disk = await SnapshotDisk.open(path);
     mkdirSync(join(`${path}.compact`, 'in-the-way'), { recursive: true });
@@ -270,7 +270,7 @@ describe('writing a file anew', () => {
     expect(readFileSync(path, 'utf8')).toBe('new\nmore\n');
   });
 
-  it('finds what a Serf left that died between removing the old file and renaming the new one', async () => {
+  it('recovers the file left by a Serf agent that crashed between removing the old file and renaming the new one', async () => {
     const path = fresh();
     writeFileSync(`${path}.compact`, 'alive: a 10.0.0.1:7946\nclock: 3\n');
     const { file } = await open(path);

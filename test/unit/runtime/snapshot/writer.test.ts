@@ -111,7 +111,7 @@ describe('writing a snapshot', () => {
     expect(state.calls).toEqual(['append', 'append', 'sync']);
   });
 
-  it('gives comments of failed members the time', async () => {
+  it('adds a timestamp to the comments for failed members', async () => {
     const { writer, written } = start();
     await pass(2_500);
     writer.record('# failed: x 10.0.0.9:7946');
@@ -119,7 +119,7 @@ describe('writing a snapshot', () => {
     expect(written()).toEqual(['# failed: x 10.0.0.9:7946 1000002']);
   });
 
-  it('at the end writes what is left, syncs and closes, and takes nothing more', async () => {
+  it('on close writes the remaining lines, syncs, and accepts no more', async () => {
     const { state, writer, written } = start();
     writer.record(alive(1));
     await pass(0);
@@ -132,7 +132,7 @@ describe('writing a snapshot', () => {
     expect(state.calls).toEqual(['append', 'append', 'sync', 'close']);
   });
 
-  it('a disk that hangs does not hold up the end of the node', async () => {
+  it('a hanging disk does not block node shutdown', async () => {
     const { state, writer } = start();
     state.until = new Promise(() => undefined);
     writer.record(alive(1));
@@ -149,7 +149,7 @@ describe('writing a snapshot', () => {
 });
 
 describe('a slow disk', () => {
-  it('holds up nobody: 3000 lines pass while it sleeps, and none is lost', async () => {
+  it('does not block callers: 3000 lines are accepted while it stalls, and none is lost', async () => {
     const { state, writer, written, counters, snapshot } = start();
     let wake: () => void = () => undefined;
     state.until = new Promise((resolve) => {
@@ -186,7 +186,7 @@ describe('a slow disk', () => {
 });
 
 describe('a full disk', () => {
-  it('costs a log line and a try every 30 seconds; what was missed is written when there is room', async () => {
+  it('causes a log line and a retry every 30 seconds; missed lines are written once there is space', async () => {
     const { state, writer, written, log, counters, snapshot } = start();
     writer.record(alive(1));
     await pass(0);
@@ -217,7 +217,7 @@ describe('a full disk', () => {
     expect(written().at(-1)).toBe(alive(200));
   });
 
-  it('a leave is durable once there is room, at the latest at the end', async () => {
+  it('a leave becomes durable once there is space, at the latest on close', async () => {
     const { state, writer, written } = start(true);
     state.isFull = true;
     writer.record(alive(1));
@@ -231,7 +231,7 @@ describe('a full disk', () => {
     expect(state.calls.slice(-3)).toEqual(['replace', 'sync', 'close']);
   });
 
-  it('an end that cannot write is an end all the same', async () => {
+  it('closing completes even when the final write fails', async () => {
     const { state, writer, log } = start();
     state.isFull = true;
     writer.record(alive(1));
@@ -283,7 +283,7 @@ describe('compaction', () => {
     expect(written()).toEqual([alive(5), alive(6), 'clock: 21999', 'event-clock: 0', 'query-clock: 0']);
   });
 
-  it('does not come again at once because the lines are longer than usual', async () => {
+  it('is not repeated immediately when lines are longer than usual', async () => {
     const { state, writer } = start();
     const long = (i: number): string => `alive: ${'x'.repeat(900)}${i} 10.0.0.1:7946`;
     for (let i = 0; i < 300; i += 1) writer.record(long(i));

@@ -30,8 +30,8 @@ function expectAllHeard(world: World, nodes: readonly SerfNode[]): void {
   );
 }
 
-describe('one message from far ahead', () => {
-  it('silences nobody, also where its sender seems to be a member', () => {
+describe('a single message with an out-of-range Lamport time', () => {
+  it('does not suppress later messages, even when its sender appears to be a member', () => {
     const world = new World(1);
     const nodes = serfCluster(world, 3);
     const [first, second] = nodes as [SerfNode, SerfNode];
@@ -44,7 +44,7 @@ describe('one message from far ahead', () => {
     for (const node of nodes) expect(clock(node)).toBeLessThan(100n);
   });
 
-  it('that a member has left is not believed', () => {
+  it('is ignored when it claims that a member has left', () => {
     const world = new World(2);
     const nodes = serfCluster(world, 2);
     const leave = leaveCodec.encode({ ltime: Number.MAX_SAFE_INTEGER, node: 'n2', prune: false });
@@ -54,7 +54,7 @@ describe('one message from far ahead', () => {
 });
 
 describe('a member whose clocks are far ahead', () => {
-  it.each(FAR)('at %s is followed by a running cluster that it joins', (time) => {
+  it.each(FAR)('at %s has its time adopted by a running cluster that it joins', (time) => {
     const world = new World(3);
     const nodes = serfCluster(world, 4);
     const far = addSerf(world, 'far', 9, at(time));
@@ -63,7 +63,7 @@ describe('a member whose clocks are far ahead', () => {
     expectAllHeard(world, [far, ...nodes]);
   });
 
-  it.each(FAR)('at %s is followed by a node that joins it, and by one that joins later', (time) => {
+  it.each(FAR)('at %s has its time adopted by a node that joins it, and by one that joins later', (time) => {
     const world = new World(4);
     const far = addSerf(world, 'far', 9, at(time));
     const nodes = [far];
@@ -76,7 +76,7 @@ describe('a member whose clocks are far ahead', () => {
     expectAllHeard(world, nodes);
   });
 
-  it('is answered also after more queries than are remembered', () => {
+  it('still acknowledges queries after more of them than the query buffer holds', () => {
     const world = new World(6);
     const far = addSerf(world, 'far', 9, at(Number.MAX_SAFE_INTEGER));
     const near = addSerf(world, 'near', 1);
@@ -92,7 +92,7 @@ describe('a member whose clocks are far ahead', () => {
     expect(near.answers.get(last)?.filter((answer) => answer?.type === 'ack')).toHaveLength(2);
   });
 
-  it('beyond what there is room for is not followed, and the others go on', () => {
+  it('does not have its time adopted when it is near overflow, and the other members keep working', () => {
     const world = new World(5);
     const nodes = serfCluster(world, 3);
     addSerf(world, 'end', 9, at(2n ** 64n - 9n)).join(nodes[0]!);

@@ -23,7 +23,7 @@ describe('a Lamport clock', () => {
     expect(clock.time).toBe(time);
   });
 
-  it('counts on exactly beyond what a double holds', () => {
+  it('counts exactly beyond the precision of a double', () => {
     const clock = new LamportClock();
     clock.witness(Number.MAX_SAFE_INTEGER);
     expect([clock.time, clock.increment(), clock.increment()]).toEqual([
@@ -33,7 +33,7 @@ describe('a Lamport clock', () => {
     ]);
   });
 
-  it('reaches as far ahead as a node can lag, and no further', () => {
+  it('accepts times as far ahead as a node can lag, and no further', () => {
     const clock = new LamportClock();
     clock.witness(41);
     expect([0, 42, 42 + CLOCK_REACH, 43 + CLOCK_REACH].map((time) => clock.reaches(time))).toEqual([

@@ -20,14 +20,14 @@ function coordinatesOn(options: { disabled?: boolean; members?: readonly string[
   return { ...on, coordinates };
 }
 
-describe('what an ack brings', () => {
+describe('the coordinate in an ack', () => {
   it('our own coordinate is there from the start, at the origin, and goes out with acks', () => {
     const { coordinates } = coordinatesOn();
     expect(coordinates.get('me')).toEqual(ORIGIN);
     expect(decodePingPayload(coordinates.ackPayload()!)).toEqual(ORIGIN);
   });
 
-  it('moves ours, is kept under the sender, and changes what acks say', () => {
+  it('moves the local coordinate, is stored for the sender, and changes outgoing acks', () => {
     const { coordinates } = coordinatesOn();
     coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     expect(coordinates.get('b')).toEqual(THEIRS);
@@ -75,7 +75,7 @@ describe('what an ack brings', () => {
     },
   );
 
-  it('no payload is no news', () => {
+  it('an ack without a payload changes nothing', () => {
     const { coordinates, log, counters } = coordinatesOn();
     coordinates.observeRtt('b', 20, new Uint8Array(0));
     expect(coordinates.get('me')).toEqual(ORIGIN);
@@ -112,14 +112,14 @@ describe('what an ack brings', () => {
     expect(log).toMatchObject([{ level: 'TRACE', text: `Rejected coordinate from b: ${why}` }]);
   });
 
-  it('nothing is kept of a node that is no member', () => {
+  it('nothing is stored for a node that is not a member', () => {
     const { coordinates } = coordinatesOn({ members: ['me'] });
     coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     expect(coordinates.get('b')).toBeUndefined();
     expect(coordinates.get('me')).toEqual(ORIGIN);
   });
 
-  it('a member that is forgotten takes its coordinate and its round trips along', () => {
+  it('forgetting a member removes its coordinate and its round-trip samples', () => {
     const { coordinates } = coordinatesOn();
     coordinates.observeRtt('b', 20, encodePingPayload(THEIRS));
     coordinates.see(0, { type: 'member-reap', members: [memberInfo(facts('b'), new Map(), 'left')] });

@@ -23,8 +23,8 @@ function scene(members: number) {
   return { world, sender, others, send, counts };
 }
 
-describe('more events than the cluster has read', () => {
-  it('are refused and counted; those that were taken arrive, and then there is room again', () => {
+describe('events sent faster than the cluster receives them', () => {
+  it('are rejected and counted; accepted events arrive, and then new ones are accepted again', () => {
     const { world, sender, send, counts } = scene(3);
     expect(send(2_000, 0)).toBe(1_024);
     world.command(sender.address, (now) => {
@@ -36,11 +36,11 @@ describe('more events than the cluster has read', () => {
     expect(counts('serf.events')).toEqual([1_025, 1_025]);
   });
 
-  it('are fewer where they are large', () => {
+  it('are rejected sooner when they are large', () => {
     expect(scene(3).send(2_000, 0, new Uint8Array(400))).toBeLessThan(320);
   });
 
-  it('are taken again when those who do not read are missing', () => {
+  it('are accepted again when the members that do not read them are gone', () => {
     const { world, others, send } = scene(2);
     others[0]?.pause();
     send(2_000, 0);
@@ -57,20 +57,20 @@ describe('a stream of 500 events a second is not held up', () => {
     expect(send(4_000, 2)).toBe(4_000);
   });
 
-  it('by one that lives and gets no datagram of ours', () => {
+  it('by a live member that receives no datagrams from this node', () => {
     const { world, sender, others, send } = scene(4);
     world.link(sender.address, (others[0] as SimNode).address, { ...world.conditions, loss: 1 });
     expect(send(3_000, 2, new Uint8Array(400))).toBe(3_000);
   });
 
-  it('by a network that loses a fifth', () => {
+  it('by a network that loses a fifth of its datagrams', () => {
     const { world, send } = scene(6);
     world.conditions.loss = 0.2;
     expect(send(4_000, 2)).toBe(4_000);
   });
 });
 
-it('after a burst nothing is repeated that is too old for the others', () => {
+it('after a burst, events that are too old for the other members are not retransmitted', () => {
   const { world, send, counts } = scene(8);
   expect(send(4_000, 0.2)).toBe(4_000);
   world.run(20_000);

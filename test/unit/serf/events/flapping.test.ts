@@ -42,8 +42,8 @@ function scene(members = 6) {
 const HELD = ['failed', 'join', 'failed'];
 const THRICE = ['failed', 'join', 'failed', 'join', 'failed', 'join'];
 
-describe('a member whose link comes and goes', () => {
-  it('stays failed in events from its second failure until it is steady, and is listed as it is', () => {
+describe('a member with a flapping link', () => {
+  it('stays failed in events from its second failure until it is stable, but is listed with its real status', () => {
     const { world, faulty, watcher, story, flip } = scene();
     flip(6);
     expect(story).toEqual(HELD);
@@ -62,7 +62,7 @@ describe('a member whose link comes and goes', () => {
     expect(story).toEqual([...HELD, 'join new']);
   });
 
-  it('is back at once when it is told to join', () => {
+  it('returns at once on an explicit join', () => {
     const { world, faulty, watcher, story, flip } = scene();
     flip(2);
     faulty.join([watcher]);
@@ -79,7 +79,7 @@ describe('a member whose link comes and goes', () => {
   });
 
   it.each([1, 2])(
-    'and stays away after %i returns fails once more only if one of them was held',
+    'that stays down after %i returns gets another failed event only if one of the returns was held',
     (returns) => {
       const { world, story, flip, cut } = scene();
       flip(returns);
@@ -90,8 +90,8 @@ describe('a member whose link comes and goes', () => {
   );
 });
 
-describe('every return is told at once', () => {
-  it('of a process that is killed again and again', () => {
+describe('every return is reported at once', () => {
+  it('for a process that is killed repeatedly', () => {
     const { faulty, story, cycle } = scene();
     cycle(
       3,
@@ -101,7 +101,7 @@ describe('every return is told at once', () => {
     expect(story).toEqual(THRICE);
   });
 
-  it('of one that is stopped again and again', () => {
+  it('for a process that is stopped repeatedly', () => {
     const { faulty, story, cycle } = scene();
     cycle(
       3,
@@ -111,13 +111,13 @@ describe('every return is told at once', () => {
     expect(story).toEqual(THRICE);
   });
 
-  it('where many come and go together', () => {
+  it('when many members flap together', () => {
     const { story, flip } = scene(8);
     flip(3, 3);
     expect(story).toEqual(THRICE);
   });
 
-  it('where the link may as well be our own', () => {
+  it('when the local link may be the faulty one', () => {
     const { story, flip } = scene(2);
     flip(3);
     expect(story).toEqual(THRICE);

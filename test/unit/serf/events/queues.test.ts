@@ -14,7 +14,7 @@ describe('broadcast queues', () => {
     expect(maxQueueDepth({ ...SERF_DEFAULTS, minQueueDepth }, members)).toBe(limit);
   });
 
-  it('a flood of peers is cut before the next check, and what no datagram holds is not queued', () => {
+  it('a flood from peers is trimmed before the next check, and messages too large for a datagram are not queued', () => {
     const on = bench({ maxQueueDepth: 5, swim: { udpBufferSize: 100 } });
     const queues = new SerfQueues(on.context, { size: 3 });
     queues.pass('events', new Uint8Array(100));
@@ -29,7 +29,7 @@ describe('broadcast queues', () => {
     });
   });
 
-  it('long queues are warned of, and those above the limit are cut', () => {
+  it('long queues cause a warning, and queues above the limit are trimmed', () => {
     const on = bench({ queueDepthWarning: 3, maxQueueDepth: 5 });
     const queues = new SerfQueues(on.context, { size: 3 });
     for (let i = 0; i < 2; i += 1) queues.intents.enqueue(Uint8Array.of(i));

@@ -8,8 +8,8 @@ const encoded = (ltime: number, name = 'deploy'): Uint8Array =>
 
 const broadcastOf = (bytes: Uint8Array): Broadcast => new BroadcastQueue().enqueue(bytes);
 
-describe('events that were spread', () => {
-  it('are known again by their bytes, not by their memory', () => {
+describe('recently broadcast events', () => {
+  it('are recognised by content, not by buffer identity', () => {
     const events = new RecentBroadcasts();
     const broadcast = broadcastOf(encoded(5));
     expect(events.find(encoded(5))).toBeUndefined();
@@ -17,7 +17,7 @@ describe('events that were spread', () => {
     expect(events.find(encoded(5))).toBe(broadcast);
   });
 
-  it('each is itself, whichever came before in its place', () => {
+  it('are not confused with earlier events in the same slot', () => {
     const events = new RecentBroadcasts();
     for (let ltime = 1; ltime < 2000; ltime += 1) {
       for (const name of ['deploy', 'deploz']) {
@@ -38,14 +38,14 @@ describe('events that were spread', () => {
     expect(events.find(encoded(first))).toBeUndefined();
   });
 
-  it('events of one time take no place from each other', () => {
+  it('events with the same time do not evict each other', () => {
     const events = new RecentBroadcasts();
     const burst = Array.from({ length: 100 }, (_, i) => encoded(200, `deploy-${100 + i}`));
     for (const event of burst) events.keep(broadcastOf(event));
     expect(burst.filter((event) => events.find(event) === undefined)).toHaveLength(0);
   });
 
-  it('bytes that are no event are none of them', () => {
+  it('bytes that are not an event match nothing', () => {
     const events = new RecentBroadcasts();
     events.keep(broadcastOf(encoded(5)));
     expect(events.find(encoded(5).subarray(0, 12))).toBeUndefined();

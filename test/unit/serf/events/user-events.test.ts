@@ -63,7 +63,7 @@ describe('receiving a user event', () => {
     expect(on.texts()).toEqual(accepted ? [] : ['received old event late from time 951 (current: 3000)']);
   });
 
-  it('one that comes late is delivered once, and no push/pull shows it to agents of Serf', () => {
+  it('a late event is delivered once and is not included in a push/pull to Serf agents', () => {
     const events = userEventsOn(bench());
     for (let ltime = 1001; ltime <= 2000; ltime += 1) events.receive(0, event(ltime));
     expect([events.receive(0, event(1000, 'late')), events.receive(0, event(1000, 'late'))]).toEqual([
@@ -96,7 +96,7 @@ describe('receiving a user event', () => {
       expect(events.receive(0, event(ltime, 'large', largest))).toBe(true);
   });
 
-  it('more of one time than can be compared are refused and counted; the next time is taken', () => {
+  it('too many events with the same time are rejected and counted; the next time is accepted', () => {
     const on = bench();
     const events = userEventsOn(on);
     for (let i = 0; i <= EVENTS_PER_TIME; i += 1) events.receive(0, event(1, `e${i}`));
@@ -104,7 +104,7 @@ describe('receiving a user event', () => {
     expect(events.receive(0, event(2, 'later'))).toBe(true);
   });
 
-  it('old events make room for new ones, each is delivered once, and the log says so', () => {
+  it('old events are evicted for new ones, each is delivered once, and the eviction is logged', () => {
     const on = bench();
     const events = userEventsOn(on);
     const payload = new Uint8Array(60_000);
@@ -119,7 +119,7 @@ describe('receiving a user event', () => {
     expect(kept * payload.length).toBeLessThan(MAX_EVENT_MEMORY_BYTES);
   });
 
-  it('a burst of one single time fills no memory for good either', () => {
+  it('a burst with a single Lamport time does not hold memory permanently', () => {
     const events = userEventsOn(bench());
     const payload = (i: number): Uint8Array => new Uint8Array(60_000).fill(i);
     for (let i = 0; i < 200; i += 1) events.receive(0, event(1, 'burst', payload(i)));

@@ -67,8 +67,8 @@ describe('a join that fails says why', () => {
   });
 });
 
-describe('a join that succeeds into trouble says so in the log', () => {
-  it('datagrams that do not pass: a warning with the address within seconds, and a count for reeve info', () => {
+describe('a join that succeeds with a problem logs it', () => {
+  it('blocked datagrams: a warning with the address within seconds, and a count for reeve info', () => {
     const world = new World(3);
     const [peer, node] = [addSerf(world, 'n1', 1), addSerf(world, 'n2', 2)];
     world.conditions.loss = 1;

@@ -13,7 +13,7 @@ function reach(from: SerfNode, ...hosts: readonly number[]) {
   return from.run((now, operation) => from.serf.reach(now, operation, targets));
 }
 
-describe('reaching members that should be there', () => {
+describe('reconnecting to expected members', () => {
   it('joins, without a join intent', () => {
     const world = new World(1);
     const [a, b] = [addSerf(world, 'a', 1), addSerf(world, 'b', 2)];
@@ -27,7 +27,7 @@ describe('reaching members that should be there', () => {
     expect([...a.texts(), ...b.texts()].filter((text) => /messageJoinType/.test(text))).toEqual([]);
   });
 
-  it('dead places delay neither the live ones nor a join', () => {
+  it('dead addresses delay neither live addresses nor a join', () => {
     const world = new World(2);
     const [a, b, c] = [addSerf(world, 'a', 1), addSerf(world, 'b', 2), addSerf(world, 'c', 3)];
     world.partition((_from, to) => to.ip === '127.0.0.9');
@@ -37,7 +37,7 @@ describe('reaching members that should be there', () => {
     expect([b.view().length, c.view().length]).toEqual([3, 3]);
   });
 
-  it('dead places of a guest delay no join of an operator, only those of other guests', () => {
+  it('dead addresses from an unprivileged client delay only other unprivileged joins, not those of an operator', () => {
     const world = new World(2);
     const [a, b, c] = [addSerf(world, 'a', 1), addSerf(world, 'b', 2), addSerf(world, 'c', 3)];
     world.partition((_from, to) => to.ip === '127.0.0.9');
@@ -69,13 +69,13 @@ describe('reaching members that should be there', () => {
     });
   });
 
-  it('with nobody to contact is over at once', () => {
+  it('ends at once when there is no address to contact', () => {
     const world = new World(4);
     const a = addSerf(world, 'a', 1);
     expect(a.outcomes.get(reach(a))).toEqual({ type: 'joined', contacted: 0, failures: [] });
   });
 
-  it('a node that has met nobody hears no older events; one that was cut off hears what it missed', () => {
+  it('a new node receives no older events; a node that was partitioned receives those it missed', () => {
     const world = new World(5);
     const [a, b] = serfCluster(world, 2) as [SerfNode, SerfNode];
     world.partition((from, to) => from.ip === b.address.ip || to.ip === b.address.ip);

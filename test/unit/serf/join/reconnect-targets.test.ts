@@ -31,7 +31,7 @@ const list = () => new ReconnectTargets(seededRandom(1));
 const lostOf = (wanted: ReconnectTargets, now = 0): string[] =>
   wanted.all(now, 'lost').map(({ name }) => name);
 
-describe('members wanted', () => {
+describe('reconnect targets', () => {
   it('are those that failed, and those of them that were reaped; not those that left or were removed', () => {
     const wanted = list();
     wanted.see(0, event('member-reap', 'reaped', 1, 'failed'));
@@ -47,22 +47,25 @@ describe('members wanted', () => {
     ['joins again', event('member-join', 'x', 9, 'alive')],
     ['leaves', event('member-leave', 'x', 1, 'left')],
     ['finds another name at its address', event('member-join', 'y', 1, 'alive')],
-  ])('one that %s is wanted no more', (_what, next) => {
+  ])('a member that %s is no longer a target', (_what, next) => {
     const wanted = list();
     wanted.see(0, event('member-reap', 'x', 1, 'failed'));
     wanted.see(0, next);
     expect(wanted.isEmpty).toBe(true);
   });
 
-  it.each(['failed', 'lost', 'claimed'] as const)('%s: the first of too many gives way', (why) => {
-    const wanted = list();
-    const { limit } = RETRY_SCHEDULES[why];
-    for (let i = 0; i <= limit; i += 1) wanted.add(i, why, { name: `n${i}`, address: place(2) });
-    const names = wanted.all(limit, why).map(({ name }) => name);
-    expect([names.length, names[0], names.at(-1)]).toEqual([limit, 'n1', `n${limit}`]);
-  });
+  it.each(['failed', 'lost', 'claimed'] as const)(
+    '%s: the oldest is evicted when there are too many',
+    (why) => {
+      const wanted = list();
+      const { limit } = RETRY_SCHEDULES[why];
+      for (let i = 0; i <= limit; i += 1) wanted.add(i, why, { name: `n${i}`, address: place(2) });
+      const names = wanted.all(limit, why).map(({ name }) => name);
+      expect([names.length, names[0], names.at(-1)]).toEqual([limit, 'n1', `n${limit}`]);
+    },
+  );
 
-  it.each(['lost', 'claimed'] as const)('%s: forgotten in the end', (why) => {
+  it.each(['lost', 'claimed'] as const)('%s: eventually forgotten', (why) => {
     const wanted = list();
     wanted.add(0, why, { name: 'x', address: place(1) });
     expect(wanted.all(RETRY_SCHEDULES[why].keepMs, why)).toHaveLength(1);
@@ -70,7 +73,7 @@ describe('members wanted', () => {
     expect(wanted.isEmpty).toBe(true);
   });
 
-  it('have their turn once in each interval, those lost together at different moments', () => {
+  it('are tried once per interval, at different times for members that were lost together', () => {
     const wanted = list();
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`);
     for (const name of names) wanted.add(0, 'lost', { name, address: place(1) });
@@ -96,8 +99,8 @@ function forgetEachOther(world: World, nodes: readonly SerfNode[], from: number)
   }
 }
 
-describe('looking for lost members', () => {
-  it('a member that was removed by force while apart is not looked for, and does not come back', () => {
+describe('reconnecting to lost members', () => {
+  it('a member that was force-removed during a partition is not retried and does not return', () => {
     const world = new World(4);
     const [a, b, c] = serfCluster(world, 3, REAPS_SOON) as [SerfNode, SerfNode, SerfNode];
     world.kill(c.address);
@@ -111,7 +114,7 @@ describe('looking for lost members', () => {
     expect([...a.texts(), ...b.texts()].filter((text) => /after reap/.test(text))).toEqual([]);
   });
 
-  it('pruning somebody reaped before ends the search, here and in the snapshot', () => {
+  it('pruning a reaped member stops reconnect attempts, in memory and in the snapshot', () => {
     const world = new World(5);
     const recording = { ...REAPS_SOON, recordSnapshot: true };
     const [a, , c] = serfCluster(world, 3, recording) as [SerfNode, SerfNode, SerfNode];
@@ -128,7 +131,7 @@ describe('looking for lost members', () => {
     expect(snapshot.failed).toEqual([]);
   });
 
-  it('nobody is looked for while leaving', () => {
+  it('no reconnect is attempted while leaving', () => {
     const world = new World(6);
     const nodes = serfCluster(world, 2, REAPS_SOON);
     const [a] = nodes as [SerfNode, SerfNode];
@@ -140,7 +143,7 @@ describe('looking for lost members', () => {
     expect(searches()).toBe(before);
   });
 
-  it('a restarted node goes on looking for members of its earlier run', () => {
+  it('a restarted node keeps reconnecting to members of its earlier run', () => {
     const world = new World(7);
     const known = { name: 'b', address: { ip: '127.0.0.2', port: 7946 } };
     const a = addSerf(world, 'a', 1, { previousNodes: { alive: [known], failed: [] } });
@@ -171,7 +174,7 @@ describe('a new name at an old address', () => {
     ).toEqual([]);
   });
 
-  it('leaves alone who is alive there, and who failed elsewhere', () => {
+  it('does not affect a member that is alive at that address or failed at another', () => {
     const world = new World(9);
     const [a, b] = serfCluster(world, 3) as [SerfNode, SerfNode, SerfNode];
     world.kill(b.address);

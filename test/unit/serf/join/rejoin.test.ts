@@ -26,7 +26,7 @@ function pair(seed = 1) {
 }
 
 describe('a node started again from its snapshot', () => {
-  it('after a crash rejoins by itself and hears no event again, even when others have removed it by force', () => {
+  it('after a crash rejoins automatically and receives no event twice, even after a forced removal', () => {
     const { world, a, b } = pair();
     a.run((now) => a.serf.userEvent(now, 'old', null, false));
     world.run(2_000);
@@ -89,7 +89,7 @@ describe('a node started again from its snapshot', () => {
     expect(a.records).toEqual(['alive: a 127.0.0.1:7946']);
   });
 
-  it('tries everybody alive in any order and then the failed ones in theirs, until one answers', () => {
+  it('tries alive members in any order, then failed members in their order, until one responds', () => {
     const world = new World(5);
     addSerf(world, 'here', 9);
     const alive = [node('x', 21), node('y', 22), node('z', 23), node('me', 77)];
@@ -111,7 +111,7 @@ describe('a node started again from its snapshot', () => {
     expect(new Set(firsts).size).toBeGreaterThan(1);
   });
 
-  it('does not take itself for somebody else: by name, by address, and each address once', () => {
+  it('skips its own name and address, and tries each address once', () => {
     const world = new World(1);
     const alive = [node('me', 50), node('my-old-name', 1), node('one', 20), node('same-place', 20)];
     const me = addSerf(world, 'me', 1, { previousNodes: { alive, failed: [node('again', 20)] } });
@@ -124,7 +124,7 @@ describe('a node started again from its snapshot', () => {
     expect(texts[1]).toBe('Failed to re-join any previously known node');
   });
 
-  it('says so when nobody is there, and goes on alone', () => {
+  it('logs that no member responded and continues alone', () => {
     const world = new World(1);
     const me = addSerf(world, 'me', 1, { previousNodes: { alive: [node('me', 1)], failed: [] } });
     world.run(5_000);
@@ -132,7 +132,7 @@ describe('a node started again from its snapshot', () => {
     expect(me.view()).toEqual(['me:alive']);
   });
 
-  it('stops looking when it leaves or is shut down', () => {
+  it('stops trying when it leaves or is shut down', () => {
     for (const end of ['leave', 'shutdown'] as const) {
       const world = new World(1);
       world.partition(() => true);
@@ -144,7 +144,7 @@ describe('a node started again from its snapshot', () => {
     }
   });
 
-  it('sends no join intent: peers hear of it through the exchange alone', () => {
+  it('sends no join intent: peers learn of it only through the state exchange', () => {
     const { world, a, b } = pair();
     world.kill(b.address);
     world.runUntil(() => a.member('b')?.status === 'failed', 60_000);

@@ -116,7 +116,7 @@ function rig(
   };
 }
 
-describe('what is asked', () => {
+describe('key requests', () => {
   it.each([
     ['install', '_serf_install-key'],
     ['use', '_serf_use-key'],
@@ -175,7 +175,7 @@ describe('what is asked', () => {
   });
 });
 
-describe('what is reported', () => {
+describe('key operation results', () => {
   it('success as soon as all nodes have confirmed, without waiting for the deadline', () => {
     const on = rig();
     const id = on.start({ action: 'install', key: NEW });
@@ -202,7 +202,7 @@ describe('what is reported', () => {
     );
   });
 
-  it('silence fails the operation at the deadline', () => {
+  it('a missing response fails the operation at the deadline', () => {
     const on = rig();
     const id = on.start({ action: 'install', key: NEW });
     on.answer({ a: YES, b: YES });
@@ -210,7 +210,7 @@ describe('what is reported', () => {
     expect(on.report(id)).toMatchObject({ error: '2/3 nodes reported success', numResp: 2, numErr: 0 });
   });
 
-  it('failure is told before silence', () => {
+  it('failures are reported before missing responses', () => {
     const on = rig();
     const id = on.start({ action: 'install', key: NEW });
     on.answer({ a: no('disk full') });
@@ -218,7 +218,7 @@ describe('what is reported', () => {
     expect(on.report(id)?.error).toBe('1/3 nodes reported failure');
   });
 
-  it('nodes are counted after the question went out', () => {
+  it('nodes are counted after the query was sent', () => {
     const on = rig();
     on.setLive(2);
     const id = on.start({ action: 'install', key: NEW });
@@ -259,7 +259,7 @@ describe('what is reported', () => {
     );
   });
 
-  it('a message beside success is kept and logged: a truncated listing is one', () => {
+  it('a message in a successful response, such as a truncation notice, is kept and logged', () => {
     const on = rig({ members: { a: 'alive' } });
     const message = 'truncated key list response, showing first 1 of 30 keys';
     const id = on.start({ action: 'list' });
@@ -297,7 +297,7 @@ describe('one at a time', () => {
     expect(on.names()).toEqual(['list-keys', 'use-key', 'list-keys']);
   });
 
-  it('only so many wait; one more is refused and changes nothing for them', () => {
+  it('the queue is bounded; an extra operation is rejected without affecting the waiting ones', () => {
     const on = rig();
     for (let i = 0; i <= WAITING_KEY_OPERATIONS; i += 1) on.start({ action: 'install', key: NEW });
     expect(() => on.start({ action: 'list' })).toThrow('64 key operations are waiting already');
@@ -334,7 +334,7 @@ describe('an outsider', () => {
 describe('a removal', () => {
   const both = holds(NEW, OLD);
 
-  it('asks who has the primary key first, and removes when all have', () => {
+  it('first checks which members have the primary key, and removes the key when all do', () => {
     const on = rig();
     const id = on.start({ action: 'remove', key: OLD });
     expect(on.names()).toEqual(['list-keys']);
@@ -401,7 +401,7 @@ describe('a removal', () => {
     );
   });
 
-  it("of everybody's primary key gets the members' own refusals", () => {
+  it('of the primary key of all members returns the refusals of the members', () => {
     const on = rig();
     const id = on.start({ action: 'remove', key: NEW });
     on.answer({ a: both, b: both, c: both });
@@ -418,7 +418,7 @@ describe('a removal', () => {
     expect(on.report(id)?.messages).toEqual(new Map([['b', 'encrypts with another key']]));
   });
 
-  it('by force asks nobody first', () => {
+  it('with force skips the preliminary listing', () => {
     const on = rig();
     on.start({ action: 'remove', key: OLD, force: true });
     expect(on.names()).toEqual(['remove-key']);
@@ -430,7 +430,7 @@ describe('a removal', () => {
     expect(on.names()).toEqual(['remove-key']);
   });
 
-  it('lists no ring that old agents die of listing', () => {
+  it('is refused without a listing when the keyring is large enough to crash old agents that list it', () => {
     const keys = Array.from({ length: 18 }, (_, i) => key(i));
     const on = rig({ keyring: new Keyring(keys, keys[0]) });
     const id = on.start({ action: 'remove', key: OLD });
@@ -530,7 +530,7 @@ describe('in a cluster', () => {
     expect(rings[1]!.list()).toEqual([key(1), key(2)]);
   });
 
-  it('a ring that grows beyond what can surely be listed warns asker and holder, and grows', () => {
+  it('a keyring that grows too large to list reliably is accepted, with a warning for requester and holder', () => {
     const { nodes, rings, run } = cluster();
     for (let i = 2; i <= 17; i += 1) {
       expect(run(nodes[0]!, { action: 'install', key: text(i) }).report.messages.size).toBe(0);

@@ -10,7 +10,7 @@ import {
   RecentIntents,
 } from '../../../../src/serf/members/intents.ts';
 
-describe('judging a leave intent', () => {
+describe('evaluating a leave intent', () => {
   const rows: [
     MemberStatus | 'unknown',
     statusLTime: number,
@@ -43,7 +43,7 @@ describe('judging a leave intent', () => {
     [false, true, 'stale'],
   ];
   it.each(equal)(
-    'of a time known (hearsay: %s) that it has itself (hearsay: %s) → %s',
+    'with the same time as the known status (known second-hand: %s, intent second-hand: %s) → %s',
     (known, said, verdict) => {
       const member = { status: 'alive' as const, statusLTime: 5, isSecondHand: known };
       expect(evaluateLeave(member, 5, { refutable: false, isSecondHand: said })).toBe(verdict);
@@ -52,7 +52,7 @@ describe('judging a leave intent', () => {
   );
 });
 
-describe('judging a join intent', () => {
+describe('evaluating a join intent', () => {
   const rows: [number | undefined, number, JoinVerdict][] = [
     [undefined, 5, 'buffer'],
     [5, 5, 'stale'],
@@ -77,7 +77,7 @@ describe('recent intents', () => {
     expect(intents.take('a')).toBeUndefined();
   });
 
-  it('are forgotten when older than the timeout, not when just as old', () => {
+  it('expire when strictly older than the timeout', () => {
     const intents = new RecentIntents();
     intents.upsert(0, 'old', 'join', 1);
     intents.upsert(1, 'young', 'join', 1);
@@ -94,7 +94,7 @@ describe('recent intents', () => {
     expect(intents.take(`n${MAX_RECENT_INTENTS}`)).toBeDefined();
   });
 
-  it('have the oldest looked for now and then, not for each of a million names', () => {
+  it('search for the oldest entry only occasionally, not on every insert', () => {
     const intents = new RecentIntents();
     const searches = vi.spyOn(Map.prototype, 'keys');
     for (let i = 0; i < 4 * MAX_RECENT_INTENTS; i += 1) intents.upsert(0, `n${i}`, 'join', 1);
@@ -103,7 +103,7 @@ describe('recent intents', () => {
     expect(count).toBeLessThan(50);
   });
 
-  it('forget the oldest when their names are too long together', () => {
+  it('evict the oldest when the total length of their names exceeds the limit', () => {
     const intents = new RecentIntents();
     const name = (i: number): string => `${i}`.padEnd(MAX_RECENT_INTENTS_CHARS / 8, 'x');
     for (let i = 0; i < 8; i += 1) intents.upsert(0, name(i), 'join', 1);

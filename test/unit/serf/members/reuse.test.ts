@@ -26,7 +26,7 @@ function withFailure(reclaimMs: number, more: { readonly pushPullIntervalMs?: nu
 }
 
 describe('an old name at a new address', () => {
-  it('is taken everywhere once its old self has been dead for the reclaim time', () => {
+  it('is accepted everywhere once the old member has been dead for the reclaim time', () => {
     const { world, a, b, moved } = withFailure(RECLAIM_MS);
     world.run(RECLAIM_MS + SECOND);
     moved();
@@ -38,7 +38,7 @@ describe('an old name at a new address', () => {
     }
   });
 
-  it('is a conflict before that, and stays with its old self', () => {
+  it('is a conflict before the reclaim time, and the old member keeps the name', () => {
     const { world, a, moved } = withFailure(MINUTE);
     moved();
     world.run(2 * SECOND);
@@ -47,7 +47,7 @@ describe('an old name at a new address', () => {
     expect(a.texts().some((text) => text.startsWith('Conflicting address for n3.'))).toBe(true);
   });
 
-  it('is taken as soon as its old self has been dead for that long, by all who heard of it before', () => {
+  it('is accepted as soon as the reclaim time has passed, by all members that saw the claim earlier', () => {
     const { world, a, b, moved } = withFailure(RECLAIM_MS, { pushPullIntervalMs: 10 * MINUTE });
     moved();
     world.run(RECLAIM_MS - SECOND);
@@ -60,7 +60,7 @@ describe('an old name at a new address', () => {
     }
   });
 
-  it('is taken as soon from the same address in its other form', () => {
+  it('is accepted after the same delay when it is the IPv4-mapped form of the old address', () => {
     const { world, a, b } = withFailure(RECLAIM_MS, { pushPullIntervalMs: 10 * MINUTE });
     const addr = mappedBytes(Uint8Array.of(127, 0, 0, 3));
     addSerf(world, 'n3', 3, { swim: { addr, pushPullIntervalMs: 10 * MINUTE } }).join(a);
@@ -70,14 +70,14 @@ describe('an old name at a new address', () => {
     for (const node of [a, b]) expect(node.member('n3')).toMatchObject({ status: 'alive', addr });
   });
 
-  it('is not taken from somebody who is no longer there', () => {
+  it('is not accepted when the claimant has died meanwhile', () => {
     const { world, a, b, moved } = withFailure(RECLAIM_MS, { pushPullIntervalMs: 10 * MINUTE });
     world.kill(moved().address);
     world.run(MINUTE);
     for (const node of [a, b]) expect(node.eventTypes('n3')).toEqual(['member-join', 'member-failed']);
   });
 
-  it('is taken at once after a leave', () => {
+  it('is accepted at once after a leave', () => {
     const world = new World(12);
     const [a, b] = serfCluster(world, 2) as [SerfNode, SerfNode];
     b.run((now, operation) => b.serf.leave(now, operation));
@@ -109,7 +109,7 @@ describe('a pruned member', () => {
     return { world, a, b, sleeper };
   }
 
-  it('does not come back by a peer that slept and still believes in it', () => {
+  it('is not revived by a paused peer that still considers it alive', () => {
     const { world, a, b, sleeper } = withSleeper();
     const told = [a, b].map((node) => node.eventTypes('n3').length);
     world.resume(sleeper.address);
@@ -123,7 +123,7 @@ describe('a pruned member', () => {
   it.each([
     ['its old address', 3],
     ['another one', 9],
-  ])('comes back when it starts again itself, at %s', (_where, host) => {
+  ])('rejoins when it restarts, at %s', (_where, host) => {
     const { world, a, b } = withSleeper();
     const again = addSerf(world, 'n3', host);
     again.join(a);

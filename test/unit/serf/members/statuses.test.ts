@@ -26,7 +26,7 @@ function statusOf(statuses: MemberStatuses): MemberStatus | 'unknown' {
   return statuses.members.get('x')?.status ?? 'unknown';
 }
 
-describe('what SWIM notices', () => {
+describe('SWIM notifications', () => {
   const rows: [
     'joined' | 'gone' | 'updated',
     MemberStatus | 'unknown',
@@ -58,7 +58,7 @@ describe('what SWIM notices', () => {
     expect(statuses.members.left.size).toBe(after === 'left' ? 1 : 0);
   });
 
-  it('a member that comes when there is no room makes the one forgotten that left first, then who failed first', () => {
+  it('a new member in a full table evicts the earliest left member first, then the earliest failed one', () => {
     const on = bench({ swim: { membersLimit: 4 } });
     const statuses = statusesOn(on);
     const names = (): string[] => [...statuses.members.values()].map(({ name }) => name).sort();
@@ -128,7 +128,7 @@ describe('what SWIM notices', () => {
     expect(on.counters.get('serf.member.flap')).toBe(flaps);
   });
 
-  it('an event holds the member as it was, not as it becomes', () => {
+  it('an event holds a copy of the member that later changes do not affect', () => {
     const on = bench();
     const statuses = statusesOn(on);
     statuses.joined(0, facts('x', 1, { v: '1' }));
@@ -188,7 +188,7 @@ describe('a leave intent', () => {
     expect(on.counters.get('drop:intent-stale')).toBe(1);
   });
 
-  it('of a time that was told by an exchange of states alone is what happened at that time', () => {
+  it('is applied when its time was known only from a state exchange', () => {
     const { statuses } = withMember('alive', 10);
     statuses.joinIntent(0, { ltime: 20, node: 'x' }, true);
     expect(statuses.leaveIntent(0, { ltime: 20, node: 'x', prune: false }, true)).toBe(false);
@@ -198,7 +198,7 @@ describe('a leave intent', () => {
     expect(statuses.leaveIntent(0, { ltime: 20, node: 'x', prune: false })).toBe(false);
   });
 
-  it('of such a time is stale once a join intent has told it too', () => {
+  it('is stale once a join intent with the same time has also arrived', () => {
     const { statuses } = withMember('alive', 10);
     statuses.joinIntent(0, { ltime: 20, node: 'x' }, true);
     expect(statuses.joinIntent(0, { ltime: 20, node: 'x' })).toBe(false);
@@ -206,7 +206,7 @@ describe('a leave intent', () => {
     expect(statusOf(statuses)).toBe('alive');
   });
 
-  it('is not told by its time in an exchange of states, which counts as that of a join', () => {
+  it('does not have its own time sent in a state exchange, where it would count as a join', () => {
     const timesOf = ({ statuses }: ReturnType<typeof withMember>): number[] => {
       const times: number[] = [];
       statuses.members.eachLTime((ltime) => times.push(Number(ltime)));
@@ -232,7 +232,7 @@ describe('a leave intent', () => {
     expect(statuses.members.get('me')).toMatchObject({ status: 'alive', statusLTime: 9 });
   });
 
-  it('about us is refuted once more later, for who holds hearsay of it for as new as the answer', () => {
+  it('about this node is refuted again later, for peers whose second-hand time equals that of the first refutation', () => {
     const [us, peer] = [bench(), bench({ name: 'peer' })];
     const statuses = statusesOn(us);
     statuses.joined(0, facts('me'));
@@ -249,7 +249,7 @@ describe('a leave intent', () => {
     expect(theirs.members.get('me')?.status).toBe('alive');
   });
 
-  it('about us is true while we leave', () => {
+  it('about this node is accepted while it is leaving', () => {
     const on = bench();
     on.context.state = 'leaving';
     const statuses = statusesOn(on);
@@ -281,7 +281,7 @@ describe('a join intent', () => {
   });
 });
 
-describe('intents that come before their member', () => {
+describe('intents that arrive before their member', () => {
   it('a leave at 6 after a join at 5 makes the new member leaving at 6, and its arrival is a join', () => {
     const { on, statuses } = withMember('unknown');
     expect(statuses.joinIntent(0, { ltime: 5, node: 'x' })).toBe(true);
@@ -357,11 +357,11 @@ describe('pruning a leaving member', () => {
   });
 });
 
-describe('a member that is said to leave, and lives', () => {
+describe('a live member that is reported to be leaving', () => {
   const LONGEST = 2 * SERF_DEFAULTS.broadcastTimeoutMs + SERF_DEFAULTS.leavePropagateDelayMs;
   const OVERDUE = 3 * LONGEST;
 
-  it('is alive again when its leave is long overdue: its death is a failure', () => {
+  it('becomes alive again when its leave is long overdue, so its death counts as a failure', () => {
     const { on, statuses } = withMember('leaving');
     expect(on.deadlines.at('leaving:x')).toBe(LONGEST);
     on.wake(LONGEST);
@@ -373,7 +373,7 @@ describe('a member that is said to leave, and lives', () => {
     expect(on.eventSummaries()).toEqual(['member-failed x']);
   });
 
-  it('hears of it by an exchange of states once a leave would be over, whatever gossip missed, and objects', () => {
+  it('learns of the claim by state exchange once a leave would have ended, even without gossip, and refutes it', () => {
     const [us, them] = [bench({ name: 'x' }), bench()];
     const statuses = statusesOn(us);
     statuses.joined(0, facts('x'));
@@ -392,7 +392,7 @@ describe('a member that is said to leave, and lives', () => {
     expect(theirs.members.get('x')?.status).toBe('alive');
   });
 
-  it('has left for good if it did go', () => {
+  it('stays left if it really did leave', () => {
     const { on, statuses } = withMember('left');
     on.wake(LONGEST);
     expect(statusOf(statuses)).toBe('left');

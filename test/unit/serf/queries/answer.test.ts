@@ -120,7 +120,7 @@ describe('receiving a query', () => {
     ['a key to remove and no payload', { name: '_serf_remove-key' }, false],
     ['a key request', { name: '_serf_install-key', payload: Uint8Array.of(7, 0x80) }, true],
     ['no payload, to list keys', { name: '_serf_list-keys' }, true],
-  ])('with %s is passed on unless it ends Serf’s own agents', (_what, over, passedOn) => {
+  ])('with %s is rebroadcast unless it would crash Serf agents', (_what, over, passedOn) => {
     expect(answering().queries.receive(0, question(over))).toBe(passedOn);
   });
 
@@ -287,7 +287,7 @@ describe('asking a query', () => {
     expect(local[0]!.id).toBeLessThan(0x8000_0000);
   });
 
-  it('each node counts once as an ack and once as an answer', () => {
+  it('each node counts at most once as an ack and once as an answer', () => {
     const { on, answers, ask, reply } = asking();
     ask(true);
     for (let i = 0; i < 2; i += 1) {
@@ -319,7 +319,7 @@ describe('asking a query', () => {
     expect(on.counters.get('drop:reply-overflow')).toBe(1_000 - answers.length);
   });
 
-  it('after its end nothing more comes', () => {
+  it('nothing is delivered after the query has ended', () => {
     const { answers, part, ask, reply } = asking();
     ask();
     part.over(2, 1);
@@ -328,7 +328,7 @@ describe('asking a query', () => {
     expect(answers).toEqual([undefined]);
   });
 
-  it('with far deadlines keeps nobody else from asking', () => {
+  it('evicts the query with the latest deadline when too many are running', () => {
     const { on, part, ask } = asking();
     const ended: number[] = [];
     const patient = (timeoutMs: number): void => {
@@ -342,7 +342,7 @@ describe('asking a query', () => {
     expect(on.counters.get('drop:query-made-room')).toBe(2);
   });
 
-  it('a relay factor that is no byte is refused', () => {
+  it('a relay factor that does not fit in a byte is rejected', () => {
     const { part } = asking();
     const params = { ...plainQuery('q', null), relayFactor: 256 };
     expect(() => part.ask(0, params, () => {})).toThrow('relay factor 256 is not within 0..255');

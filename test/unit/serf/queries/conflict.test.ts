@@ -62,7 +62,7 @@ function vote(isThere = true) {
   return { on, asked, pinged, evictions, noticed, answer, end };
 }
 
-describe('the vote over our name', () => {
+describe('the name conflict vote', () => {
   it.each([
     ['nobody answers', [], '0 / 0', false],
     ['the only voter is for us', [FOR], '1 / 1', true],
@@ -96,7 +96,7 @@ describe('the vote over our name', () => {
     expect(evictions).toEqual(stays ? [] : [text]);
   });
 
-  it('nobody answers, and nobody is there who has our name: a forged claim ends no node', () => {
+  it('a forged claim does not stop the node when no member votes and no other node has its name', () => {
     const { on, pinged, asked, evictions, noticed, end } = vote(false);
     noticed();
     end();
@@ -109,7 +109,7 @@ describe('the vote over our name', () => {
     expect(asked).toHaveLength(2);
   });
 
-  it('lost by those who answered, it is lost although the other does not answer us', () => {
+  it('is lost by the votes received, even when the other claimant does not respond', () => {
     const { evictions, noticed, answer, end } = vote(false);
     noticed();
     answer(AGAINST);
@@ -148,7 +148,7 @@ describe('the vote over our name', () => {
 });
 
 describe('a node that listens on all addresses of its host', () => {
-  it('is not ended by a claim that its name is at another of them: it would vote against itself', () => {
+  it('is not stopped by a claim to its name from another of its own addresses, where it would vote against itself', () => {
     const world = new World(1);
     const node = addSerf(world, 'me', 1);
     const other = { ip: '127.0.0.2', port: 7946 };

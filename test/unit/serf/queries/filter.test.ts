@@ -18,7 +18,7 @@ function matches(nodes: readonly string[], tags: Readonly<Record<string, string>
 }
 
 describe('query filters', () => {
-  it('none lets everybody through', () => expect(matches([], {})).toBe(true));
+  it('an empty list matches every member', () => expect(matches([], {})).toBe(true));
 
   it.each([
     [['me'], true],
@@ -61,7 +61,7 @@ describe('query filters', () => {
     expect(matches(['you'], { role: 'web' })).toBe(false);
   });
 
-  it('have the limits of one expression together, however many a packet holds', () => {
+  it('share the limits of a single expression, however many a packet holds', () => {
     const many = (count: number, expr: string): Record<string, string> =>
       Object.fromEntries(Array.from({ length: count }, (_, i) => [`missing${i}`, expr]));
     expect(matches([], many(8, '\\pL?'))).toBe(true);

@@ -35,7 +35,7 @@ function answer(...nodes: SerfNode[]) {
   }
 }
 
-describe('a query until everybody has answered', () => {
+describe('a query that runs until all members have answered', () => {
   it('ends when the last alive member has answered, and not before', () => {
     const { world, n1, n2, n3 } = three();
     const { over } = ask(n1, { until: 'responses', requestAck: true });
@@ -72,7 +72,7 @@ describe('a query until everybody has answered', () => {
     expect(byName.over()?.answered).toEqual(['n2']);
   });
 
-  it('with nobody to ask it is over at once, and names asked for in vain are silent', () => {
+  it('ends at once when no member matches, and reports the requested names as silent', () => {
     const { world, n1 } = three();
     const { over } = ask(n1, { until: 'responses', filterNodes: ['ghost'] });
     expect(over()).toBeUndefined();
@@ -105,7 +105,7 @@ describe('a query until everybody has answered', () => {
   });
 });
 
-describe('a query until everybody has acknowledged', () => {
+describe('a query that runs until all members have acknowledged', () => {
   it('ends with the last acknowledgement, within a second of asking', () => {
     const { world, n1 } = three();
     const { over } = ask(n1, { until: 'acks', requestAck: true });
@@ -113,7 +113,7 @@ describe('a query until everybody has acknowledged', () => {
     expect(over()).toEqual({ answered: [], acknowledged: ['n1', 'n2', 'n3'], silent: [] });
   });
 
-  it('takes an answer for an acknowledgement', () => {
+  it('counts an answer as an acknowledgement', () => {
     const { world, n1, n2, n3 } = three();
     const { over } = ask(n1, { until: 'acks' });
     world.run(GRACE_MS);
@@ -123,8 +123,8 @@ describe('a query until everybody has acknowledged', () => {
   });
 });
 
-describe('a query until its deadline', () => {
-  it('lasts until then though everybody has answered, and tells the tally all the same', () => {
+describe('a query that runs until its deadline', () => {
+  it('keeps running after all members have answered, and still reports the tally', () => {
     const { world, n1, n2, n3 } = three();
     const { over } = ask(n1, { timeoutMs: 10_000 });
     world.run(GRACE_MS);
@@ -136,8 +136,8 @@ describe('a query until its deadline', () => {
   });
 });
 
-describe('a query whose asker was stopped over its deadline', () => {
-  it('is over when the asker goes on: answers that waited in its sockets are too late', () => {
+describe('a query whose sender was paused past the deadline', () => {
+  it('ends when the sender resumes, and answers that waited in its sockets are too late', () => {
     const { world, n1, n2, n3 } = three();
     const { over } = ask(n1, { until: 'deadline', requestAck: true, timeoutMs: 5_000 });
     world.run(GRACE_MS);
@@ -152,7 +152,7 @@ describe('a query whose asker was stopped over its deadline', () => {
   });
 });
 
-describe('whom a query is put to', () => {
+describe('the recipients of a query', () => {
   const membership = statusesOn(bench());
   membership.joined(0, facts('a', 1, { role: 'web' }));
   membership.joined(0, facts('b', 2, { role: 'db' }));
@@ -179,7 +179,7 @@ describe('whom a query is put to', () => {
   });
 
   it.each(['(', 'a{1000}', 'x'.repeat(MAX_PATTERN_LENGTH + 1)])(
-    'cannot be told when an expression cannot be evaluated here: %.12s',
+    'are unknown when an expression cannot be evaluated locally: %.12s',
     (expr) => {
       expect(audience([], { role: expr })).toBeUndefined();
     },

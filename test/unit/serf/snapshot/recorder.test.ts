@@ -76,7 +76,7 @@ describe('recording', () => {
     ]);
   });
 
-  it('the member clock is written 500 ms after it has moved, and wakes nobody while it stands', () => {
+  it('the member clock is written 500 ms after it advances, and sets no timer while it is unchanged', () => {
     const { recorder, taken, clock, checkAt, deadlines } = recorderOn();
     clock.witness(7);
     recorder.afterInput(1_000);

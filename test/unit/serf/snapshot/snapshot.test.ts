@@ -32,7 +32,7 @@ describe('replaying a snapshot', () => {
     expect(snapshot.alive).toEqual([{ name: 'a', address: { ip: '10.0.0.3', port: 5000 } }]);
   });
 
-  it('the address follows the last space, for names may hold some; IPv6 is in brackets', () => {
+  it('the address follows the last space, because names may contain spaces; IPv6 is in brackets', () => {
     const { snapshot } = replayed(['alive: a b  c 10.0.0.1:7946', 'alive: v6 [::1]:7946', 'not-alive: v6']);
     expect(snapshot.alive).toEqual([{ name: 'a b  c', address: at(1) }]);
     expect(replayed(['alive: v6 [fd00::1]:80']).snapshot.alive[0]?.address).toEqual({
@@ -67,7 +67,7 @@ describe('replaying a snapshot', () => {
     expect(remarks).toEqual(['Ignoring previous leave in snapshot']);
   });
 
-  it('comments and coordinates of old versions are passed over in silence', () => {
+  it('comments and coordinates from old versions are silently skipped', () => {
     const { snapshot, remarks } = replayed([
       '# alive: a 10.0.0.1:1',
       '#',
@@ -104,7 +104,7 @@ describe('replaying a snapshot', () => {
     expect([snapshot.alive, snapshot.lastTimes.member]).toEqual([[], 5]);
   });
 
-  it('starts without a time that nobody counts up to, and then knows of no event whether it is new', () => {
+  it('discards an out-of-range event time and then starts like a new node', () => {
     const lines = ['alive: a 10.0.0.1:7946', 'alive: b 10.0.0.2:7946', 'event-clock: 1000000000'];
     const { snapshot } = replayed(lines);
     expect([snapshot.lastTimes.event, snapshot.isReturning]).toEqual([1e9, true]);
@@ -147,7 +147,7 @@ describe('members that failed', () => {
     expect(names(snapshot.failed)).toEqual(['new']);
   });
 
-  it('give way to newer ones beyond the limit', () => {
+  it('are evicted by newer ones above the limit', () => {
     const lines = Array.from(
       { length: MAX_SNAPSHOT_FAILED + 2 },
       (_, i) => `# failed: n${i} 10.0.0.1:1 ${i}`,
@@ -197,7 +197,7 @@ describe('compaction', () => {
 });
 
 describe('lines', () => {
-  it('are not made of names that would break them', () => {
+  it('are not written for names that would corrupt them', () => {
     for (const name of ['a\nleave', 'a\0b', 'x'.repeat(MAX_SNAPSHOT_LINE_BYTES)]) {
       expect(snapshotLine.alive(name, at(1))).toBeUndefined();
       expect(snapshotLine.notAlive(name)).toBeUndefined();

@@ -82,8 +82,8 @@ describe('scenario files', () => {
   });
 });
 
-describe('faults as words', () => {
-  it('one without a time waits until the one before is over and the cluster should be at rest', () => {
+describe('faults given on the command line', () => {
+  it('a fault without a time starts after the previous one has ended and the cluster should have converged', () => {
     const words = [
       { kind: 'kill', text: '3' },
       { kind: 'partition', text: '20%:60s' },
@@ -112,7 +112,7 @@ describe('faults as words', () => {
 });
 
 describe('plans', () => {
-  it('the command line goes before the file, the file before the configuration, and faults add up', () => {
+  it('the command line overrides the file, the file overrides the configuration, and faults accumulate', () => {
     const file = readScenario({ nodes: 20, profile: 'wan', seed: 3, steps: [{ at: '20s', join: 1 }] });
     const own = { profile: 'local', settings: { swim: { enableCompression: false } } } as const;
     const plan = makePlan(
@@ -138,7 +138,7 @@ describe('plans', () => {
     expect(makePlan({ ...NOTHING, typed: { duration: '100ms' } }, {}, undefined).steps).toHaveLength(1);
   });
 
-  it('nodes that there will not be are refused', () => {
+  it('references to nodes that will not exist are rejected', () => {
     const steps = readScenario({ nodes: 5, steps: [{ at: '1s', kill: ['n9'] }] });
     expect(() => makePlan(NOTHING, steps, undefined)).toThrow('there is no node n9: the last one is n5');
     const faults = [{ kind: 'kill', text: '9' }] as const;

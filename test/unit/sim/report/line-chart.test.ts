@@ -69,7 +69,7 @@ describe('an axis', () => {
 });
 
 describe('a line chart', () => {
-  it('is one SVG document that needs nothing from elsewhere and no script', () => {
+  it('is a self-contained SVG document without scripts', () => {
     const svg = lineChart(CHART);
     expect(svg.startsWith('<svg xmlns="http://www.w3.org/2000/svg"')).toBe(true);
     expect(svg).not.toMatch(/<script|href=|url\(|@import/);
@@ -77,7 +77,7 @@ describe('a line chart', () => {
     expect(svg).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  it('says what it shows, whatever characters that has', () => {
+  it('describes its content, with special characters escaped', () => {
     const svg = lineChart(CHART);
     expect(svg).toContain('Load &lt; limit &amp; &quot;more&quot;');
     for (const words of ['members', 'datagrams', 'measured', 'formula']) expect(svg).toContain(`>${words}<`);
@@ -87,7 +87,7 @@ describe('a line chart', () => {
     expect(lineChart(CHART).match(/<circle/g)).toHaveLength(4);
   });
 
-  it('leaves out what has no place on its axes', () => {
+  it('omits values that cannot be placed on its axes', () => {
     const series = [
       {
         label: 'a',

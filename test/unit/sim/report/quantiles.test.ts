@@ -9,12 +9,12 @@ describe('a quantile', () => {
     expect(quantile([7], 0.5)).toBe(7);
   });
 
-  it('of nothing is nothing, as is a mean', () => {
+  it('of an empty list is undefined, as is the mean', () => {
     expect(quantile([], 0.5)).toBeUndefined();
     expect(mean([])).toBeUndefined();
   });
 
-  it('wants numbers in numeric order, which ascending gives', () => {
+  it('requires numerically sorted input, which ascending provides', () => {
     expect(ascending(new Set([10, 9, 100]))).toEqual([9, 10, 100]);
     expect(mean([1, 2, 6])).toBe(3);
   });

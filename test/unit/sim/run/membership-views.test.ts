@@ -20,7 +20,7 @@ function counted(beliefs: MembershipViews) {
 }
 
 describe('MembershipViews', () => {
-  it('sums are what counting every pair gives, after any sequence of starts, stops and changes of mind', () => {
+  it('sums match a count over every pair after any sequence of starts, stops and status changes', () => {
     const step = fc.tuple(fc.nat(3), fc.nat(SIZE - 1), fc.nat(SIZE - 1), fc.boolean());
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

@@ -23,7 +23,7 @@ function rehearsed(steps: readonly unknown[], facts: Partial<Plan> = {}): Simula
   return rehearsal;
 }
 
-describe('a rehearsal', () => {
+describe('a simulation', () => {
   it('deaths, leaves, joins and events are followed to the last member', () => {
     const rehearsal = rehearsed([
       { at: '1s', event: 3, every: '100ms' },
@@ -49,7 +49,7 @@ describe('a rehearsal', () => {
     ]);
   });
 
-  it('a leave that some node takes for a failure is told as that', () => {
+  it('a leave that some node sees as a failure is reported as such', () => {
     const rehearsal = rehearsed([{ at: '5s', leave: ['n4'] }]);
     const [leaver, other] = ['n4', 'n6'].map((name) =>
       rehearsal.cluster.nodes.find((node) => node.name === name),
@@ -66,7 +66,7 @@ describe('a rehearsal', () => {
     expect(resultsPage(rehearsal, results, '')).toContain('1 member that left was called failed');
   });
 
-  it('what it believes about everybody is what every node answers when asked', () => {
+  it('its tracked membership views match what every node reports', () => {
     const rehearsal = rehearsed(
       [
         { at: '1s', partition: 4, name: 'half' },
@@ -86,7 +86,7 @@ describe('a rehearsal', () => {
     expect(resultsOf(rehearsal, true).converged).toBe(false);
   });
 
-  it('failures of live members are told apart by what lay between', () => {
+  it('false positives are classified by whether the member was unreachable', () => {
     const rehearsal = rehearsed([{ at: '2s', pause: ['n2'], for: '20s' }]);
     const { false_positives: alarms } = resultsOf(rehearsal, true);
     expect(alarms.unreachable.announcements).toBeGreaterThan(0);

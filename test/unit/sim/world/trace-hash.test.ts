@@ -13,7 +13,7 @@ const ofBytes = (...parts: readonly (readonly number[])[]): string =>
   });
 
 describe('the digest of a run', () => {
-  it('tells any changed bit of any byte', () => {
+  it('changes when any bit of any byte changes', () => {
     const bytes = [1, 2, 3, 4, 5, 6, 7];
     const seen = new Set([ofBytes(bytes)]);
     for (let at = 0; at < bytes.length; at += 1)
@@ -22,13 +22,13 @@ describe('the digest of a run', () => {
     expect(seen.size).toBe(1 + 8 * bytes.length);
   });
 
-  it('tells how many bytes there are, and where one lot ends and the next begins', () => {
+  it('depends on the number of bytes and on the boundaries between inputs', () => {
     const zeros = [0, 1, 2, 3, 4, 5, 6, 7, 8].map((length) => ofBytes(new Array<number>(length).fill(0)));
     expect(new Set(zeros).size).toBe(zeros.length);
     expect(ofBytes([1, 2, 3], [4])).not.toBe(ofBytes([1, 2], [3, 4]));
   });
 
-  it('tells the order of what happened, and numbers to their last bit', () => {
+  it('depends on the order of events and on every bit of a number', () => {
     const both = (first: number, second: number): string =>
       digestOf((hash) => {
         hash.word(first);
@@ -39,7 +39,7 @@ describe('the digest of a run', () => {
     expect(digestOf((hash) => hash.text('ab'))).not.toBe(digestOf((hash) => hash.text('ba')));
   });
 
-  it('of a view is that of the same bytes alone', () => {
+  it('of a view equals that of a copy of the same bytes', () => {
     const inside = Uint8Array.of(9, 1, 2, 3, 4, 5, 9).subarray(1, 6);
     expect(digestOf((hash) => hash.bytes(inside))).toBe(ofBytes([1, 2, 3, 4, 5]));
   });

@@ -73,7 +73,7 @@ function fired(world: World): FaultName[] {
 }
 
 describe('datagrams', () => {
-  it('are lost, doubled and damaged about as often as the weather says', () => {
+  it('are lost, duplicated and corrupted at about the configured rates', () => {
     const { world, a, b } = pair({ loss: 0.2, duplicate: 0.1, corrupt: 0.05 });
     a.send(B, 'hello', 10_000);
     world.run(10);
@@ -134,7 +134,7 @@ describe('datagrams', () => {
     }
   });
 
-  it('wait in a clogged link, and those beyond its room vanish', () => {
+  it('queue in a congested link and are dropped when its queue is full', () => {
     const { world, a, b } = pair();
     world.clog(A, B, 5_000);
     a.send(B, 'x', 1_010);
@@ -149,7 +149,7 @@ describe('datagrams', () => {
     expect(b.lines.at(-1)).toBe('5010 after');
   });
 
-  it('obey the weather of their own link and direction', () => {
+  it('follow the network conditions of their own link and direction', () => {
     const { world, a, b } = pair();
     world.link(A, B, { latencyMs: 300 });
     a.send(B, 'slow');
@@ -236,7 +236,7 @@ describe('streams', () => {
     expect(world.faults['stream-stall']).toBeGreaterThan(0);
   });
 
-  it('are reset by the kernel of a process that dies, and by nobody where a machine loses power', () => {
+  it('are reset when a process dies, but not when a host loses power', () => {
     for (const powerLoss of [false, true]) {
       const { world, a, b } = exchange({}, 1);
       world.kill(b.address, { powerLoss });
@@ -247,7 +247,7 @@ describe('streams', () => {
 });
 
 describe('processes', () => {
-  it('hear after a pause what their kernel kept, and only then act', () => {
+  it('receive the data buffered by their kernel after a pause, and only then act', () => {
     const { world, a, b } = pair();
     b.wakeAt = 50;
     b.do(() => {});
@@ -262,7 +262,7 @@ describe('processes', () => {
     expect(fired(world)).toEqual(['pause', 'inbox-kept']);
   });
 
-  it('that are blocked act on their timers, and hear and send nothing until it ends', () => {
+  it('that are blocked run their timers but neither receive nor send until unblocked', () => {
     const { world, a, b } = pair();
     b.wakeAt = 50;
     b.do(() => {});
@@ -277,7 +277,7 @@ describe('processes', () => {
     expect(fired(world)).toEqual(['clog', 'inbox-kept']);
   });
 
-  it('lose datagrams beyond what their kernel keeps', () => {
+  it('lose datagrams that exceed their kernel buffer', () => {
     const world = new World(1, { inboxBytes: 2_048 });
     const [a, b] = [new Diary(world, A), new Diary(world, B)];
     world.pause(B);

@@ -18,8 +18,8 @@ function lone() {
   return { node, hear, count: (name: string) => node.serf.counters.get(name) ?? 0 };
 }
 
-describe('a datagram that comes again', () => {
-  it('is not read again if it holds only user events; one of the same length is', () => {
+describe('a duplicate datagram', () => {
+  it('is skipped if it holds only user events, but a different datagram of the same length is read', () => {
     const { hear, count } = lone();
     for (const last of ['y', 'y', 'z', 'y']) hear(event('x'), event(last));
     expect([count('serf.events'), count('datagrams-repeated')]).toEqual([3, 2]);

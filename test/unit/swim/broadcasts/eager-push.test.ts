@@ -6,8 +6,8 @@ import { aliveOf, loneSwim, STILL } from '../../../support/machines/lone-swim.ts
 /** Rounds are too far away to matter. */
 const ONCE = { ...STILL, gossipIntervalMs: 1e9 } as const satisfies Partial<SwimConfig>;
 
-describe('news', () => {
-  it('leaves with the input that brought it, to no more members than its transmit limit allows', () => {
+describe('an eagerly pushed broadcast', () => {
+  it('is sent while handling the input that brought it, to no more members than its transmit limit allows', () => {
     const node = loneSwim(ONCE);
     node.meet('b', 'c', 'd', 'e');
     node.takeSent();
@@ -28,7 +28,7 @@ describe('news', () => {
     expect(node.takeSent()).toEqual([]);
   });
 
-  it('waits for company once much has left, and none is lost', () => {
+  it('is held back for batching after many sends', () => {
     const node = loneSwim(ONCE);
     node.meet('b', 'c', 'd', 'e', 'f', 'g', 'h', 'i');
     const datagrams = node.sent.length;

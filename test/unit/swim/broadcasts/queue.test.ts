@@ -129,7 +129,7 @@ describe('BroadcastQueue', () => {
   it.each([
     ['four', 4, 1],
     ['in a crowd two', 2, 70],
-  ])('what came back from %s others is not repeated', (_words, echoes, messages) => {
+  ])('a broadcast echoed by %s other members is not retransmitted', (_words, echoes, messages) => {
     const queue = new BroadcastQueue(true);
     const entries = Array.from({ length: messages }, (_, i) => queue.enqueue(bytes(4, i)));
     queue.settleEager();
@@ -140,7 +140,7 @@ describe('BroadcastQueue', () => {
     expect(queue.size).toBe(0);
   });
 
-  it('where everybody waits for rounds, as in Serf, echoes change nothing', () => {
+  it('echoes have no effect with periodic gossip only, as in Serf', () => {
     const queue = new BroadcastQueue();
     queue.enqueue(bytes(4, 1)).echoes = 9;
     expect(take(queue, 1000, 2)).toEqual([1]);

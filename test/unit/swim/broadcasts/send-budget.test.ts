@@ -12,8 +12,8 @@ function spent(name = 'node-1'): SendBudget {
   return credit;
 }
 
-describe('credit for news', () => {
-  it('lasts for ever at one datagram a round, however many copies it has', () => {
+describe('the send budget', () => {
+  it('never runs out at one datagram per round, however many copies are sent', () => {
     const credit = new SendBudget({ name: 'a', gossipIntervalMs: 200, gossipNodes: 3 });
     for (let now = 0; now < 60_000; now += 200) {
       expect(credit.availableAt).toBeLessThanOrEqual(now);
@@ -32,7 +32,7 @@ describe('credit for news', () => {
     expect(credit.availableAt - first).toBeCloseTo(pauseMs);
   });
 
-  it('gives members that gather news their turns in the order of the first ring', () => {
+  it('schedules members that batch broadcasts in the order of the first ring', () => {
     const names = ['a', 'b', 'c', 'd', 'e'].sort((a, b) => phaseOf(a) - phaseOf(b));
     const times = names.map((name) => {
       const credit = spent(name);

@@ -109,7 +109,7 @@ describe('a stream decoder finds the message', () => {
   });
 });
 
-describe('a stream decoder tells what is missing', () => {
+describe('a stream decoder reports what is missing', () => {
   it.each([
     ['', 'label'],
     ['f404', 'label'],
@@ -193,7 +193,7 @@ describe('a stream decoder refuses', () => {
     expect(verdict(unhex('0081a178dbffffffff'), envelope())).toBe('stream-too-large, close');
   });
 
-  it('a plain ping that goes on for ever', () => {
+  it('a plain ping that never ends', () => {
     const decoder = new StreamDecoder(envelope(), 'accepting');
     decoder.push(unhex('00dfffffffff'));
     const filler = new Uint8Array(1000).fill(0xc0);
@@ -202,7 +202,7 @@ describe('a stream decoder refuses', () => {
     }).toThrow('larger than limit');
   });
 
-  it('nesting without end', () => {
+  it('unbounded nesting', () => {
     const nested = new Uint8Array(3000).fill(0x91);
     for (const type of [0, 6, 8, 9]) {
       nested[0] = type;

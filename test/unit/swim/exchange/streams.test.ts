@@ -33,8 +33,8 @@ function pingFrom(sourceNode: string): Uint8Array {
   return encodePing({ seqNo: 1, node: 'a', sourceAddr, sourcePort: 7946, sourceNode });
 }
 
-describe('a connection that is kept for what its end will tell', () => {
-  it('ends when the peer says more, which would take room from others', () => {
+describe('a liveness connection', () => {
+  it('is closed when the peer sends more data, so that it cannot use up the capacity for other streams', () => {
     const world = new World(1);
     const [a, b] = [addSwim(world, 'a', 1, OURS), addSwim(world, 'b', 2, OURS)];
     b.join(a.address);
@@ -54,7 +54,7 @@ describe('a connection that is kept for what its end will tell', () => {
     expect(caller.heard.slice(2)).toEqual(['ended']);
   });
 
-  it('is never one to the member itself, whoever says so', () => {
+  it('is not kept when the peer claims the name of this member', () => {
     const world = new World(1);
     const a = addSwim(world, 'a', 1, OURS);
     const caller = addCaller(world, a.address);

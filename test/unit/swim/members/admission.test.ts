@@ -48,26 +48,26 @@ describe('versions', () => {
     ['an agent of Serf', [1, 5, 2, 2, 5, 5], false, undefined],
     ['a liar', [1, 5, 2, 2, 5, 5, 9, 9, 9], false, undefined],
     ['nobody', [], false, undefined],
-  ])('%s is told by its bytes', (_who, vsn, ours, agent) => {
+  ])('%s is recognised by its bytes', (_who, vsn, ours, agent) => {
     expect(isReeve(Uint8Array.from(vsn))).toBe(ours);
     expect(agentText(Uint8Array.from(vsn))).toBe(agent);
   });
 
-  it('show the protocol that Serf shows, whatever else they tell', () => {
+  it('report the same protocol as Serf does, regardless of extra bytes', () => {
     const [ours, serf, newer, silent] = [OURS, [1, 5, 2, 2, 5, 5], [1, 5, 3, 2, 5, 5], []];
     expect([ours, serf, newer, silent].map((vsn) => protocolInUse(Uint8Array.from(vsn)))).toEqual([
       2, 2, 3, 0,
     ]);
   });
 
-  it('keep no more than a release needs, and no part of one', () => {
+  it('drop bytes after the release, and drop an incomplete release', () => {
     const kept = (vsn: number[]): number[] => [...knownVersions(Uint8Array.from(vsn))];
     expect(kept([...OURS, 4, 4])).toEqual(OURS);
     expect(kept(OURS.slice(0, 8))).toEqual(OURS.slice(0, 6));
     expect(kept([1, 5])).toEqual([1, 5]);
   });
 
-  it('say the same without the release, and not with another one', () => {
+  it('are equal when the release is omitted, but not when it differs', () => {
     const same = (claimed: number[]): boolean =>
       isSameVersion(Uint8Array.from(claimed), Uint8Array.from(OURS));
     expect([same(OURS), same(OURS.slice(0, 6))]).toEqual([true, true]);
@@ -81,7 +81,7 @@ describe('versions', () => {
     [[1, 5, 1, 1, 1, 1], false],
     [[1, 5, 2, 2, 5, 5], false],
     [[], false],
-  ])('%j is nonsense: %s', (vsn, nonsense) => {
+  ])('%j is invalid: %s', (vsn, nonsense) => {
     expect(isInvalidVersion(Uint8Array.from(vsn))).toBe(nonsense);
   });
 });

@@ -16,7 +16,7 @@ describe('an alive message', () => {
     expect(readAlive(bodyOf('again'), CONFIG)).toBe(readAlive(bodyOf('again'), CONFIG));
   });
 
-  it('that differs from one read before in any byte is read anew', () => {
+  it('that differs in any byte from an earlier one is decoded again', () => {
     const first = bodyOf('node-1.example');
     readAlive(first, CONFIG);
     let readable = 0;
@@ -35,7 +35,7 @@ describe('an alive message', () => {
     expect(readable).toBeGreaterThan(first.length / 3);
   });
 
-  it('is remembered by a copy, for its memory is borrowed', () => {
+  it('is cached as a copy, because its buffer is borrowed', () => {
     const body = bodyOf('borrowed');
     const claim = readAlive(body, CONFIG);
     body.fill(0);
@@ -48,7 +48,7 @@ describe('an alive message', () => {
     expect(a?.vsn).toBe(b?.vsn);
   });
 
-  it('without a port means the port of whoever reads it', () => {
+  it('without a port gets the port of the receiving node', () => {
     const ports = [7_946, 8_000].map((bindPort) => {
       return readAlive(bodyOf('portless', 1, 0), { ...CONFIG, bindPort }).facts.port;
     });

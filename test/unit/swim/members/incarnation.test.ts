@@ -20,7 +20,7 @@ describe('incarnations', () => {
   });
 
   it.each([0, 1, 2 ** 16 - 1, 2 ** 31, 2 ** 32 - 2 ** 16 - 1, 2 ** 32 - 2 ** 16, LAST])(
-    'have one that comes after %i, so that a member can answer any accusation',
+    'have a successor to %i, so that a member can refute any suspicion',
     (accused) => {
       const answer = nextIncarnation(accused);
       expect(answer).toBeGreaterThan(0);

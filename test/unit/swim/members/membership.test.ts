@@ -111,7 +111,7 @@ describe('an alive message', () => {
     expect('member' in last && Buffer.from(last.member.facts.meta).toString()).toBe('m');
   });
 
-  it('of a foreigner about us keeps our metadata and is refuted once', () => {
+  it('from another node about this node leaves the local metadata unchanged and is refuted once', () => {
     const node = settled();
     node.receive(aliveOf('a', 1, { incarnation: 9, meta: Buffer.from('not mine') }));
     expect(node.swim.self.facts.meta).toEqual(NOTHING);
@@ -126,7 +126,7 @@ describe('an alive message', () => {
     expect(node.swim.healthScore).toBe(1);
   });
 
-  it('brings the release of an agent that only Serf told of so far, and changes nothing else', () => {
+  it('adds the release of an agent known so far only through Serf, and changes nothing else', () => {
     const node = settled();
     const short = Uint8Array.of(1, 5, 1, 2, 5, 5);
     const full = Uint8Array.of(...short, 0, 2, 0);
@@ -142,7 +142,7 @@ describe('an alive message', () => {
     expect([node.noticeTypes('b'), queued(node)]).toEqual([['joined'], []]);
   });
 
-  it('about us from a peer that lost our release is no false claim', () => {
+  it('about this node from a peer that dropped the release is not a false claim', () => {
     const node = settled({ release: [0, 2, 0] });
     const { facts, incarnation } = node.swim.self;
     node.receive(aliveOf('a', 1, { vsn: facts.vsn.slice(0, 6), incarnation }));
@@ -237,7 +237,7 @@ describe('an alive message', () => {
     expect(member(node, 'b')?.incarnation).toBe(1);
   });
 
-  it('metadata that fits no datagram is kept and announced to nobody', () => {
+  it('with metadata too large for a datagram is stored but not broadcast', () => {
     const node = settled();
     const random = Uint8Array.from({ length: 5000 }, (_, i) => (i * 7919) >> 3);
     node.receive(aliveOf('b', 2, { meta: random }));
@@ -263,7 +263,7 @@ describe('an accusation', () => {
 });
 
 describe('a suspect message', () => {
-  it('valid: suspect without a notice, told on; in time dead, which replaces it in the queue', () => {
+  it('valid: marks the member suspect without a notice and is rebroadcast; a dead message later replaces it in the queue', () => {
     const node = settled({ probeIntervalMs: 0 });
     node.receive(aliveOf('b', 2));
     queued(node);
@@ -280,7 +280,7 @@ describe('a suspect message', () => {
     expect(queued(node)).toEqual([DEAD]);
   });
 
-  it('again by the same accuser: no new time, nothing told on', () => {
+  it('repeated by the same node: the timeout is unchanged and nothing is rebroadcast', () => {
     const node = settled({ probeIntervalMs: 100_000 });
     node.receive(aliveOf('b', 2));
     node.receive(suspect('b', 1, 'c'));
@@ -291,7 +291,7 @@ describe('a suspect message', () => {
     expect(queued(node)).toEqual([]);
   });
 
-  it('by another accuser shortens the time and is told on with its name; the incarnation stays', () => {
+  it('from another node shortens the timeout and is rebroadcast with that name; the incarnation is unchanged', () => {
     const node = settled({ ...NO_FAST_FAILURE, probeIntervalMs: 1000 });
     node.meet('b', 'c', 'd', 'e');
     queued(node);
@@ -311,7 +311,7 @@ describe('a suspect message', () => {
     expect(node.now - start).toBeLessThanOrEqual(11_420);
   });
 
-  it('about us: alive goes out once, one point of health', () => {
+  it('about this node: broadcasts alive once and costs one health point', () => {
     const node = settled();
     node.receive(suspect('a', 1));
     expect(node.swim.self).toMatchObject({ status: 'alive', incarnation: 2 });
@@ -319,7 +319,7 @@ describe('a suspect message', () => {
     expect(queued(node)).toEqual([ALIVE]);
   });
 
-  it('about us that we have refuted is answered to whoever repeats it', () => {
+  it('about this node that was already refuted is answered directly to the node that repeats it', () => {
     const node = settled();
     node.receive(suspect('a', node.swim.self.incarnation));
     const { incarnation } = node.swim.self;
@@ -367,7 +367,7 @@ describe('a suspect message', () => {
 });
 
 describe('a dead message', () => {
-  it('valid: dead, one notice, told on; a second one does nothing', () => {
+  it('valid: marks the member dead with one notice and is rebroadcast; a second one does nothing', () => {
     const node = settled();
     node.receive(aliveOf('b', 2));
     queued(node);
@@ -389,7 +389,7 @@ describe('a dead message', () => {
     expect(node.noticeTypes('b')).toEqual(['joined', 'left']);
   });
 
-  it('about us while we do not leave: alive goes out once, one point of health', () => {
+  it('about this node while it is not leaving: broadcasts alive once and costs one health point', () => {
     const node = settled();
     node.receive(dead('a', 6));
     expect(node.swim.self).toMatchObject({ status: 'alive', incarnation: 7 });
@@ -399,7 +399,7 @@ describe('a dead message', () => {
 });
 
 describe('leaving', () => {
-  it('keeps the incarnation, ignores what is said of us from then on, and answers as left', () => {
+  it('keeps the incarnation, ignores later claims about this node, and answers as left', () => {
     const node = settled();
     node.swim.leave(node.now, 1, 5000);
     node.receive(suspect('a', 9));
@@ -456,7 +456,7 @@ describe('a push/pull', () => {
     expect(node.notices.slice(before).map((n) => n.type)).toEqual(['joined']);
   });
 
-  it('left is believed, and the suspicions it brings are our own', () => {
+  it('accepts a left status, and attributes the resulting suspicions to this node', () => {
     const node = settled({ probeIntervalMs: 1000 });
     node.meet('b', 'c');
     queued(node);
@@ -467,7 +467,7 @@ describe('a push/pull', () => {
     expect(decodeSuspect(told[0]!.message.subarray(1))).toMatchObject({ node: 'c', from: 'a' });
   });
 
-  it('unknown names that are not alive are not learned, and states nobody knows are counted', () => {
+  it('does not add unknown names that are not alive, and counts unknown states', () => {
     const node = settled();
     exchange(node, [
       entry('b', 2, 1, 1),
@@ -480,7 +480,7 @@ describe('a push/pull', () => {
     expect(node.swim.counters.get('drop:push-pull-state')).toBe(2);
   });
 
-  it('what others hold of an earlier life of ours is refuted', () => {
+  it('refutes state from an earlier run of this node', () => {
     for (const state of [1, 2, 3]) {
       const node = settled();
       exchange(node, [entry('a', 1, state, 5)], true);
@@ -488,7 +488,7 @@ describe('a push/pull', () => {
     }
   });
 
-  it('that we are back leaves at once, before whatever we do next, among however many known members', () => {
+  it('sends the alive message of a restarted node at once, without alive messages for the other members', () => {
     const node = loneSwim({ ...STILL, gossipIntervalMs: 1e9 });
     exchange(node, [entry('a', 1, 3, 5), entry('b', 2, 0, 1), entry('c', 3, 0, 1)], true);
     const told = node.takeSent().filter(({ message }) => message[0] === MessageType.alive);
@@ -539,7 +539,7 @@ describe('allowed address ranges', () => {
   const inside = { cidrsAllowed: [{ addr: Uint8Array.of(10, 0, 0, 0), bits: 24 }] };
   const OUTSIDE = { ip: '10.1.0.1', port: 7946 };
 
-  it('a datagram from outside, or about an address outside, teaches nothing', () => {
+  it('a datagram from or about an address outside the ranges is ignored', () => {
     const node = settled(inside);
     node.receive(aliveOf('b', 2), OUTSIDE);
     node.receive(aliveOf('c', 3, { addr: Uint8Array.of(10, 1, 0, 3) }));
@@ -547,7 +547,7 @@ describe('allowed address ranges', () => {
     expect(node.swim.counters.get('drop:alive-outside-cidr')).toBe(2);
   });
 
-  it('a push/pull is held against the addresses in it, not its own', () => {
+  it('a push/pull is checked against the addresses it contains, not its source address', () => {
     const node = settled(inside);
     const at = (name: string, ip: string): PushPullNode => ({
       name,
@@ -564,7 +564,7 @@ describe('allowed address ranges', () => {
     expect(node.swim.members.get('c')).toBeUndefined();
   });
 
-  it('a node that excludes itself does not list itself, and lives', () => {
+  it('a node that excludes itself does not list itself and keeps running', () => {
     const node = loneSwim({
       ...GOSSIPING,
       cidrsAllowed: [{ addr: Uint8Array.of(192, 168, 0, 0), bits: 16 }],
@@ -588,10 +588,10 @@ function asked(node: LoneSwim, host: number): { seqNo: number; with: number[] } 
   return { seqNo: decodePing(ping.subarray(1)).seqNo, with: messages.map(([type]) => type ?? -1) };
 }
 
-describe('whoever is accused is asked', () => {
+describe('an accused member is pinged', () => {
   const answer = (node: LoneSwim, seqNo: number): void => node.receive(encodeAck({ seqNo, payload: null }));
 
-  it('at the end of a suspicion, within its time; an answer gives it another one', () => {
+  it('shortly before the suspicion expires; an ack extends the suspicion', () => {
     const node = settled({ probeIntervalMs: 1000 });
     node.meet('b', 'c', 'd', 'e');
     node.receive(suspect('b', 1, 'c'));
@@ -620,29 +620,32 @@ describe('whoever is accused is asked', () => {
         node.receive(aliveOf('c', 3, { incarnation: 2 }));
       },
     ],
-  ])('when its accuser is %s: only silence makes it dead, and then nobody else asks', (_case, act) => {
-    for (const answers of [true, false]) {
-      const node = settled({ probeIntervalMs: 100_000 });
-      node.meet('b', 'c', 'd', 'e', 'f');
-      queued(node);
-      act(node);
-      queued(node);
-      node.receive(dead('b', 1, 'c'));
-      expect(member(node, 'b')?.status).toBe('alive');
-      const question = asked(node, 2);
-      expect(question?.with).toContain(SUSPECT);
-      if (answers) answer(node, question!.seqNo);
-      node.pass(500);
-      expect(member(node, 'b')?.status).toBe(answers ? 'alive' : 'dead');
-      const told = node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : []));
-      node.pass(500);
-      told.push(...node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : [])));
-      const accusers = told.map((message) => decodeDead(message.subarray(1)).from);
-      expect(new Set(accusers)).toEqual(new Set(answers ? [] : ['a']));
-    }
-  });
+  ])(
+    'when its accuser is %s: it is declared dead only if it does not respond, and no other member pings it then',
+    (_case, act) => {
+      for (const answers of [true, false]) {
+        const node = settled({ probeIntervalMs: 100_000 });
+        node.meet('b', 'c', 'd', 'e', 'f');
+        queued(node);
+        act(node);
+        queued(node);
+        node.receive(dead('b', 1, 'c'));
+        expect(member(node, 'b')?.status).toBe('alive');
+        const question = asked(node, 2);
+        expect(question?.with).toContain(SUSPECT);
+        if (answers) answer(node, question!.seqNo);
+        node.pass(500);
+        expect(member(node, 'b')?.status).toBe(answers ? 'alive' : 'dead');
+        const told = node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : []));
+        node.pass(500);
+        told.push(...node.takeSent().flatMap(({ message }) => (message[0] === DEAD ? [message] : [])));
+        const accusers = told.map((message) => decodeDead(message.subarray(1)).from);
+        expect(new Set(accusers)).toEqual(new Set(answers ? [] : ['a']));
+      }
+    },
+  );
 
-  it('but not when its accuser is well: the claim is believed and told on at once', () => {
+  it('but not when its accuser is healthy: the claim is accepted and rebroadcast at once', () => {
     const node = settled();
     node.meet('b', 'c', 'd');
     queued(node);
@@ -651,7 +654,7 @@ describe('whoever is accused is asked', () => {
     expect(queued(node)).toEqual([DEAD]);
   });
 
-  it('by those who were cut off, when the first of the others is back', () => {
+  it('by partitioned members when the first member of the other side returns', () => {
     const node = settled();
     const names = [...'bcdefghijk'];
     node.meet(...names);
@@ -667,7 +670,7 @@ describe('whoever is accused is asked', () => {
 });
 
 describe('a death', () => {
-  it('is told on; a suspicion of our own is, where eight or more are missing and no more are there', () => {
+  it('is rebroadcast, but as a local suspicion when eight or more members are missing and no more than that remain', () => {
     const node = settled();
     const names = [...'bcdefghi'];
     node.meet(...names);

@@ -26,7 +26,7 @@ function reached(
 }
 
 describe('rings of live members', () => {
-  it('stand where other implementations put them', () => {
+  it('place members at the same positions as other implementations', () => {
     expect(positionsOf('node-1')).toMatchInlineSnapshot(`
       [
         2552278650,
@@ -59,7 +59,7 @@ describe('rings of live members', () => {
     },
   );
 
-  it('follow who comes and who goes', () => {
+  it('are updated when members join and leave', () => {
     const live = new Set(names(40));
     const rings = ringsOf(live);
     for (const own of rings.values()) expect(own.successors.length).toBeGreaterThan(0);
@@ -78,7 +78,7 @@ describe('rings of live members', () => {
     }
   });
 
-  it('go on behind members who do not pass news on at once', () => {
+  it('continue past members that do not support eager push', () => {
     const isOurs = (name: string): boolean => Number(name.slice(5)) % 2 === 0;
     const live = new Set(names(60));
     const rings = ringsOf(live, isOurs);
@@ -87,7 +87,7 @@ describe('rings of live members', () => {
     expect(isOurs(first)).toBe(true);
   });
 
-  it('of a lone member lead nowhere', () => {
+  it('of a lone member have no successors', () => {
     expect(ringsOf(new Set(['alone'])).get('alone')?.successors).toEqual([]);
   });
 });

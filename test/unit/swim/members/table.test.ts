@@ -42,7 +42,7 @@ describe('MemberTable', () => {
   });
 
   it.each(['alive', 'suspect', 'dead', 'left'] as const)(
-    'has heard what the judge finds stale of a member that is %s and lives, and nothing else',
+    'hasFacts is true only for claims that evaluateAlive finds stale about a living member: %s',
     (status) => {
       const members = table({ x: status });
       const x = members.get('x')!;
@@ -69,7 +69,7 @@ describe('MemberTable', () => {
     }
   });
 
-  it('probes nobody when there is nobody', () => {
+  it('probes no member when there are no peers', () => {
     expect(table({ me: 'alive' }).nextProbe('me', 0, 1000)).toBeUndefined();
     expect(table({ me: 'alive', a: 'left' }).nextProbe('me', 0, 1000)).toBeUndefined();
   });
@@ -124,13 +124,13 @@ describe('MemberTable', () => {
   });
 });
 
-describe('a buried member', () => {
+describe('a tombstone', () => {
   const facts = (name: string) => ({ ...table({ x: 'dead' }).get('x')!.facts, name });
   const cycle = (members: MemberTable, now: number): void => {
     for (let i = 0; i < 2 * members.size + 2; i += 1) members.nextProbe('me', now, 1000);
   };
 
-  it('is kept as left, with the highest incarnation known, for its own time and no longer', () => {
+  it('keeps the member as left, with the highest known incarnation, until it expires', () => {
     const members = table({ me: 'alive', a: 'dead' });
     members.get('a')!.incarnation = 7;
     members.addTombstone(0, facts('a'), 5, 60_000);
@@ -142,13 +142,13 @@ describe('a buried member', () => {
     expect([members.get('a'), members.get('unknown')]).toEqual([undefined, undefined]);
   });
 
-  it('was not alive: a live one stays as it is', () => {
+  it('does not replace a live member', () => {
     const members = table({ me: 'alive', a: 'suspect' });
     members.addTombstone(0, facts('a'), 9, 60_000);
     expect(members.get('a')).toMatchObject({ status: 'suspect', incarnation: 0 });
   });
 
-  it('that came back is forgotten like any other when it dies again', () => {
+  it('no longer applies to a member that returned and died again', () => {
     const members = table({ me: 'alive', a: 'dead' });
     members.addTombstone(0, facts('a'), 1, 60_000);
     members.setStatus(members.get('a')!, 'alive', 10);
@@ -157,7 +157,7 @@ describe('a buried member', () => {
     expect(members.get('a')).toBeUndefined();
   });
 
-  it(`is one of at most ${MAX_TOMBSTONES}: the first one buried gives way`, () => {
+  it(`is one of at most ${MAX_TOMBSTONES}: the oldest is evicted`, () => {
     const members = table({ me: 'alive' });
     for (let i = 0; i <= MAX_TOMBSTONES; i += 1) members.addTombstone(0, facts(`n${i}`), 1, 60_000);
     cycle(members, 2_000);

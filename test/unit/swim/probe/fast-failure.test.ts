@@ -53,7 +53,7 @@ function suspectedFor({ others, relay, connection }: Setting): Millis | undefine
   return undefined;
 }
 
-describe('a suspected member that is silent', () => {
+describe('an unresponsive suspect', () => {
   const others = ['c', 'd', 'e', 'f'];
   /** Half of the shortest suspicion of so few, which lasts 4 s. */
   const HALF_MS = 2_000;
@@ -61,22 +61,25 @@ describe('a suspected member that is silent', () => {
   it.each([
     ['says nothing to a connection either', undefined],
     ['refuses connections', { type: 'failed', why: 'refused' }],
-  ] as const)('to others too, and %s, is dead after half of the shortest suspicion', (_what, connection) => {
-    const setting: Setting = { others, relay: () => 'nack' };
-    const ms = suspectedFor(connection === undefined ? setting : { ...setting, connection });
-    expect(ms).toBeGreaterThanOrEqual(HALF_MS - 20);
-    expect(ms).toBeLessThanOrEqual(HALF_MS + 20);
-  });
+  ] as const)(
+    'is declared dead after half of the minimum suspicion timeout when others cannot reach it either and %s',
+    (_what, connection) => {
+      const setting: Setting = { others, relay: () => 'nack' };
+      const ms = suspectedFor(connection === undefined ? setting : { ...setting, connection });
+      expect(ms).toBeGreaterThanOrEqual(HALF_MS - 20);
+      expect(ms).toBeLessThanOrEqual(HALF_MS + 20);
+    },
+  );
 
   it.each<readonly [string, Setting]>([
     ['one other reaches it', { others, relay: (asked) => (asked === 12 ? 'ack' : 'nack') }],
     ['others do not answer: we may be the one that is cut off', { others, relay: () => 'nothing' }],
     ['its host accepts a connection', { others, relay: () => 'nack', connection: { type: 'opened' } }],
-  ])('keeps the time that a suspicion gives it when %s', (_what, setting) => {
+  ])('keeps the full suspicion timeout when %s', (_what, setting) => {
     expect(suspectedFor(setting)).toBeUndefined();
   });
 
-  it('is dead no sooner where there is nobody else to ask', () => {
+  it('is not declared dead early when no other peer can confirm it', () => {
     expect(suspectedFor({ others: [], relay: () => 'nothing' })).toBeGreaterThanOrEqual(4_000 - 20);
   });
 });

@@ -28,14 +28,14 @@ const sentOf = (node: LoneSwim, type: (typeof Kind)[keyof typeof Kind]): Uint8Ar
   node.takeSent().flatMap(({ message }) => (message[0] === type ? [message.subarray(1)] : []));
 
 describe('local health', () => {
-  it('is scored unless taken away: unanswered probes leave it at 0 then', () => {
+  it('is scored unless disabled, in which case unanswered probes leave it at 0', () => {
     const [whole, plain] = [without({}), without({ localHealth: false })];
     for (const node of [whole, plain]) node.pass(6_000);
     expect(whole.swim.healthScore).toBeGreaterThan(1);
     expect(plain.swim.healthScore).toBe(0);
   });
 
-  it('asks relays for nacks, and without it asks for none', () => {
+  it('requests nacks from relays only when enabled', () => {
     for (const localHealth of [true, false]) {
       const node = without({ localHealth });
       node.pass(2_000);
@@ -46,7 +46,7 @@ describe('local health', () => {
 });
 
 describe('dynamic suspicion', () => {
-  it('taken away, a lone suspicion ends after the shortest timeout', () => {
+  it('when disabled, an unconfirmed suspicion ends after the minimum timeout', () => {
     const [whole, plain] = [without({}), without({ dynamicSuspicion: false })];
     for (const node of [whole, plain]) {
       node.receive(suspectB('c'));
@@ -57,7 +57,7 @@ describe('dynamic suspicion', () => {
     expect([statusOfB(whole), statusOfB(plain)]).toEqual(['suspect', 'dead']);
   });
 
-  it('taken away, a confirmation is neither counted nor gossiped on', () => {
+  it('when disabled, a confirmation is neither counted nor rebroadcast', () => {
     const told = [true, false].map((dynamicSuspicion) => {
       const lifeguard = { ...ALL, dynamicSuspicion };
       const node = loneSwim({ ...PROBING, gossipIntervalMs: 100, lifeguard });
@@ -93,7 +93,7 @@ describe('the buddy system', () => {
     return told;
   }
 
-  it('tells a probed suspect that it is suspected; taken away, the ping says nothing of it', () => {
+  it('notifies a probed suspect of the suspicion, unless disabled', () => {
     expect(toldToB(true)).toBeGreaterThan(0);
     expect(toldToB(false)).toBe(0);
   });

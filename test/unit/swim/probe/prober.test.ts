@@ -168,7 +168,7 @@ describe('the indirect phase', () => {
     expect(requests).toMatchObject([{ nack: false }]);
   });
 
-  it('an ack that a relay passes on ends the probe well', () => {
+  it('a relayed ack ends the probe successfully', () => {
     const node = loneSwim(PROBING);
     node.meet('b', 'c');
     const { target, requests } = indirect(node);
@@ -298,7 +298,7 @@ describe('the ping over a stream', () => {
     expect(node.swim.healthScore).toBe(status === 'alive' ? 0 : 1);
   });
 
-  it('refused is no contact', () => {
+  it('does not count as contact when the connection is refused', () => {
     const { node } = pinging();
     node.pass(300);
     node.swim.stream(node.now, 1, { type: 'failed', why: 'refused' });
@@ -345,7 +345,7 @@ describe('the schedule', () => {
     expect(counts.size).toBe(4);
   });
 
-  it('our own bad health stretches the round, never the wait for the direct ack', () => {
+  it('poor local health lengthens the round, but never the wait for the direct ack', () => {
     const { node } = pinging();
     while (node.swim.healthScore === 0) node.pass(10);
     node.takeSent();

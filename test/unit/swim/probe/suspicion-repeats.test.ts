@@ -14,7 +14,7 @@ describe('a stale alive message', () => {
   it.each([
     ['has died', 'c'],
     ['has left', 'b'],
-  ])('about a member that %s has it told what to refute, once for many copies', (_how, from) => {
+  ])('about a member that %s sends that member the claim to refute, once for many copies', (_how, from) => {
     const node = loneSwim(STILL);
     node.receive(aliveOf('b', 2, { incarnation: 7 }));
     node.receive(encodeDead({ node: 'b', incarnation: 7, from }));
@@ -24,7 +24,7 @@ describe('a stale alive message', () => {
     expect(node.noticeTypes('b')).toHaveLength(2);
   });
 
-  it('about a member that lives asks nobody', () => {
+  it('about a live member sends nothing', () => {
     const node = loneSwim(STILL);
     node.receive(aliveOf('b', 2, { incarnation: 7 }));
     node.receive(aliveOf('b', 2, { meta: Uint8Array.of(1) }));
@@ -32,7 +32,7 @@ describe('a stale alive message', () => {
   });
 });
 
-describe('the leave of an earlier life', () => {
+describe('a leave from an earlier run', () => {
   const LEAVE = encodeDead({ node: 'b', incarnation: 7, from: 'b' });
   const TOLD = [{ to: '10.0.0.2', node: 'b', incarnation: 7, from: 'a' }];
   const OURS = Uint8Array.of(1, 5, 1, 2, 5, 5);
@@ -88,7 +88,7 @@ describe('sudden deaths', () => {
     return { node, dead };
   }
 
-  it('of many are told to a successor again, each once, in few datagrams', () => {
+  it('of many members are repeated to a successor, each once, in few datagrams', () => {
     const { node, dead } = withDeaths(60, 70);
     node.pass(10_000);
     const told = reminders(node);
@@ -97,7 +97,7 @@ describe('sudden deaths', () => {
     expect(node.sent.filter(({ to }) => to.ip === successor)).toHaveLength(2);
   });
 
-  it('leave out whoever is back', () => {
+  it('are not repeated for members that have returned', () => {
     const { node, dead } = withDeaths(4);
     node.receive(aliveOf('member-0', 3, { incarnation: 2 }));
     node.pass(10_000);
@@ -107,7 +107,7 @@ describe('sudden deaths', () => {
   it.each([
     [2, 0],
     [5, 60],
-  ])('of %i beside %i that live are left to gossip', (deaths, others) => {
+  ])('of %i members with %i still alive are left to gossip', (deaths, others) => {
     const { node } = withDeaths(deaths, others);
     node.pass(10_000);
     expect(reminders(node)).toEqual([]);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Timeline } from '../../../../../src/sim/world/time/timeline.ts';
 
 describe('the timeline', () => {
-  it('lets things happen by instant, those of one instant in the order they were caused', () => {
+  it('runs items in time order, and those of one instant in the order they were scheduled', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 3_000 }), (instants) => {
         const timeline = new Timeline();
