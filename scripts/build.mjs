@@ -1,9 +1,9 @@
 /**
- * `npm run build`: src and bin become dist/. With `--if-stale`, only when dist/ is older than its sources.
+ * `npm run build`: builds src and bin into dist/. With `--if-stale`, builds only if dist/ is older than its sources.
  *
- * The compiler checks the sources and writes the types, esbuild bundles them. Both write to a folder of their own; only
- * what had no errors reaches dist/, file by file and by rename, so a build beside this one always finds every file
- * whole. dist/ is never emptied: what no longer has a source is removed last.
+ * The compiler checks the sources and emits the types, and esbuild bundles them, both into a staging folder. If there
+ * are no errors, each file is renamed into dist/, so a concurrent build never sees a partial file. dist/ is never
+ * emptied; obsolete files are removed last.
  */
 import {
   chmodSync,
@@ -72,7 +72,7 @@ function removeEmptyFolders(folder) {
 function publish(stage) {
   const staged = filesBelow(stage).map((path) => relative(stage, path));
   const command = relative(DIST, AGENT);
-  // The command goes last: what it imports is there before it is.
+  // Install the command last, so that its imports already exist.
   staged.sort((a, b) => Number(a === command) - Number(b === command));
   for (const name of staged) install(join(stage, name), join(DIST, name));
   const current = new Set(staged);
@@ -102,7 +102,7 @@ async function build() {
       'false',
     ];
     const code = await run(process.execPath, [COMPILER, ...options]);
-    if (code !== 0) throw new Error('Nothing was built: the sources do not compile. dist/ is as it was.');
+    if (code !== 0) throw new Error('Nothing was built: the sources do not compile. dist/ is unchanged.');
     const notices = await bundleAll(stage);
     writeFileSync(join(stage, 'LICENSES.txt'), notices);
     const command = join(stage, relative(DIST, AGENT));

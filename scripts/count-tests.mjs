@@ -1,23 +1,23 @@
 /**
- * Sums up the vitest JSON reports that the arguments name: why each failed test failed, for whoever sees only the end of a
- * log, and `N passed, N failed, N skipped`.
+ * Summarises the given vitest JSON reports. Prints the reason for each failure, so that it appears at the end of the
+ * log, and then `N passed, N failed, N skipped`.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 
-/** What is shown of a failure. */
+/** Maximum number of lines shown per failure. */
 const LINES = 24;
 const CHARACTERS = 2_000;
 
 const total = { passed: 0, failed: 0, skipped: 0 };
 for (const path of process.argv.slice(2)) {
-  // A run that came to no report has failed.
+  // A missing report counts as a failure.
   if (!existsSync(path)) {
     total.failed += 1;
     continue;
   }
   const report = JSON.parse(readFileSync(path, 'utf8'));
-  // A file that could not even be loaded has no tests to count, and is a failure all the same.
+  // A file that failed to load has no tests, but still counts as a failure.
   const broken = report.testResults.filter(
     (file) => file.status === 'failed' && file.assertionResults.length === 0,
   );

@@ -1,7 +1,7 @@
 /**
- * `npm run demo`: a cluster in less than a minute. Three agents on loopback addresses (and a real `serf` when one is
- * installed) find each other; a hosts file and a load balancer's configuration follow, by two recipes; one event reaches everybody,
- * one node is killed, one leaves and comes back elsewhere. Ends with a summary; the exit code says whether all of it happened.
+ * `npm run demo`: runs a cluster in under a minute. Three agents on loopback addresses, plus a real `serf` if
+ * installed, form a cluster. Two recipes keep a hosts file and a load balancer configuration in sync. An event is sent,
+ * one node is killed, and another leaves and rejoins at a new address. Exits with 0 if every expectation was met.
  */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,10 +14,10 @@ const ADDRESS = { alpha: '127.30.0.1', beta: '127.30.0.2', gamma: '127.30.0.3', 
 const ALL_NODES = Object.keys(ADDRESS);
 const NEW_ADDRESS = '127.30.0.5';
 const SEED = ADDRESS.alpha;
-/** Within this time every two nodes have exchanged all they know: the profile's push/pull interval twice, and some air. */
+/** Time for all nodes to synchronise their state: two push/pull intervals plus a margin. */
 const HEALED_S = 40;
 
-/** What an administrator would have written; the backend is the recipe's. */
+/** The administrator's part of the configuration. The recipe adds the backend. */
 const HAPROXY = `defaults
     mode http
     timeout connect 2s
@@ -40,7 +40,7 @@ function textOf(path) {
   }
 }
 
-/** Everything the acts share. */
+/** Creates the state that all parts of the demo share. */
 async function prepare() {
   await installIfNeeded();
   await buildIfStale();
@@ -83,7 +83,7 @@ function startReeve(stage, name, address, role, more = []) {
   stage.cast.start(name, process.execPath, [AGENT, 'run', ...args, ...more]);
 }
 
-/** What the first node keeps; installed before it starts, as on a new host. */
+/** Installs a recipe for the first node before it starts, as on a new host. */
 async function addRecipe({ show, files }, name, ...options) {
   show.command(`reeve recipe add ${name}`);
   const added = await output(process.execPath, [
@@ -103,7 +103,7 @@ function startSerf(stage, name, address, role) {
   stage.cast.start(name, 'serf', ['agent', ...nodeArgs(stage, name, address, role)]);
 }
 
-/** True when `reeve members` of a node, unless stated the first, lists exactly these, as NAME → status. */
+/** True if `reeve members` at `address` lists exactly the expected members, given as NAME → status. */
 async function membersAre(expected, address = SEED) {
   const listed = await agent(rpc(address), 'members', '-format=json');
   try {
@@ -145,7 +145,7 @@ async function forming(stage) {
   show.follow(files.hosts, 'hosts');
   show.follow(files.haproxy, 'haproxy.cfg');
   await addRecipe(stage, 'hosts', `-target=${files.hosts}`);
-  // Of three servers two are about to go, which is more than the recipe believes unless it is told so.
+  // Two of the three servers will be removed, which the recipe's guard would hold by default.
   const check = haproxy ? [] : ['-set', 'check=true'];
   const own = ['-set', 'max_removed=2', '-set', `reload=${files.reload}`, ...check];
   await addRecipe(stage, 'haproxy', `-target=${files.haproxy}`, ...own);
@@ -156,7 +156,7 @@ async function forming(stage) {
   if (serf) startSerf(stage, 'delta', ADDRESS.delta, 'web');
   else startReeve(stage, 'delta', ADDRESS.delta, 'web');
   const alive = Object.fromEntries(ALL_NODES.map((name) => [name, 'alive']));
-  // What gossip happens to miss among so few, the next push/pull brings.
+  // Gossip can miss an update in so small a cluster; the next push/pull repairs that.
   await show.expect(`${ALL_NODES.length} members, all alive, as each sees it`, HEALED_S, async () => {
     const views = await Promise.all(Object.values(ADDRESS).map((address) => membersAre(alive, address)));
     return views.every(Boolean);
@@ -228,7 +228,7 @@ async function returning(stage) {
   const { show, files } = stage;
   show.section('It comes back at another address');
   startReeve(stage, 'beta', NEW_ADDRESS, 'web');
-  // The name of a member that left is free at once; had it died, that would take half a minute.
+  // The name of a member that left can be reused immediately. After a failure, that takes 30 seconds.
   await show.expect('haproxy.cfg lists beta at its new address', 20, () =>
     textOf(files.haproxy).includes(`server beta ${NEW_ADDRESS}:`),
   );
@@ -256,7 +256,7 @@ async function returning(stage) {
   });
 }
 
-/** The last page: what was expected, what happened, how long it took. Returns the exit code. */
+/** Prints each expectation with its result and duration. Returns the exit code. */
 function summarise({ show, cast, files, serf, haproxy }) {
   const failed = show.results.filter(({ met }) => !met);
   show.section('Summary');
@@ -304,7 +304,7 @@ await main(async () => {
     stage.show.close();
     await stage.cast.endAll();
     rmSync(stage.folder, { recursive: true, force: true });
-    // An interrupted play still waits for its next expectation; nothing is left for it to see.
+    // An interrupted demo is still waiting for an expectation that can no longer be met.
     process.nextTick(() => setImmediate(() => process.exit()));
   }
 });

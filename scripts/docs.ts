@@ -5,10 +5,7 @@ import { withReference } from './lib/cli-reference.ts';
 import { configReference } from './lib/config-reference.ts';
 import { writeSite } from './site/site.ts';
 
-/**
- * `npm run docs`: makes the pages anew that follow from the source, and a site of all pages. Tests fail while a page is out
- * of date.
- */
+/** `npm run docs`: regenerates the generated pages and builds the site. Tests fail if a page is out of date. */
 const page = (name: string): URL => new URL(`../docs/${name}`, import.meta.url);
 
 writeFileSync(page('cli.md'), await withReference(readFileSync(page('cli.md'), 'utf8')));

@@ -1,8 +1,8 @@
 /**
- * `npm start`: one agent for a first look, with everything it needs done first.
+ * `npm start`: installs and builds as needed, then starts one agent for trying reeve out.
  *
- * Arguments go to the agent and win over what is chosen here: a loopback address with the quick `local` profile, an
- * RPC and HTTP address of its own, a hosts file kept under .run/NODE/, and every event shown on this terminal.
+ * Arguments are passed to the agent and override these defaults: a loopback address, the fast `local` profile, separate
+ * RPC and HTTP addresses, a hosts file under .run/NODE/, and a handler that prints every event.
  */
 import { spawn } from 'node:child_process';
 import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, watch, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { join, relative } from 'node:path';
 import { flagValue, httpAddress, nodeName, rpcAddress } from './lib/flags.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main, ROOT, run } from './lib/project.mjs';
 
-/** A terminal's Ctrl-C arrives from the terminal and again from npm; an agent takes a second one as "now". */
+/** Ctrl-C arrives from the terminal and again from npm. A second signal would stop the agent immediately. */
 const SAME_SIGNAL_MS = 700;
 const ORPHAN_CHECK_MS = 1_000;
 const EVENT_LOG_BYTES = 1024 * 1024;
@@ -24,7 +24,7 @@ function sizeOf(path) {
   }
 }
 
-/** A hosts file that lists the members, by the recipe; what somebody made of it meanwhile stays. */
+/** Sets up the recipe that lists the members in a hosts file. The user's edits are preserved. */
 async function keepHosts(folder, hosts) {
   const conf = join(folder, 'conf');
   const settings = join(conf, 'hosts.json');
@@ -38,7 +38,7 @@ async function keepHosts(folder, hosts) {
   return conf;
 }
 
-/** The run folder's files and the settings below the user's own, which a later file or a flag overrides. */
+/** Creates the run folder's files and the default settings, which the user's files and flags override. */
 async function prepare(args) {
   const bind = flagValue(args, 'bind') ?? '127.0.0.1';
   const node = flagValue(args, 'node') ?? nodeName(bind);
@@ -58,7 +58,7 @@ async function prepare(args) {
     event_handlers: [join(ROOT, 'scripts/show-event.sh')],
   };
   writeFileSync(paths.settings, `${JSON.stringify(settings, null, 2)}\n`);
-  // Made anew: what an earlier run knew is not what this one knows.
+  // Reset the file, because the members of an earlier run are stale.
   writeFileSync(paths.hosts, '127.0.0.1\tlocalhost\n');
   if (sizeOf(paths.events) > EVENT_LOG_BYTES) writeFileSync(paths.events, '');
   else appendFileSync(paths.events, '');
@@ -76,7 +76,7 @@ function follow(path) {
   });
 }
 
-/** Hands this process's signals to the agent, each once. */
+/** Forwards each signal to the agent once. */
 function forwardSignals(agent) {
   const last = new Map();
   const parent = process.ppid;
@@ -88,7 +88,7 @@ function forwardSignals(agent) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR1']) process.on(signal, forward);
   process.on('SIGHUP', () => {
     forward('SIGHUP');
-    // A closing terminal sends HUP too, and takes the parent with it; an agent nobody watches leaves.
+    // Closing the terminal also sends SIGHUP, and kills the parent. In that case, make the agent leave.
     setTimeout(() => process.ppid !== parent && forward('SIGINT'), ORPHAN_CHECK_MS).unref();
   });
 }

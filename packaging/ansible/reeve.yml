@@ -2,7 +2,7 @@
 #   ansible-playbook -i hosts.ini reeve.yml
 # Put the package (reeve.deb) and the gossip encryption key (reeve.key) in the same directory as this playbook.
 # For Debian and Ubuntu hosts, with Ansible 2.9 or newer.
-- name: One cluster of all hosts
+- name: Set up a reeve cluster on all hosts
   hosts: all
   become: true
   # Start with one canary host, then continue in batches.
@@ -28,19 +28,19 @@
         dest: /var/cache/reeve.deb
         mode: "0644"
 
-    - name: Install it, or put it in the place of an older one
+    - name: Install or upgrade the package
       ansible.builtin.apt:
         deb: /var/cache/reeve.deb
 
     # Never overwrite an existing key. Use `reeve keys` to rotate the key of a running cluster.
-    - name: Give every host the same key
+    - name: Install the shared encryption key
       ansible.builtin.copy:
         src: "{{ reeve_key }}"
         dest: /etc/reeve/key
         mode: "0600"
         force: false
 
-    - name: Say where the cluster is
+    - name: Write the cluster configuration
       ansible.builtin.copy:
         content: "{{ reeve_config | to_nice_json }}\n"
         dest: /etc/reeve/site.json
@@ -48,13 +48,13 @@
         validate: reeve config check %s
       notify: Reload
 
-    - name: Start now and at every boot
+    - name: Start and enable the service
       ansible.builtin.service:
         name: reeve
         state: started
         enabled: true
 
-    - name: Wait until the agent is a member that others can rely on
+    - name: Wait until the agent is ready
       ansible.builtin.command: reeve health -ready
       register: health
       until: health.rc == 0

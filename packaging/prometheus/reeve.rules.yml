@@ -10,15 +10,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.member }} has failed'
-          description: "On any other host, 'reeve why {{ $labels.member }}' tells what was tried and what to look at."
+          description: "Run 'reeve why {{ $labels.member }}' on any other host to see the failed probes and what to check."
 
       - alert: ReeveAgentSilent
         expr: up{job="reeve"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'The agent of {{ $labels.node }} does not answer'
-          description: "Its host may be down: see whether ReeveMemberFailed names it too. Else look at its log, and at http_addr."
+          summary: 'The agent on {{ $labels.node }} is not responding'
+          description: "If ReeveMemberFailed also fires for this node, the host may be down. Otherwise check the agent's log and http_addr."
 
       - alert: ReeveNoTargets
         # Without targets there are no metrics, so no other alert can fire.
@@ -42,15 +42,15 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.node }} hears nobody, or has lost its address'
-          description: "The fault is at this host: 'reeve health' there tells more."
+          summary: '{{ $labels.node }} is isolated or has lost its address'
+          description: "The problem is on this host. Run 'reeve health' there for details."
 
       - alert: ReeveSlow
         expr: min_over_time(reeve_health_score[5m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.node }} is too slow to judge others'
-          description: 'Look at the load and the network of this host.'
+          summary: '{{ $labels.node }} is too slow to detect failures reliably'
+          description: 'Check the load and the network on this host.'
 
       - alert: ReeveHeld
         expr: reeve_held > 0
@@ -58,23 +58,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A guard holds {{ $labels.kind }} '{{ $labels.name }}' on {{ $labels.node }}"
-          description: "'reeve health' there says why, and how to approve it."
+          description: "Run 'reeve health' on that host to see the reason and how to approve the change."
 
       - alert: ReeveRunFailed
         expr: reeve_last_run_ok == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.kind }} '{{ $labels.name }}' fails on {{ $labels.node }}"
-          description: "'reeve handlers log {{ $labels.name }}' there shows what it printed."
+          summary: "{{ $labels.kind }} '{{ $labels.name }}' is failing on {{ $labels.node }}"
+          description: "Run 'reeve handlers log {{ $labels.name }}' on that host to see its output."
 
       - alert: ReeveQueueFull
         expr: reeve_queue_length / reeve_queue_limit > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.queue }} of {{ $labels.node }} is nearly full'
-          description: 'What does not fit is dropped: see reeve_dropped_total for what, and who sends so much.'
+          summary: '{{ $labels.queue }} on {{ $labels.node }} is nearly full'
+          description: 'A full queue drops items. Check reeve_dropped_total, and find the source of the load.'
 
       - alert: ReeveClockWrong
         expr: abs(reeve_time_seconds - timestamp(reeve_time_seconds)) > 30
@@ -82,4 +82,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The clock of {{ $labels.node }} is {{ $value | humanizeDuration }} off'
-          description: 'Times in its log and history mislead. Look at its time synchronisation.'
+          description: 'Timestamps in its log and history are unreliable. Check time synchronisation on that host.'

@@ -1,7 +1,6 @@
 /**
- * `node scripts/demo/picture.mjs`: plays the demo and draws what it printed, as a moving picture in docs/demo.svg. It needs no player:
- * the lines stand in one column below a curtain. The curtain falls line by line, and then the column steps upwards, as in the
- * terminal.
+ * `node scripts/demo/picture.mjs`: runs the demo and renders its output as an animation in docs/demo.svg. It needs no
+ * player: a mask reveals the lines one at a time, and then the text scrolls upwards as in a terminal.
  */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -16,14 +15,14 @@ const CHAR = 8.43;
 const MARGIN = 18;
 const WIDTH = Math.ceil(COLUMNS * CHAR + 2 * MARGIN);
 const HEIGHT = ROWS * ROW + 2 * MARGIN;
-/** Waiting for something is shorter in the picture; reading is not. */
+/** The animation shortens waits to this length, but keeps the time needed for reading. */
 const MAX_PAUSE_S = 1.6;
 const MIN_PAUSE_S = 0.12;
 const LAST_S = 8;
-/** Where the demo keeps its files says nothing to those who watch. */
+/** The demo's temporary folder, which is irrelevant to viewers. */
 const FOLDER = /\/\S*reeve-demo-\w+\//g;
 
-/** What a line is, by how the demo writes it. */
+/** Classifies output lines by their format. */
 const KINDS = [
   ['title', /^== /],
   ['command', /^ {3}\$ /],
@@ -36,7 +35,7 @@ const KINDS = [
 
 const escaped = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
-/** Everything that the demo prints, each line with its second. */
+/** Runs the demo and returns its output lines with their times in seconds. */
 async function play() {
   const demo = spawn(process.execPath, [join(ROOT, 'scripts/demo.mjs')], {
     stdio: ['ignore', 'pipe', 'inherit'],

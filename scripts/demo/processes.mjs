@@ -7,7 +7,7 @@ import { AGENT } from '../lib/project.mjs';
 const execute = promisify(execFile);
 const MAX_COMMAND_MS = 10_000;
 
-/** The processes of the demo: each started here, each ended here by its id. */
+/** Starts the demo's processes and stops them by PID. */
 export class DemoProcesses {
   #folder;
   #running = new Map();
@@ -19,7 +19,7 @@ export class DemoProcesses {
   /** Starts a daemon whose output goes to NAME.log. */
   start(name, program, args, env = {}) {
     const log = openSync(this.logOf(name), 'a');
-    // A process group of its own: Ctrl-C reaches the demo, which then ends everyone in order.
+    // Use a separate process group, so that Ctrl-C reaches only the demo, which then stops its processes.
     const child = spawn(program, args, {
       detached: true,
       env: { ...process.env, ...env },
@@ -46,7 +46,7 @@ export class DemoProcesses {
     return this.#running.has(name);
   }
 
-  /** Sends a signal and waits for the end it brings. */
+  /** Sends a signal and waits for the process to exit. */
   async end(name, signal) {
     const actor = this.#running.get(name);
     if (actor === undefined) return;
@@ -74,7 +74,7 @@ export async function output(program, args) {
   }
 }
 
-/** True when a program answers on this machine. */
+/** True if the program can be run on this machine. */
 export async function installed(program, ...args) {
   try {
     await execute(program, args, { timeout: MAX_COMMAND_MS });

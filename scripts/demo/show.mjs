@@ -34,7 +34,7 @@ function difference(before, after) {
   return lines;
 }
 
-/** What the audience sees: sections, commands, files as they change, and expectations with the time each took. */
+/** Prints the demo: sections, commands, file changes, and expectations with their durations. */
 export class Show {
   #began = performance.now();
   #sectionBegan = this.#began;
@@ -91,7 +91,7 @@ export class Show {
     this.#watched.push(path);
   }
 
-  /** Waits until `holds` says so, at most `limitS` seconds; tells how long it took since the section began. */
+  /** Waits up to `limitS` seconds for `holds` to be true, and prints the time since the section began. */
   async expect(title, limitS, holds) {
     const deadline = performance.now() + limitS * 1000;
     let met = await holds();
@@ -100,7 +100,7 @@ export class Show {
       met = await holds();
     }
     const seconds = (performance.now() - this.#sectionBegan) / 1000;
-    // A file that has just changed is shown before what is concluded from it.
+    // Let a file change be printed before the expectation that depends on it.
     await pause(2 * WATCH_MS);
     this.results.push({ title, met, seconds });
     const mark = met ? this.paint('green', 'ok  ') : this.paint('red', 'FAIL');

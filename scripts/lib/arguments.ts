@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { messageOf } from '../../src/base/errors.ts';
 
-/** Reading the arguments of the development programs: their mistakes are told in a line, not in a stack trace. */
+/** Argument parsing for the development tools. Errors are printed as one line, without a stack trace. */
 
 type Options = NonNullable<ParseArgsConfig['options']>;
 type Parsed<O extends Options> = ReturnType<
@@ -9,9 +9,9 @@ type Parsed<O extends Options> = ReturnType<
 >;
 
 /**
- * What `node:util` reads from the command line. `--help` prints `usage` and ends with 0; what cannot be read ends with 2.
+ * Parses the command line with `node:util`. `--help` prints `usage` and exits with 0; invalid arguments exit with 2.
  *
- * @param words true where words that are no options make sense
+ * @param args whether positional arguments are allowed
  */
 export function readArguments<const O extends Options>(usage: string, options: O, args = false): Parsed<O> {
   const asked = process.argv.slice(2);
@@ -22,19 +22,19 @@ export function readArguments<const O extends Options>(usage: string, options: O
   try {
     return parseArgs({ options, allowPositionals: args }) as Parsed<O>;
   } catch (error) {
-    // What Node adds after the first sentence is about writing programs.
+    // The rest of Node's message is advice for programmers.
     return exitWithUsage(usage, messageOf(error).split('. ')[0] ?? '');
   }
 }
 
-/** A whole number of at least `min`, or the end of the program with 2. */
+/** Parses an integer of at least `min`, or exits with 2. */
 export function wholeNumber(usage: string, option: string, text: string, min: number): number {
   const value = Number(text);
   if (text.trim() !== '' && Number.isSafeInteger(value) && value >= min) return value;
   return exitWithUsage(usage, `--${option} is a whole number from ${min} on, not '${text}'`);
 }
 
-/** Says what is wrong with the arguments and how they are meant, and ends with 2. */
+/** Prints the error and the usage, and exits with 2. */
 export function exitWithUsage(usage: string, why: string): never {
   process.stderr.write(`${why}\n\n${usage}\n`);
   process.exit(2);

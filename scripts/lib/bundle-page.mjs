@@ -1,7 +1,6 @@
 /**
- * Bundles the page that an agent shows: `page/index.html`, and `page/assets/` with names that change with their content, so
- * that browsers keep them for ever. Beside what shrinks there is a compressed copy. (Only gzip: browsers take nothing
- * better over plain HTTP.)
+ * Bundles the web UI into `page/index.html` and `page/assets/`. Asset names contain a content hash, so browsers can
+ * cache them indefinitely. Compressible files also get a gzip copy; browsers accept nothing better over plain HTTP.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
@@ -14,7 +13,7 @@ const HTML = 'src/ui/index.html';
 /** Font files are compressed already. */
 const COMPRESSED = /\.woff2$/;
 
-/** Writes the page below `outdir`; returns what esbuild says of its inputs. */
+/** Writes the web UI under `outdir`, and returns esbuild's metadata about its inputs. */
 export async function bundlePage(outdir) {
   const html = readFileSync(join(ROOT, HTML), 'utf8');
   const sources = [...new Set([...html.matchAll(/"(src\/ui\/[^"]+)"/g)].map(([, path]) => path))];

@@ -1,6 +1,6 @@
 /**
- * Bundles the sources. The command is one program in one file, beside the code that V8 made of it: what a command does not
- * use is not even parsed. The library is a bundle of modules, without the command line.
+ * Bundles the sources. The command is bundled as scripts with a V8 code cache, so code that a command does not use is
+ * never parsed. The library is a bundle of modules, without the command line.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { bundlePage } from './bundle-page.mjs';
 import { ROOT } from './project.mjs';
 
 const UNUSED = join(ROOT, 'scripts/lib/unused.mjs');
-/** A sixth of an agent's code, which most never run. It is loaded as Node's own modules are: when it is first used. */
+/** A sixth of the agent's code, which most agents never run. Like Node's built-in modules, it is loaded lazily. */
 const EXPRESSIONS = relative(ROOT, fileURLToPath(import.meta.resolve('re2js')));
 
 const OPTIONS = {
@@ -20,10 +20,10 @@ const OPTIONS = {
   bundle: true,
   platform: 'node',
   target: 'node20.19',
-  // Names stay: a stack in a bug report must say something.
+  // Keep identifiers, so that stack traces in bug reports are readable.
   minifySyntax: true,
   minifyWhitespace: true,
-  // Node.js prints the whole line in which an error was not caught.
+  // Node.js prints the whole source line of an uncaught error.
   lineLimit: 160,
   sourcemap: 'linked',
   legalComments: 'none',
@@ -34,7 +34,7 @@ const OPTIONS = {
     'emoji-regex': 'emoji-regex/index.mjs',
     'get-caller-file': UNUSED,
     'node:module': UNUSED,
-    // What prom-client would do besides: tracing, summaries, and pushing to a gateway.
+    // Unused features of prom-client: tracing, summaries, and pushing to a gateway.
     '@opentelemetry/api': UNUSED,
     tdigest: UNUSED,
     https: UNUSED,
@@ -42,8 +42,8 @@ const OPTIONS = {
 };
 
 /**
- * Makes a program load Node's own modules when it first uses them: a start without encryption needs no ciphers, and one
- * that runs nothing no processes. They are about a third of a start.
+ * Makes a program load Node's built-in modules on first use, because they take about a third of the start-up time. For
+ * example, an agent without encryption needs no ciphers, and an agent without scripts needs no child processes.
  */
 function loadLate(text) {
   const names = new Set();
@@ -52,13 +52,13 @@ function loadLate(text) {
     names.add(name);
     return `${name}=$late(${module})`;
   });
-  // In brackets, or `new module.Thing()` would make a thing of the function that loads the module.
+  // Without the parentheses, `new module.Thing()` would call the loader function as a constructor.
   return declared.replace(/\b(import_\w+)(?=\s*\.)/g, (name) => (names.has(name) ? `(${name}())` : name));
 }
 
 /**
- * What everyday commands, then an agent, then one that answers by HTTP, or has YAML, templates or expressions load.
- * All pay for the size of what they read, so each has a file of its own, and all else another one.
+ * The code for common commands, the agent, HTTP, YAML, templates and regular expressions. Load time grows with file
+ * size, so each part has its own file, and the remaining code shares another.
  */
 const PARTS = {
   everyday: [
@@ -79,7 +79,7 @@ const PARTS = {
 
 const chunkOf = (path) => basename(path, '.js');
 
-/** The part of each chunk: that of the first entry that needs it. */
+/** Assigns each chunk to the part of the first entry point that needs it. */
 function partsOf(outputs) {
   const partOf = new Map();
   const visit = (path, part) => {
@@ -102,12 +102,12 @@ function partsOf(outputs) {
 }
 
 /**
- * While V8 reads compiled code it keeps a list of all that is in it. The C library takes the largest piece that it was ever given
- * back for what this process usually needs, and keeps that much in each thread: 2 MiB for good, were an agent in one file.
+ * V8 allocates a list of all objects in a code cache while reading it. The C library then keeps as much memory per
+ * thread as the largest block ever freed. With the agent in one file, that would permanently cost 2 MiB.
  */
 const FILE_BYTES = 240_000;
 
-/** Cuts the part of an agent into `run1`, `run2` and so on. */
+/** Splits the agent's part into `run1`, `run2` and so on. */
 function cutUp(partOf, outputs) {
   const sizes = [];
   for (const [path, part] of partOf) {
@@ -121,9 +121,9 @@ function cutUp(partOf, outputs) {
 }
 
 /**
- * A chunk as a function for `bin/launch.ts`: it loads what it needs and gives what it exports. Names are bound once, as cheap
- * to use as its own, so an exported variable may not change later (`test/tidy` sees to it). What the launcher lends has names
- * that no source uses.
+ * Wraps a chunk in a function for `bin/launch.ts` that loads its imports and returns its exports. Imports are bound
+ * once, so they are as fast as local variables, but an exported variable must never be reassigned (`test/tidy` checks
+ * this). The launcher's helpers have names that no source file uses.
  */
 async function linked(text, nameOf) {
   const bound = text
@@ -138,7 +138,7 @@ async function linked(text, nameOf) {
     )
     .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names) => {
       const given = names.split(',').map((name) => name.replace(/^(\S+) as (\S+)$/, '$2:$1'));
-      // Without a prototype V8 makes a plain table of it, and no hidden class for each name.
+      // Without a prototype, V8 uses a dictionary instead of creating a hidden class for each property.
       return `$give({__proto__:null,${given}});`;
     });
   const { code, map } = await transform(bound, {
@@ -154,7 +154,7 @@ async function linked(text, nameOf) {
   return { code: loadLate(code), map: JSON.parse(map) };
 }
 
-/** Writes chunks as one script, whose value has a function for each; returns its name, which changes with its content. */
+/** Writes chunks as one script with a function per chunk. Returns its name, which depends on its content. */
 function writePart(folder, part, chunks) {
   const sections = [];
   let text = '({';
@@ -172,10 +172,7 @@ function writePart(folder, part, chunks) {
   return name;
 }
 
-/**
- * Writes bin/agent.js, which starts the program, and the program. It consists of no modules, for those cannot be given
- * compiled code.
- */
+/** Writes the launcher bin/agent.js and the program. They are not ES modules, which cannot use a code cache. */
 async function bundleCommand(outdir) {
   const program = await build({
     ...OPTIONS,
@@ -192,7 +189,7 @@ async function bundleCommand(outdir) {
   });
   const parts = partsOf(program.metafile.outputs);
   cutUp(parts, program.metafile.outputs);
-  // The name of a chunk tells its part, so that no other part is read to find it.
+  // A chunk's name includes its part, so it can be found without reading other parts.
   const named = new Map([...parts].map(([path, part]) => [chunkOf(path), `${part}/${chunkOf(path)}`]));
   const nameOf = (chunk) => named.get(chunk);
   const chunks = await Promise.all(
@@ -226,7 +223,7 @@ function bundleLauncher(entry, names, outfile) {
   });
 }
 
-/** Writes the script that starts the program inside one file; returns the names of the files it is to find there. */
+/** Writes the launcher of the single executable. Returns the names of the files that it expects to be embedded. */
 export async function bundleSingle(folder, outfile) {
   const names = readdirSync(folder).filter((name) => /^\w+-[\da-f]+\.js$/.test(name));
   await bundleLauncher('bin/single.ts', names, outfile);

@@ -1,7 +1,7 @@
 /**
- * node --hash-seed=1 --random-seed=1 compile.cjs COMMAND run|version: leaves compiled code beside the built command, for agents or for
- * their clients. With the seeds it is the same, byte for byte, in each build. V8 takes it only under the flags it was made with, so there
- * seem to have been none.
+ * node --hash-seed=1 --random-seed=1 compile.cjs COMMAND run|version: writes a V8 code cache next to the built command,
+ * for the agent or for client commands. The seeds make the cache reproducible. V8 accepts a cache only under the flags
+ * that created it, so the flags are reset here.
  */
 require('node:v8').setFlagsFromString('--hash-seed=0');
 process.execArgv.length = 0;

@@ -3,7 +3,7 @@ import { ROOT, run } from './project.mjs';
 
 const SCRIPT = join(ROOT, 'scripts/lib/compile.cjs');
 
-/** Leaves code compiled by the Node.js in the file `node` beside the program of `command`. */
+/** Writes the code cache for `command`, using the Node.js executable `node`. */
 export async function compile(command, node = process.execPath) {
   const env = { ...process.env, NODE_OPTIONS: undefined };
   for (const use of ['run', 'version']) {

@@ -33,8 +33,8 @@ function joined(host, port) {
 }
 
 /**
- * An address for an agent bound to `bind`: the same loopback address, and as far from `usual` as its gossip port is from 7946,
- * so that agents that do not collide there do not collide here. Never an address other hosts reach.
+ * A loopback address for an agent bound to `bind`. Its port is offset from `usual` as the gossip port is from 7946, so
+ * agents with distinct gossip addresses do not collide. The address is never reachable from other hosts.
  */
 function defaultAddressFor(bind, usual) {
   const { host, port } = hostAndPort(bind, GOSSIP_PORT);
@@ -42,17 +42,17 @@ function defaultAddressFor(bind, usual) {
   return joined(isLoopback(host) ? host : '127.0.0.1', own > 0 && own < 65_536 ? own : usual);
 }
 
-/** Where an agent bound to `bind` takes commands. */
+/** The RPC address of an agent bound to `bind`. */
 export function rpcAddress(bind) {
   return defaultAddressFor(bind, RPC_PORT);
 }
 
-/** Where it shows its page. */
+/** The HTTP address of an agent bound to `bind`. */
 export function httpAddress(bind) {
   return defaultAddressFor(bind, HTTP_PORT);
 }
 
-/** A name for an agent that was given none: `one` for the first, one made of its address for the others. */
+/** The default node name: `one` for the first agent, and a name derived from the address for the others. */
 export function nodeName(bind) {
   const { host, port } = hostAndPort(bind, GOSSIP_PORT);
   if (host === '127.0.0.1' && port === GOSSIP_PORT) return 'one';

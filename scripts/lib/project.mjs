@@ -95,8 +95,8 @@ export function buildNeeded() {
 }
 
 /**
- * Puts this package's own commands beside those of its dependencies, where `npx agent` finds them. By itself npx makes
- * links in a cache of its own, once and for all: after a call that came before dist/ was there, they are missing for ever.
+ * Links this package's commands next to those of its dependencies, where `npx agent` finds them. Otherwise npx creates
+ * links in its own cache only once, and they stay missing if it first ran before dist/ existed.
  */
 export function linkCommands() {
   const commands = join(ROOT, 'node_modules/.bin');
@@ -108,7 +108,7 @@ export function linkCommands() {
     try {
       symlinkSync(relative(commands, join(ROOT, path)), link);
     } catch (error) {
-      // Another build may be as far.
+      // A concurrent build may have created the link.
       if (error.code !== 'EEXIST') throw error;
     }
   }

@@ -1,12 +1,12 @@
-/** Stands in the bundle for what packages load and nobody here uses: yargs to read files that nobody has, prom-client to send. */
+/** Stubs for modules that dependencies import but reeve never uses: file loading in yargs, pushing in prom-client. */
 
-/** For `get-caller-file`, which tells whose commands lie beside the caller. */
-// biome-ignore lint/style/noDefaultExport: what it stands for has one
+/** Replaces `get-caller-file`, which yargs uses to find command modules next to the caller. */
+// biome-ignore lint/style/noDefaultExport: the replaced module has a default export
 export default function noCallerFile() {
   return '';
 }
 
-/** For `node:module`, by which settings are read from modules. */
+/** Replaces `node:module`, which is used to load settings from modules. */
 export function createRequire() {
   return undefined;
 }

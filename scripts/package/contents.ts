@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { ROOT } from '../lib/project.mjs';
 import type { Runtime } from './single.ts';
 
-/** What is inside a release: licences, and a bill of materials for those who watch for vulnerable parts. */
+/** The licences of a release, and its software bill of materials for vulnerability scanning. */
 
-/** Where Node.js' own packages keep its licence, seen from the folder of the program. */
+/** Locations of the Node.js licence, relative to the folder of its executable. */
 const NODE_LICENCES = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/node/LICENSE', 'LICENSE'];
 const LINE = `\n${'-'.repeat(78)}\n\n`;
 
@@ -15,7 +15,7 @@ const LINE = `\n${'-'.repeat(78)}\n\n`;
 export function licencesOf({ path, version }: Runtime): string {
   const file = NODE_LICENCES.map((name) => join(dirname(path), name)).find((each) => existsSync(each));
   if (file === undefined) {
-    throw new Error(`Put the licence of Node.js beside ${path}, as LICENSE: it belongs to what is given on.`);
+    throw new Error(`Put the licence of Node.js next to ${path}, as LICENSE. The release must include it.`);
   }
   const own = readFileSync(join(ROOT, 'LICENSE'), 'utf8');
   const bundled = readFileSync(join(ROOT, 'dist/LICENSES.txt'), 'utf8');
@@ -36,7 +36,7 @@ interface Sbom {
   readonly [field: string]: unknown;
 }
 
-/** What npm says of the installed packages (CycloneDX), without those that only build and test, and with Node.js and its parts. */
+/** npm's CycloneDX list of installed packages, without development dependencies, plus Node.js and its components. */
 export function billOfMaterials(runtime: Runtime, date: number): string {
   const words = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only'];
   const all = JSON.parse(

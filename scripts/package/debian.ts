@@ -14,29 +14,29 @@ import { gzipSync } from 'node:zlib';
 import { ROOT } from '../lib/project.mjs';
 import { manualPages } from './man.ts';
 
-/** What Debian calls the processors for which there is a Node.js. */
+/** Debian's names for the supported architectures. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
 
 export interface Release {
   readonly version: string;
-  /** Seconds since 1970; nothing in the package is younger. */
+  /** Unix time in seconds. No file in the package is newer. */
   readonly date: number;
   readonly arch: string;
   /** The text of every licence in it. */
   readonly licences: string;
-  /** A program that runs here, to ask for its completion. */
+  /** An executable that runs on this machine, used to generate shell completions. */
   readonly program: string;
 }
 
 const MAINTAINER = 'The reeve authors <reeve@localhost>';
 
-/** A line, and a longer text in Debian's form. */
-export const DESCRIPTION = `Cluster membership agent that speaks Serf's protocols
- It knows who is in a cluster, who left and who failed, runs scripts when that
- changes, and keeps files such as /etc/hosts in step with the cluster. Agents
- talk to each other by gossip, and to Serf's agents too.
+/** The synopsis and the extended description, in Debian's format. */
+export const DESCRIPTION = `Cluster membership agent compatible with Serf
+ Tracks cluster membership, detects failures, runs scripts when membership
+ changes, and keeps files such as /etc/hosts in sync with the cluster. Agents
+ communicate by gossip and interoperate with Serf agents.
  .
- The program brings its own Node.js.`;
+ The package includes its own Node.js runtime.`;
 
 /** Writes the package of the program in the file `executable` to `out`; `root` is an empty folder. */
 export async function writeDebianPackage(
@@ -60,7 +60,7 @@ export async function writeDebianPackage(
   const unit = readFileSync(join(ROOT, 'packaging/reeve.service'), 'utf8');
   add('lib/systemd/system/reeve.service', unit.replaceAll(/^(Exec\w+=)reeve /gm, '$1/usr/bin/reeve '));
   add('lib/systemd/system/reeve.service.d/group.conf', readFileSync(join(debian, 'group.conf')));
-  // Keys may be written there.
+  // The file may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
 
   const completion = (shell: string): string =>
@@ -79,7 +79,7 @@ export async function writeDebianPackage(
   const licence = readFileSync(join(ROOT, 'LICENSE'), 'utf8');
   add(
     `${documents}/copyright`,
-    `${licence}\nNode.js and other packages are inside: LICENSES.txt.gz has their licences.\n`,
+    `${licence}\nThis package bundles Node.js and other software. See LICENSES.txt.gz for their licences.\n`,
   );
   const zipped = (text: string | Buffer): Buffer => gzipSync(text, { level: 9 });
   add(`${documents}/LICENSES.txt.gz`, zipped(licences));
@@ -88,7 +88,7 @@ export async function writeDebianPackage(
   add(
     `${documents}/changelog.gz`,
     zipped(
-      `reeve (${version}) stable; urgency=medium\n\n  * CHANGELOG.md.gz tells what is new.\n\n -- ${MAINTAINER}  ${time}\n`,
+      `reeve (${version}) stable; urgency=medium\n\n  * See CHANGELOG.md.gz for the changes.\n\n -- ${MAINTAINER}  ${time}\n`,
     ),
   );
   add('usr/share/lintian/overrides/reeve', readFileSync(join(debian, 'lintian-overrides')));
@@ -109,7 +109,7 @@ export async function writeDebianPackage(
     Architecture: architecture,
     Maintainer: MAINTAINER,
     'Installed-Size': Math.ceil(bytes / 1_024),
-    // What Node.js asks of a system.
+    // The system requirements of Node.js.
     Depends: 'libc6 (>= 2.28), libstdc++6 (>= 9), libgcc-s1, passwd',
     Recommends: 'systemd',
     Section: 'admin',

@@ -1,7 +1,7 @@
 /**
- * Adds a note to an ELF program, where Node.js looks for the application that it carries, and leaves out everything that is not
- * loaded when it runs (symbols, debug information). The tool that Node's manual names, postject, does the first half in
- * WebAssembly, for 5 MB of dependencies; this needs nothing of the machine, so it works for other processors too.
+ * Adds the ELF note in which Node.js looks for an embedded application, and strips everything that is not loaded at run
+ * time (symbols, debug information). Node's manual recommends postject, which only adds the note and has 5 MB of
+ * dependencies. This code needs no host tools, so it also works for other architectures.
  */
 
 const SEGMENT_BYTES = 56;
@@ -35,7 +35,7 @@ interface Segment {
 
 interface Section {
   readonly name: string;
-  /** The entry of the section table but for the name and the place in the file. */
+  /** The section header. Its name and file offset are replaced on output. */
   readonly raw: Buffer;
 }
 
@@ -44,13 +44,13 @@ const up = (value: number, step: number): number => Math.ceil(value / step) * st
 /** The program with `bytes` as the note `name`. Throws for anything but a 64-bit little-endian program for Linux. */
 export function withNote(program: Buffer, name: string, bytes: Uint8Array): Buffer {
   if (program.readUInt32BE(0) !== 0x7f454c46 || program.readUInt16BE(4) !== 0x0201) {
-    throw new Error('It is no 64-bit program for Linux (ELF).');
+    throw new Error('The file is not a 64-bit Linux (ELF) executable.');
   }
   const segments = readSegments(program);
   const loads = segments.filter(({ type }) => type === SEGMENT.load);
   const [first] = loads;
-  if (first === undefined) throw new Error('Its ELF header names nothing to load.');
-  // Linux before 5.18 takes the table of segments to lie as far from the first one in memory as in the file.
+  if (first === undefined) throw new Error('The ELF file has no loadable segment.');
+  // Linux before 5.18 assumes that the program headers have the same offset in memory as in the file.
   const bias = first.address - first.offset;
   const loadedBytes = Math.max(...loads.map(({ offset, fileBytes }) => offset + fileBytes));
   const memoryEnd = Math.max(...loads.map(({ address, memoryBytes }) => address + memoryBytes));
@@ -72,7 +72,7 @@ export function withNote(program: Buffer, name: string, bytes: Uint8Array): Buff
   const table = segments.map((each) =>
     each.type === SEGMENT.table ? added(SEGMENT.table, start, tableBytes, 8) : each,
   );
-  // Segments that are loaded go by their addresses.
+  // Loadable segments must be sorted by address.
   table.splice(lastLoad + 1, 0, added(SEGMENT.load, start, noteAt + note.length - start, PAGE));
   table.push(added(SEGMENT.note, noteAt, note.length, 4));
 
@@ -127,7 +127,7 @@ function segmentEntry(segment: Segment): Buffer {
   return entry;
 }
 
-/** The sections that are loaded. They come first in every linker's table, so what refers to one by its number stays right. */
+/** The loaded sections. Linkers put them first in the table, so references by section index remain valid. */
 function loadedSections(program: Buffer): readonly Section[] {
   const at = Number(program.readBigUInt64LE(AT.sections));
   const entry = (number: number): Buffer =>

@@ -12,11 +12,11 @@ import { rpmName, writeRpm } from './rpm.ts';
 import { runtimeOf, singleProgram } from './single.ts';
 
 /**
- * `npm run package`: everything that is given to others, into `release/`. Needs no network, and gives the same bytes for the
- * same commit and the same Node.js.
+ * `npm run package`: builds all release artifacts into `release/`. It needs no network, and its output is reproducible
+ * for the same commit and Node.js.
  *
- * `--node=FILE` names another Node.js than this one to put inside, also one for another processor; `--out=FOLDER` another
- * folder; `--quick` makes larger packages in less time.
+ * `--node=FILE` embeds a different Node.js, which may be for another architecture. `--out=FOLDER` sets the output
+ * folder. `--quick` builds larger packages in less time.
  */
 await main(async () => {
   const { values } = parseArgs({
@@ -39,7 +39,7 @@ await main(async () => {
   const written: string[] = [];
   const write = (name: string, content: string | Buffer, mode = 0o644): string => {
     const path = join(out, name);
-    // A program that runs cannot be written to.
+    // A running executable cannot be overwritten.
     rmSync(path, { force: true });
     writeFileSync(path, content, { mode });
     written.push(path);
@@ -83,7 +83,7 @@ await main(async () => {
   process.stdout.write(`${written.join('\n')}\n`);
 });
 
-/** When the commit was made, in seconds: the time of a build would make each one different. */
+/** The commit time in seconds. Using the build time would make builds unreproducible. */
 function dateOfSources(): number {
   const given = process.env['SOURCE_DATE_EPOCH'];
   if (given !== undefined) return Number(given);

@@ -4,18 +4,18 @@ import { dirname, join, relative } from 'node:path';
 import { ROOT } from '../lib/project.mjs';
 import { DESCRIPTION, type Release } from './debian.ts';
 
-/** The same as the Debian package for Fedora, Red Hat, SUSE and their like: made of its files and its scripts by `rpmbuild`. */
+/** Builds the RPM for Fedora, Red Hat and SUSE with `rpmbuild`, from the Debian package's files and scripts. */
 
-/** What RPM calls the processors for which there is a Node.js. */
+/** RPM's names for the supported architectures. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
-/** Where others look for what Debian has elsewhere. */
+/** Paths that differ between Debian and RPM distributions. */
 const MOVED = {
   'lib/systemd': 'usr/lib/systemd',
   'usr/share/zsh/vendor-completions': 'usr/share/zsh/site-functions',
 } as const;
 const DEBIAN_ONLY = ['DEBIAN', 'lib', 'usr/share/lintian', 'usr/share/doc/reeve/changelog.gz'];
 
-/** Each of Debian's scripts, with the word it expects, and when RPM's count of packages that stay lets it run. */
+/** Each Debian maintainer script, its argument, and the condition on RPM's instance count under which it runs. */
 const SCRIPTS = [
   ['%post', 'postinst', 'configure', ''],
   ['%preun', 'prerm', 'remove', '[ "$1" = 0 ] || exit 0\n'],
@@ -29,7 +29,7 @@ export function rpmName({ version, arch }: Release): string | undefined {
     : undefined;
 }
 
-/** Writes the package to the file `name` in `out`, from the folder that the Debian package was made of. Changes that folder. */
+/** Writes the package `name` to `out`. Uses and modifies the Debian package's staging folder. */
 export function writeRpm(
   release: Release,
   root: string,
@@ -46,7 +46,7 @@ export function writeRpm(
     line.trim().replace(/^\.$/, ''),
   );
   const files = readdirSync(root, { recursive: true, withFileTypes: true })
-    // Folders that others have too belong to the system.
+    // The package must not own shared system directories.
     .filter((entry) => !entry.isDirectory() || entry.name.startsWith('reeve'))
     .map((entry) => {
       const path = `/${relative(root, join(entry.parentPath, entry.name))}`;
@@ -83,7 +83,7 @@ ${files.join('\n')}
     _rpmdir: out,
     _build_name_fmt: name,
     _binary_payload: `w${compression}.xzdio`,
-    // The program is as it has to be, and nothing may tell where or when it was packed.
+    // Leave the executable unmodified, and do not record the build host or time.
     __os_install_post: '%{nil}',
     _build_id_links: 'none',
     _buildhost: 'localhost',

@@ -13,14 +13,14 @@ const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:';
 
 const USES = ['agent', 'client'];
 
-/** A Node.js that can run here, itself or emulated. */
+/** A Node.js executable that runs on this machine, natively or under emulation. */
 export interface Runtime {
   readonly path: string;
   readonly version: string;
   readonly arch: string;
 }
 
-/** Asks the Node.js in a file what it is. */
+/** Runs a Node.js executable to identify it. */
 export function runtimeOf(path: string): Runtime {
   const question = 'JSON.stringify({ version: process.version, arch: process.arch })';
   try {
@@ -29,15 +29,15 @@ export function runtimeOf(path: string): Runtime {
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new Error(
-      `${path} does not run here: ${why}\ndocs/install.md says what a Node.js for another processor needs.`,
+      `${path} does not run here: ${why}\nTo build for another architecture, see docs/getting-started.md.`,
     );
   }
 }
 
-/** Makes one executable of the built program and Node.js. `work` is an empty folder for what comes in between. */
+/** Combines the built program and Node.js into one executable. `work` is an empty folder for intermediate files. */
 export async function singleProgram(runtime: Runtime, work: string): Promise<Buffer> {
   const bin = await compiledProgram(runtime, work);
-  // Paths become part of the file, so they may not tell where it was made.
+  // Paths are embedded in the executable, so they must not reveal the build directory.
   const main = 'main.js';
   const names = await bundleSingle(bin, join(work, main));
   const assets: Record<string, string> = {};
@@ -59,7 +59,8 @@ export async function singleProgram(runtime: Runtime, work: string): Promise<Buf
 
   const program = readFileSync(runtime.path);
   const fuse = program.indexOf(`${FUSE}0`);
-  if (fuse < 0) throw new Error(`${runtime.path} cannot carry a program; take a Node.js from nodejs.org.`);
+  if (fuse < 0)
+    throw new Error(`${runtime.path} does not support single executables; use a Node.js from nodejs.org.`);
   program.write('1', fuse + FUSE.length);
   return withNote(program, NOTE, readFileSync(join(work, output)));
 }
@@ -68,10 +69,7 @@ function compiledName(name: string, use: string, { path, version, arch }: Runtim
   return `${name}.${use}-${version}-${arch}-${statSync(path).size}`;
 }
 
-/**
- * A copy of the program with code that this very Node.js has compiled; commands that ran have left other code beside the
- * built one.
- */
+/** Copies the program with a fresh code cache from this Node.js, because earlier runs left other caches in dist/. */
 async function compiledProgram(runtime: Runtime, work: string): Promise<string> {
   const bin = join(work, 'bin');
   cpSync(join(ROOT, 'dist/bin'), bin, { recursive: true });

@@ -6,9 +6,9 @@ import type { Scenario } from '../../test/sim/randomized/scenario.ts';
 import { narrate } from '../../test/sim/randomized/trace-text.ts';
 import { exitWithUsage, readArguments, wholeNumber } from '../lib/arguments.ts';
 
-/** Replays one run of a campaign, or a scenario in a file. Ends with 1 when a rule was broken. */
+/** Replays one seed or a scenario file. Exits with 1 if an invariant was violated. */
 
-const USAGE = `npm run sim -- --seed 7                     a run of the campaign again
+const USAGE = `npm run sim -- --seed 7                     replay one seed of a randomized run
 npm run sim -- --seed 7 --nodes 1000        the same steps in a cluster of another size
 npm run sim -- --scenario small.json        a scenario from a file
                --trace                      tells what happens, line by line

@@ -9,8 +9,8 @@ import type { SeedReport } from './seed.ts';
 import { runSeeds } from './worker-pool.ts';
 
 /**
- * A campaign of as many seeds as wanted, or until it is stopped. Ends with 1 when a rule was broken or a fault of the table
- * never fired. INT and TERM end it after the seeds that are under way, and what was found is told.
+ * Runs a given number of seeds, or runs until stopped. Exits with 1 if an invariant was violated or a fault type never
+ * fired. On SIGINT or SIGTERM, it finishes the seeds in progress and reports the results.
  */
 
 const USAGE = `npm run sim -- random                         1,000 seeds from 1, on two processors
@@ -31,7 +31,7 @@ const { values } = readArguments(USAGE, {
 
 const count =
   values.seeds === 'forever' ? Number.POSITIVE_INFINITY : wholeNumber(USAGE, 'seeds', values.seeds, 1);
-/** Fresh seeds begin at a random one of so many. */
+/** The range from which a random first seed is chosen. */
 const FRESH_SEEDS = 2 ** 40;
 const from = values.from === 'fresh' ? randomInt(FRESH_SEEDS) : wholeNumber(USAGE, 'from', values.from, 0);
 const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
@@ -39,7 +39,7 @@ const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
 const PROGRESS_MS = 5_000;
 /** Failing seeds made smaller at the end. */
 const MAX_SHRUNK_SEEDS = 5;
-/** A query in the calm is not repeated, so gossip may miss a few. */
+/** Queries in the fault-free phase are not retried, so gossip may miss a few. */
 const REACHED_SHARE = 0.98;
 
 const started = performance.now();
@@ -86,11 +86,11 @@ function* seeds(): Generator<number, undefined> {
   for (let seed = from; seed < from + count && !isStopped; seed += 1) yield seed;
 }
 
-/** npm passes on a signal that the terminal has sent already: a second one means nothing. */
+/** Ignores a second signal, because npm forwards the signal that the terminal has already sent. */
 function stop(): void {
   if (isStopped) return;
   isStopped = true;
-  print('ending with the seeds under way');
+  print('stopping after the seeds in progress');
 }
 
 /** How long the rest takes at this rate. */
@@ -138,7 +138,7 @@ async function main(): Promise<void> {
       `longest ${percentile(takes, 1)}; queries in the calm answered: ${answered} of ${asked}`,
   );
   const silent = faults === undefined ? ['every fault'] : printFaults(faults);
-  if (silent.length > 0) print(`\nnever fired: ${silent.join(', ')}; a longer campaign is needed`);
+  if (silent.length > 0) print(`\nnever fired: ${silent.join(', ')}; run more seeds`);
   if (answered < REACHED_SHARE * asked)
     print(`\ntoo few queries in the calm were answered: ${answered} of ${asked}`);
   if (!values['no-shrink']) for (const report of failures.slice(0, MAX_SHRUNK_SEEDS)) printShrunk(report);

@@ -1,17 +1,16 @@
 import { scenarioOf } from '../../test/sim/randomized/generate.ts';
 import { type RunResult, runScenario } from '../../test/sim/randomized/run.ts';
 
-/** One in so many seeds runs twice, and must come out the same to the last byte. */
+/** One in this many seeds runs twice, to check that the results are identical. */
 const REPEAT_ONE_IN = 10;
 
-/** What a worker says of a seed; one JSON line each. */
+/** A worker's result for one seed, sent as a line of JSON. */
 export interface SeedReport extends Omit<RunResult, 'hash'> {
   readonly seed: number;
   readonly size: number;
   readonly cpuMs: number;
 }
 
-/** Runs one seed as the campaign does. */
 export function runSeed(seed: number): SeedReport {
   const before = process.cpuUsage();
   const scenario = scenarioOf(seed);

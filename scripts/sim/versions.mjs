@@ -1,4 +1,4 @@
-/** `npm run sim -- versions`: the same rehearsal on Node.js 20, 22 and 24, from the npm package `node`; every byte must agree. */
+/** `npm run sim -- versions`: checks that Node.js 20, 22 and 24 (npm package `node`) simulate identically. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { SeedReport } from './seed.ts';
 
-/** Seeds a worker has in hand at a time: one to run, one to go on with. */
+/** Seeds assigned to a worker at a time: one running and one queued. */
 const SEEDS_IN_FLIGHT = 2;
 
 /**
- * Runs seeds in `jobs` processes and gives each report to `take`, in the order they end. Rejects when a worker dies; the
- * seeds it had in hand are named.
+ * Runs seeds in `jobs` processes and passes each report to `take` in order of completion. If a worker dies, rejects
+ * with an error that lists its seeds.
  */
 export async function runSeeds(
   seeds: Iterator<number>,

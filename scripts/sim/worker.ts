@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { runSeed } from './seed.ts';
 
-// Ctrl-C in a terminal goes to the whole group; the campaign decides when its workers end, by closing their input.
+// Ctrl-C reaches the whole process group. The parent stops its workers by closing their input.
 process.on('SIGINT', () => undefined);
 
 /** Runs the seeds it is given on standard input, one a line, and answers each with a line of JSON. */

@@ -3,7 +3,7 @@ import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import MarkdownIt, { type Token } from 'markdown-it';
 
-/** Makes pages of the site from the Markdown that lies in the project, with links that hold there. */
+/** Renders the project's Markdown as site pages, and rewrites their links. */
 
 /** The project's folder. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -14,7 +14,7 @@ export interface Source {
   readonly text: string;
 }
 
-/** A heading with what stands below it, for the search and the list of a page's parts. */
+/** A heading and its text, for the search index and the page outline. */
 export interface Section {
   readonly level: number;
   readonly title: string;
@@ -22,7 +22,6 @@ export interface Section {
   text: string;
 }
 
-/** What a page became. */
 export interface Rendered {
   readonly html: string;
   readonly sections: readonly Section[];
@@ -30,7 +29,7 @@ export interface Rendered {
   readonly files: readonly string[];
 }
 
-/** A heading as GitHub makes a link of it. */
+/** The anchor that GitHub generates for a heading. */
 export function anchorOf(heading: string): string {
   return heading
     .toLowerCase()
@@ -38,19 +37,18 @@ export function anchorOf(heading: string): string {
     .replaceAll(' ', '-');
 }
 
-/** Where a page of Markdown stands in the site. */
+/** The path of a Markdown page in the site. */
 export function addressOf(path: string): string {
   return path.replace(/(^|\/)README\.md$/, '$1index.html').replace(/\.md$/, '.html');
 }
 
-/** The way from one page of the site to another file of it. */
 export function relativePath(from: string, to: string): string {
   return posix.relative(posix.dirname(from), to) || posix.basename(to);
 }
 
 const markdown = new MarkdownIt({ html: true, highlight: quietComments });
 
-/** Code with its comments in a quieter colour: what is left is what one types. */
+/** Dims the comments in a code block, so that the commands stand out. */
 function quietComments(code: string, language: string): string {
   const sign = /^json/.test(language) ? /(^|\s)(\/\/.*)$/gm : /(^|\s)(#.*)$/gm;
   return markdown.utils.escapeHtml(code).replace(sign, '$1<span class="quiet">$2</span>');
@@ -67,7 +65,7 @@ export function renderPage({ path, text }: Source, pages: ReadonlyMap<string, st
       const link = name === undefined ? '' : String(token.attrGet(name) ?? '');
       if (name !== undefined && link !== '' && !/^(?:[a-z]+:|#)/.test(link)) {
         token.attrSet(name, linkFrom(path, link, pages, files));
-        // In the project a page is called by its file, here by its title.
+        // Replace a file name used as link text with the page's title.
         const words = all[index + 1];
         const title = pages.get(posix.join(posix.dirname(path), link.split('#')[0] ?? ''));
         if (title !== undefined && words?.type === 'text' && words.content.endsWith('.md'))
@@ -79,13 +77,13 @@ export function renderPage({ path, text }: Source, pages: ReadonlyMap<string, st
   walk(tokens);
   const html = markdown.renderer
     .render(tokens, markdown.options, {})
-    // Wide tables scroll by themselves, and the page stays where it is.
+    // Wide tables scroll independently of the page.
     .replaceAll('<table>', '<div class="table"><table>')
     .replaceAll('</table>', '</table></div>');
   return { html, sections, files };
 }
 
-/** A link of a page as the site needs it; files that are no pages are added to `files`. */
+/** Rewrites a link for the site. Targets that are not pages are added to `files`. */
 function linkFrom(path: string, link: string, pages: ReadonlyMap<string, string>, files: string[]): string {
   const [name = '', anchor] = link.split('#');
   const file = posix.join(posix.dirname(path), decodeURI(name));

@@ -14,7 +14,7 @@ function boostDocument(_id, _term, { url }) {
   return url.startsWith('docs/') ? 1 : 0.5;
 }
 
-/** The texts of all pages are loaded when somebody wants to search. */
+/** Loads the search index on first use. */
 function load() {
   if (index !== undefined) return index;
   index = new Promise((resolve) => {

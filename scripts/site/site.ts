@@ -11,8 +11,8 @@ import {
 } from './markdown.ts';
 
 /**
- * The documentation as a site that needs neither a server nor a network: pages, one style, and a search that is loaded with the
- * first word. `docs/README.md` is its table of contents.
+ * Builds the documentation as a static site that works offline: pages, one stylesheet, and a search index that is
+ * loaded on first use. `docs/README.md` is its table of contents.
  */
 
 const CONTENTS = 'docs/README.md';
@@ -26,7 +26,7 @@ const FONTS = {
 };
 const LICENCES = ['@fontsource-variable/atkinson-hyperlegible-next/LICENSE', 'minisearch/LICENSE.txt'];
 
-/** A file of the site: its text, or the file of the project that it is. */
+/** A file of the site: its text, or the project file to copy. */
 export type SiteFile = { readonly text: string } | { readonly copy: string };
 
 /** Every page that the site is made of. */
@@ -94,7 +94,7 @@ export function siteFiles(pages: readonly Source[] = sources()): ReadonlyMap<str
   return files;
 }
 
-/** Writes the site into `folder`, in the place of what was there. */
+/** Writes the site into `folder`, replacing its contents. */
 export function writeSite(folder: string): void {
   rmSync(folder, { recursive: true, force: true });
   for (const [path, file] of siteFiles()) {
@@ -130,7 +130,7 @@ function pageText(
 <script defer src="${way('site/site.js')}" data-root="${way('index.html').replace(/index\.html$/, '')}"></script>
 </head>
 <body>
-<a class="skip" href="#content">To the text</a>
+<a class="skip" href="#content">Skip to content</a>
 <header>
 <a class="home" href="${way('index.html')}">reeve</a>
 <search><input type="search" placeholder="Search" aria-label="Search all pages" autocomplete="off"><ul hidden></ul></search>
@@ -145,7 +145,7 @@ ${partsOf(sections)}
 `;
 }
 
-/** The parts of a long page, beside it. */
+/** The outline shown next to a long page. */
 function partsOf(sections: readonly Section[]): string {
   const parts = sections.filter(({ level }) => level === 2);
   if (parts.length < 3) return '';

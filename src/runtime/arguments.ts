@@ -11,23 +11,25 @@ export function text(what: string, value: string): string {
   return typeof value === 'string' ? value : refuse(what, 'a text', value);
 }
 
-/** @throws CodedError `ERR_ARGUMENT` unless it is a list of texts */
+/** @throws CodedError `ERR_ARGUMENT` unless it is an array of strings */
 export function texts(what: string, value: readonly string[]): readonly string[] {
   const fits = Array.isArray(value) && value.every((one) => typeof one === 'string');
-  return fits ? value : refuse(what, 'a list of texts', value);
+  return fits ? value : refuse(what, 'an array of strings', value);
 }
 
 /** @throws CodedError `ERR_ARGUMENT` unless it is bytes */
 export function bytes(what: string, value: Uint8Array): Uint8Array {
-  return value instanceof Uint8Array ? value : refuse(what, 'bytes (for a text, Buffer.from(text))', value);
+  return value instanceof Uint8Array ? value : refuse(what, 'bytes (for a string, Buffer.from(text))', value);
 }
 
-/** @throws CodedError `ERR_ARGUMENT` unless it is a Map of texts */
+/** @throws CodedError `ERR_ARGUMENT` unless it is a Map of strings */
 export function tags(what: string, value: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const fits =
     value instanceof Map &&
     [...value].every(([tag, one]) => typeof tag === 'string' && typeof one === 'string');
-  return fits ? value : refuse(what, 'a Map of texts (for an object, new Map(Object.entries(tags)))', value);
+  return fits
+    ? value
+    : refuse(what, 'a Map of strings (for an object, new Map(Object.entries(tags)))', value);
 }
 
 /** @throws CodedError `ERR_ARGUMENT` unless it is a number, which NaN is not */

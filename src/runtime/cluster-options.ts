@@ -79,7 +79,7 @@ export function bindAddressOf(options: ClusterOptions): Address {
   if (isIP(ip) === 0) {
     throw new CodedError(
       'ERR_BIND_ADDRESS',
-      `Invalid bind address: "${ip}" is no IP address; write 10.0.0.1 or ::1`,
+      `Invalid bind address: "${ip}" is not an IP address; write 10.0.0.1 or ::1`,
     );
   }
   return { ip, port };
@@ -140,7 +140,7 @@ function announced(options: ClusterOptions, boundPort: number): Pick<SwimConfig,
 function bytesOfIp(ip: string): Uint8Array {
   const bytes = ipBytes(ip);
   if (bytes === undefined) {
-    throw new CodedError('ERR_ADVERTISE_ADDRESS', `Invalid advertise address: "${ip}" is no IP address`);
+    throw new CodedError('ERR_ADVERTISE_ADDRESS', `Invalid advertise address: "${ip}" is not an IP address`);
   }
   return isMappedV4(bytes) ? bytes.slice(-4) : bytes;
 }

@@ -25,7 +25,7 @@ export function isolateObservers(
       } catch (error) {
         counters.add(`onlooker-failed:${name}`);
         if (name === 'log' || counters.get(`onlooker-failed:${name}`) > 1) return;
-        const message = 'Failed to tell what happens';
+        const message = 'Failed to report activity';
         log?.({
           level: 'ERR',
           source: 'agent',

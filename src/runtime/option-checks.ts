@@ -23,8 +23,7 @@ export function checkOptions(options: ClusterOptions): void {
     snapshot,
     trace,
   } = options;
-  if (argument.text('nodeName', nodeName) === '')
-    argument.refuse('nodeName', 'a text that is not empty', nodeName);
+  if (argument.text('nodeName', nodeName) === '') argument.refuse('nodeName', 'a non-empty string', nodeName);
   for (const [what, place] of Object.entries({ bind, advertise })) {
     if (place === undefined) continue;
     if (typeof place !== 'object' || place === null)
@@ -58,11 +57,7 @@ function checkOverrides(what: string, overrides: object | undefined, defaults: o
     const preset = presets.get(key);
     if (!presets.has(key)) {
       const guess = nearest(key, [...presets.keys()]);
-      argument.refuse(
-        `${what}.${key}`,
-        `a setting that there is${guess === undefined ? '' : ` (${guess}?)`}`,
-        value,
-      );
+      argument.refuse(`${what}.${key}`, `a known setting${guess === undefined ? '' : ` (${guess}?)`}`, value);
     }
     if (typeof preset === 'number') argument.number(`${what}.${key}`, value as number);
     else if (preset === undefined && value !== undefined && typeof value !== 'function') {

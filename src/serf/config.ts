@@ -175,11 +175,11 @@ export function serfConfigErrors(config: SerfConfig): readonly CodedError[] {
   if (name !== undefined) errors.push(new CodedError('ERR_NODE_NAME', name));
   // Peers refuse such a name, so this node refuses it too.
   if (swim.name.length > MAX_NAME_LENGTH) {
-    const text = `Node name is ${swim.name.length} characters. No member takes one of more than ${MAX_NAME_LENGTH}`;
+    const text = `Node name is ${swim.name.length} characters. Members reject names longer than ${MAX_NAME_LENGTH}`;
     errors.push(new CodedError('ERR_NODE_NAME', text));
   }
   if (!isAllowed(swim.addr, swim.cidrsAllowed)) {
-    const text = `the address of this node itself, ${ipText(swim.addr)}, is in none of the ranges of cidrs_allowed`;
+    const text = `the address of this node, ${ipText(swim.addr)}, is outside the ranges in cidrs_allowed`;
     errors.push(new CodedError('ERR_ADDRESS', text));
   }
   return errors;

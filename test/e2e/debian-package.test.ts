@@ -121,7 +121,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     expect(succeed('journalctl -u peer')).not.toMatch(/EventMember(Failed|Leave|Reap): one/);
 
     succeed(`echo '{"nope":1}' >/etc/reeve/mine.json`);
-    expect(upgrade('9.0.2')).toContain('the agent of the last release still runs');
+    expect(upgrade('9.0.2')).toContain('the previous version of the agent is still running');
     expect(pid()).toBe(second);
     succeed('rm /etc/reeve/mine.json');
   });
@@ -135,7 +135,9 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     succeed('dpkg -r reeve');
     expect(succeed(`/opt/peer members -rpc-addr=unix:/run/peer.sock`)).toMatch(/^one .*left/m);
     succeed('test -e /etc/reeve/reeve.json; test ! -e /usr/bin/reeve');
-    expect(succeed('dpkg -i /opt/reeve.deb')).toContain('does not run now: systemctl start reeve');
+    expect(succeed('dpkg -i /opt/reeve.deb')).toContain(
+      'not running. To start it, run: systemctl start reeve',
+    );
   });
 
   it('leaves only files that it does not own after a purge, and reports them', () => {
@@ -143,8 +145,8 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
       'reeve recipe add prometheus; echo "# mine" >>/etc/reeve/prometheus.json; echo k >/etc/reeve/keyring',
     );
     const said = succeed('dpkg -P reeve');
-    expect(said).toContain('/etc/hosts stays as it is');
-    expect(said).toContain('your own files stay in /etc/reeve: keyring prometheus.json slow.json');
+    expect(said).toContain('/etc/hosts was kept');
+    expect(said).toContain('your own files were kept in /etc/reeve: keyring prometheus.json slow.json');
     succeed('rm -r /etc/reeve /opt/new');
     expect(
       succeed("find / -xdev -name '*reeve*' -not -path '/opt/*' -not -path '/proc/*' -not -path '/sys/*'"),

@@ -144,7 +144,7 @@ describeWithPrometheus('the real Prometheus', () => {
   });
 
   it('fires an alert that names a failed member, and resolves it when the member returns', async () => {
-    const alerts = ['three has failed', 'The agent of three does not answer'];
+    const alerts = ['three has failed', 'The agent on three is not responding'];
     await until(async () => (await firing()).length === 0, log, 30_000);
     await end('three');
     await expect.poll(firing, { timeout: 30_000 }).toEqual(expect.arrayContaining(alerts));

@@ -219,7 +219,10 @@ describeWithSerf('a join that fails', () => {
       late.cli(['join', owner.ip], { via: 'reeve' }),
     ]);
     expect([code, stdout, stderr]).toEqual([0, 'Successfully joined cluster by contacting 1 nodes.\n', '']);
-    expect([ours.code, ours.stderr]).toEqual([1, expect.stringContaining('the members go on with that one')]);
+    expect([ours.code, ours.stderr]).toEqual([
+      1,
+      expect.stringContaining('the members keep the existing node'),
+    ]);
   });
 
   it.concurrent('UDP blocked and TCP open: the join succeeds, and the log of the joiner says what to open', async () => {

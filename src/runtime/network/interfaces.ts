@@ -83,7 +83,7 @@ export function privateAddress(bindIp: string, find = hostAddresses): string {
     const chosen = chooseAddress(find(), defaultInterface(), bindIp === '::' ? 6 : 4);
     if (chosen !== undefined) return chosen;
   } catch (error) {
-    why = 'this host does not tell its addresses, as in a sandbox without netlink';
+    why = 'cannot list the addresses of this host (for example, in a sandbox without netlink)';
     cause = error;
   }
   throw new CodedError(

@@ -218,7 +218,7 @@ export function joinError(entries: readonly ResolvedEntry[], failures: readonly 
 export function nameTaken(name: string, { address, votes }: ConflictingMember): string {
   const consequence = votes
     ? 'the members vote, and this node stops if they know the name by that address'
-    : 'the members go on with that one and do not see this node';
+    : 'the members keep the existing node and ignore this one';
   return (
     `the name '${name}' is already used by ${hostPort(address)}: ${consequence}. ` +
     'Start this node under another name, or stop the other one first'

@@ -60,8 +60,8 @@ export class ClockJumpGuard {
     }
     if (isFar) {
       this.#onJump(name);
-      const text = `${name} clock leaps from ${clock.time} to ${last}, where ${hostPort(from.address)} is`;
-      this.#context.log('INFO', 'a clock leaps', text, { clock: name, from: from.address.ip });
+      const text = `${name} clock jumps from ${clock.time} to ${last} to match ${hostPort(from.address)}`;
+      this.#context.log('INFO', 'Lamport clock jumps ahead', text, { clock: name, from: from.address.ip });
     }
     clock.witness(last);
     return true;

@@ -97,8 +97,8 @@ export class FlappingMembers {
       for (const each of [...this.#held]) this.release(now, each);
       return;
     }
-    const text = `${name} comes and goes: handlers hear that it is back once it has stayed for ${formatDuration(config.steadyMs)}`;
-    this.#context.log('WARN', 'Member comes and goes', text, { member: name });
+    const text = `${name} is flapping: handlers are notified of its return once it has stayed alive for ${formatDuration(config.steadyMs)}`;
+    this.#context.log('WARN', 'Member is flapping', text, { member: name });
   }
 
   #forget(name: string): void {

@@ -178,7 +178,7 @@ export class UserEvents {
     if (gone === 0) return;
     this.#context.counters.add('event-memory-forgotten', gone);
     const message = 'event memory is full';
-    const text = `${message}: the oldest ${gone} user events made room for new ones`;
+    const text = `${message}: the oldest ${gone} user events were evicted`;
     this.#context.log('WARN', message, text, { gone });
   }
 

@@ -70,7 +70,7 @@ export class Joins {
   start(now: Millis, join: Join): void {
     const lane = join.isGuest === true ? this.#unprivileged : this.#operators;
     if (lane.waiting.length >= MAX_WAITING_JOINS) {
-      const text = `${MAX_WAITING_JOINS} joins are waiting already; try again later`;
+      const text = `${MAX_WAITING_JOINS} joins are already waiting; try again later`;
       throw new CodedError('ERR_JOIN_BUSY', text);
     }
     lane.waiting.push(join);

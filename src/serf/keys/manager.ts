@@ -72,7 +72,7 @@ export class KeyManager {
       return;
     }
     if (this.#waiting.length >= WAITING_KEY_OPERATIONS) {
-      throw new CodedError('ERR_KEYS_BUSY', `${WAITING_KEY_OPERATIONS} key operations are waiting already`);
+      throw new CodedError('ERR_KEYS_BUSY', `${WAITING_KEY_OPERATIONS} key operations are already waiting`);
     }
     this.#waiting.push({ operation, action, key, force, relayFactor });
     this.#startDue(now);
@@ -117,7 +117,7 @@ export class KeyManager {
     if (held > LISTABLE_KEYS) {
       const text =
         `key not removed: the keyring holds ${held} keys, and listing more than ${LISTABLE_KEYS} to see who has ` +
-        'confirmed the primary key may end Serf 0.9.4 agents; override with -force';
+        'confirmed the primary key may crash Serf 0.9.4 agents; override with -force';
       this.#finish(now, job, unsentReport(text));
       return;
     }

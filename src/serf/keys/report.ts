@@ -39,7 +39,7 @@ export class KeyTally {
       this.#context.log(
         'WARN',
         'ignoring an answer to a key query',
-        `ignoring the answer to a key query of '${from}', which is no live member`,
+        `ignoring the answer to a key query from '${from}', which is not a live member`,
       );
       return;
     }
@@ -95,7 +95,7 @@ export class KeyTally {
 
   #warn(from: string, message: string): void {
     this.#messages.set(from, message);
-    this.#context.log('WARN', 'a member warns in its answer to a key query', message);
+    this.#context.log('WARN', 'key query response contains a warning', message);
   }
 }
 

@@ -79,7 +79,7 @@ export class Leaving {
   remove(now: Millis, operation: OperationId, name: string, prune: boolean): void {
     const { self, deadlines, config, effects } = this.#context;
     if (this.#removals.size >= MAX_PENDING_REMOVALS) {
-      throw new CodedError('ERR_REMOVAL_BUSY', `${MAX_PENDING_REMOVALS} forced leaves are waiting already`);
+      throw new CodedError('ERR_REMOVAL_BUSY', `${MAX_PENDING_REMOVALS} forced leaves are already waiting`);
     }
     // Check before applying the intent: in a cluster of two, the other member may be alive and must receive it.
     const hasPeers = hasAlivePeer(this.#statuses.members, self);

@@ -162,7 +162,11 @@ export class OutgoingQueries {
       endsAt = collector.endsAt;
     }
     const message = 'too many queries are running';
-    this.#drop('query-made-room', message, `${message}: the one with the latest deadline ends for a new one`);
+    this.#drop(
+      'query-made-room',
+      message,
+      `${message}: closing the query with the latest deadline to admit a new one`,
+    );
     this.over(now, longest);
   }
 

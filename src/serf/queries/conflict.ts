@@ -119,7 +119,8 @@ export class NameConflict {
   #dismiss(claimant: Address): void {
     this.#voting = false;
     this.clearConflict();
-    const message = 'nobody voted in name conflict resolution, and nobody there has our name';
+    const message =
+      'ignoring name conflict: no member voted, and no node with this name answers at the other address';
     this.#context.log('WARN', message, `${message}: ${hostPort(claimant)}`);
   }
 

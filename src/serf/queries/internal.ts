@@ -142,7 +142,7 @@ export class InternalQueries {
   /** Warns the requester and the log if the keyring is too large to list completely. The key is installed regardless. */
   #sizeWarning(query: QueryEvent, { size }: Keyring): string {
     if (query.name !== InternalQuery.installKey || size <= LISTABLE_KEYS) return '';
-    const text = `keyring now holds ${size} keys; listing more than ${LISTABLE_KEYS} may end Serf 0.9.4 agents`;
+    const text = `keyring now holds ${size} keys; listing more than ${LISTABLE_KEYS} may crash Serf 0.9.4 agents`;
     this.#context.log('WARN', 'keyring holds more keys than can be listed', text);
     return text;
   }

@@ -65,7 +65,7 @@ export class QueryReplies {
   #send(query: QueryMessage, encoded: Uint8Array): void {
     const to = addressOfBytes(query.addr, query.port);
     if (to === undefined) {
-      throw new CodedError('ERR_QUERY_ADDRESS', `query ${query.name} names no address to answer to`);
+      throw new CodedError('ERR_QUERY_ADDRESS', `query ${query.name} has no reply address`);
     }
     this.#context.swim.sendUser(to, encoded, query.sourceNode);
     this.#relay(query, encoded);

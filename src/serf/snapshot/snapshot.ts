@@ -194,7 +194,7 @@ export class Snapshot {
     const isPlausible = time <= MAX_PLAUSIBLE_TIME;
     this.#times[clock] = isPlausible ? time : 0;
     if (clock === 'event') this.#knowsEvents = isPlausible;
-    return isPlausible ? undefined : warning('WARN', `Ignoring ${what}, which nobody counts up to`, text);
+    return isPlausible ? undefined : warning('WARN', `Ignoring ${what}, which is out of range`, text);
   }
 }
 

@@ -57,7 +57,7 @@ function readFlag(
     return throwInvalid(place, `cannot last; write ${FORMS[kind]}`);
   }
   if (lasts === undefined && (kind === 'pause' || kind === 'partition')) {
-    return throwInvalid(place, `says not for how long; write ${FORMS[kind]}`);
+    return throwInvalid(place, `needs a duration; write ${FORMS[kind]}`);
   }
   const lasting = lasts === undefined ? {} : { forMs: timeOf(lasts, place) };
   const named = kind === 'partition' ? { name: `word ${index}` } : {};

@@ -25,7 +25,7 @@ export function objectOf(
   for (const key of Object.keys(value)) {
     if (keys.includes(key)) continue;
     const near = nearest(key, keys);
-    const hint = near === undefined ? `the keys here are ${keys.join(', ')}` : `did you mean "${near}"?`;
+    const hint = near === undefined ? `valid keys are ${keys.join(', ')}` : `did you mean "${near}"?`;
     return throwInvalid(place, `unknown key ${JSON.stringify(key)}; ${hint}`);
   }
   return value as Readonly<Record<string, unknown>>;
@@ -41,7 +41,7 @@ export function readBy<T>(value: unknown, place: string, readers: Readers<T>, be
   return readKnown(objectOf(value, place, Object.keys(readers)), place + below, readers);
 }
 
-/** The same where other keys may stand beside those of the table; `before` comes before each key in the place. */
+/** Like `readBy`, but allows other keys. `before` is the prefix of each key in error messages. */
 export function readKnown<T>(
   object: Readonly<Record<string, unknown>>,
   before: string,
@@ -89,10 +89,10 @@ export function shareOf(value: unknown, place: string): number {
 /** A time in Go's spelling, at most a day. */
 export function timeOf(value: unknown, place: string): Millis {
   if (typeof value !== 'string')
-    return throwInvalid(place, `must be a time such as "10s", not ${shown(value)}`);
+    return throwInvalid(place, `must be a duration such as "10s", not ${shown(value)}`);
   const ms = durationOf(value, place);
   if (ms < 0 || ms > MAX_TIME_MS)
-    return throwInvalid(place, `must lie between 0s and 24h, not ${shown(value)}`);
+    return throwInvalid(place, `must be between 0s and 24h, not ${shown(value)}`);
   return ms;
 }
 
@@ -107,7 +107,7 @@ function durationOf(text: string, place: string): Millis {
 export function textOf(value: unknown, place: string): string {
   return typeof value === 'string'
     ? value
-    : throwInvalid(place, `must be a text in quotes, not ${shown(value)}`);
+    : throwInvalid(place, `must be a quoted string, not ${shown(value)}`);
 }
 
 export function flagOf(value: unknown, place: string): boolean {

@@ -20,7 +20,7 @@ const KEY_BYTES = 16;
 
 /** What the command line states. */
 export interface PlanFlags {
-  /** The values of flags as they were typed, by name; others than those of a plan are overlooked. */
+  /** The values of flags as they were typed, by name; flags that do not affect the plan are ignored. */
   readonly typed: Readonly<Record<string, string>>;
   readonly isEncrypted: boolean;
   readonly faults: readonly FaultFlag[];
@@ -60,7 +60,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings 
   const timings = { ...PROFILES[profile], ...file.timings };
   const faults = stepsOfFlags(flags.faults, timings, nodes);
   const stated = [...(file.steps ?? []), ...faults];
-  // By time; of one time, as they were stated.
+  // The sort is stable, so simultaneous steps keep their given order.
   const steps = [...eventSteps(typed.events, file.steps ?? []), ...stated].sort((a, b) => a.at - b.at);
   checkSteps(nodes, steps);
   checkEnd(stated, durationMs);
@@ -72,7 +72,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings 
       ...own?.settings,
       profile,
       swim: { ...own?.settings.swim, ...file.timings },
-      // Only a restart reads one, and thousands of them are much memory.
+      // Only a restart reads a snapshot, and thousands of snapshots use a lot of memory.
       snapshot: steps.some(({ action }) => action.type === 'restart'),
       ...(isEncrypted && (own?.settings.keys ?? []).length === 0
         ? { keys: [seededRandom(seed, 'key').bytes(KEY_BYTES)] }
@@ -93,13 +93,10 @@ function eventSteps(typed: number | undefined, steps: readonly PlanStep[]): Plan
   return [{ at: EVENTS_AT_MS, action: { type: 'event', count, bytes: EVENT_BYTES, everyMs } }];
 }
 
-/** That no step waits for a time that never comes. */
+/** Rejects a step that would not start before the simulation ends. */
 function checkEnd(steps: readonly PlanStep[], durationMs: Millis | undefined): void {
   const late = steps.find(({ at }) => durationMs !== undefined && at >= durationMs);
   if (late === undefined) return;
   const [at, end] = [late.at, durationMs ?? 0].map(formatDuration);
-  throwInvalid(
-    '',
-    `${late.action.type} at ${at}: the rehearsal ends after ${end}; give it a longer duration`,
-  );
+  throwInvalid('', `${late.action.type} at ${at}: the simulation ends after ${end}; increase the duration`);
 }

@@ -40,7 +40,7 @@ export type PlanAction =
       readonly count: number;
       readonly bytes: number;
       readonly everyMs: Millis;
-      /** Absent: each from a node picked by chance. */
+      /** If absent, each event is sent from a random node. */
       readonly from?: string;
     }
   | { readonly type: 'leave'; readonly who: NodeSelector }

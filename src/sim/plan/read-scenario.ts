@@ -67,7 +67,7 @@ const KEYS: Readers<Required<ScenarioFile>> = {
 };
 
 /**
- * That a plan names only nodes there will be, and not too many.
+ * Checks that the steps refer only to nodes that will exist, and that the node limit is not exceeded.
  *
  * @throws CodedError `ERR_SCENARIO`
  */
@@ -77,13 +77,13 @@ export function checkSteps(nodes: number, steps: readonly PlanStep[]): void {
     nodes,
   );
   if (capacity > MAX_NODES)
-    throwInvalid('', `${capacity} nodes with those that join; at most ${MAX_NODES} are allowed`);
+    throwInvalid('', `${capacity} nodes, including those that join later; at most ${MAX_NODES} are allowed`);
   for (const { action } of steps) {
     const named = 'who' in action && action.who.type === 'names' ? action.who.names : [];
     const from = 'from' in action && action.from !== undefined ? [action.from] : [];
     for (const name of [...named, ...from]) {
       if (Number(name.slice(1)) > capacity) {
-        throwInvalid('', `there is no node ${name}: the last one is n${capacity}`);
+        throwInvalid('', `there is not a node name ${name}: the last one is n${capacity}`);
       }
     }
     if ('who' in action && action.who.type === 'count' && action.who.count > capacity) {

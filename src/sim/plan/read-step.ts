@@ -78,11 +78,12 @@ export function readStep(value: unknown, place: string): PlanStep {
     );
   }
   const fields = objectOf(value, place, ['at', ...Object.keys(KINDS[kind])]);
-  if (fields['at'] === undefined) return throwInvalid(place, 'says not when; add "at", such as "at": "10s"');
+  if (fields['at'] === undefined)
+    return throwInvalid(place, 'needs a start time; add "at", such as "at": "10s"');
   return { at: timeOf(fields['at'], `${place}.at`), action: actionOf(kind, fields, `${place}.`) };
 }
 
-/** What a step of this kind does by its fields; `before` comes before their names in messages. */
+/** Builds a step's action from its fields. `before` is the prefix of field names in error messages. */
 export function actionOf(
   kind: PlanAction['type'],
   fields: Readonly<Record<string, unknown>>,
@@ -103,7 +104,7 @@ function nodeSelectorOf(value: unknown, place: string): NodeSelector {
     return { type: 'names', names: [nameOf(value, place)] };
   if (typeof value === 'string' && value.endsWith('%')) {
     const share = shareOf(value, place);
-    return share > 0 ? { type: 'share', share } : throwInvalid(place, 'is about nobody; leave it out');
+    return share > 0 ? { type: 'share', share } : throwInvalid(place, 'selects no nodes; remove it');
   }
   if (typeof value === 'number' || (typeof value === 'string' && /^\d+$/.test(value))) {
     return { type: 'count', count: countOf(value, place, 1, MAX_NODES) };
@@ -117,5 +118,5 @@ function nodeSelectorOf(value: unknown, place: string): NodeSelector {
 function nameOf(value: unknown, place: string): string {
   const name = textOf(value, place);
   if (/^n[1-9]\d{0,5}$/.test(name)) return name;
-  return throwInvalid(place, `${shown(name)} is no node; they are called n1, n2 and so on`);
+  return throwInvalid(place, `${shown(name)} is not a node name; nodes are named n1, n2 and so on`);
 }

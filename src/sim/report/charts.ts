@@ -5,7 +5,7 @@ import type { Simulation } from '../run/simulation.ts';
 import { actionText } from './format.ts';
 import { lineChart, type Mark, type Series } from './line-chart.ts';
 
-/** Points of a curve at most; a page of thousands is slow and shows no more. */
+/** More points per curve slow the page down without adding visible detail. */
 const MAX_POINTS = 500;
 
 type Point = readonly [x: number, y: number];
@@ -27,19 +27,19 @@ function membersChart(simulation: Simulation): string {
     downsampled(known.map((point): Point => [(point.at - zero) / 1000, of(point)]));
   if (known.length === 0) return '';
   return lineChart({
-    title: 'Members believed alive',
-    subtitle: 'What the running nodes think, and how many nodes really run; shaded while a step lasts',
+    title: 'Members seen as alive',
+    subtitle: 'The count that each node sees, and the actual number of running nodes; steps are shaded',
     x: {
-      label: 'seconds since the cluster had formed',
+      label: 'seconds since the cluster formed',
       min: (known[0]?.at ?? 0) / 1000 - zero / 1000,
       max: (simulation.now - zero) / 1000,
     },
     y: { label: 'members', min: 0 },
     marks: marksOf(simulation),
     series: [
-      { label: 'fewest', points: curve(({ least: min }) => min), color: 1 },
+      { label: 'min', points: curve(({ least: min }) => min), color: 1 },
       { label: 'mean', points: curve((point) => point.mean), color: 0 },
-      { label: 'most', points: curve(({ most }) => most), color: 2 },
+      { label: 'max', points: curve(({ most }) => most), color: 2 },
       { label: 'running', points: curve(({ running }) => running), style: 'dashed', color: 5 },
     ],
   });
@@ -53,13 +53,13 @@ function eventsChart({ observer }: Simulation): string {
   const slowest = sent.reduce((a, b) => ((a.learned.at(-1) ?? 0) >= (b.learned.at(-1) ?? 0) ? a : b));
   const total = sent.reduce((sum, event) => sum + event.audience.size, 0);
   return lineChart({
-    title: 'User events on their way',
-    subtitle: `${plural(sent.length, 'event')}; the share of the members that ran when one was sent`,
-    x: { label: 'seconds since it was sent' },
-    y: { label: 'members that have it, %', min: 0, max: 100 },
+    title: 'User event propagation',
+    subtitle: `${plural(sent.length, 'event')}; share of the members that were running when each event was sent`,
+    x: { label: 'seconds since the event was sent' },
+    y: { label: 'members reached, %', min: 0, max: 100 },
     series: [
-      { label: 'all events together', points: shares(all, total), color: 0 },
-      { label: 'the slowest one', points: shares(slowest.learned, slowest.audience.size), color: 1 },
+      { label: 'all events', points: shares(all, total), color: 0 },
+      { label: 'slowest event', points: shares(slowest.learned, slowest.audience.size), color: 1 },
     ],
   });
 }
@@ -75,16 +75,16 @@ function propagationChart({ observer, now }: Simulation): string {
     });
   const series: Series[] = [
     {
-      label: 'the first member',
+      label: 'first member',
       points: shares(
         since(({ first }) => first),
         deaths.length,
       ),
       color: 2,
     },
-    { label: 'every member', points: shares(learned, learned.length), color: 0 },
+    { label: 'each member', points: shares(learned, learned.length), color: 0 },
     {
-      label: 'the last member',
+      label: 'all members',
       points: shares(
         since(({ all }) => all),
         deaths.length,
@@ -97,10 +97,10 @@ function propagationChart({ observer, now }: Simulation): string {
     ...series.flatMap(({ points }) => points.map(([x]) => x * 1000)),
   );
   return lineChart({
-    title: 'Deaths found out',
-    subtitle: `${plural(deaths.length, 'death')}; the share that was known so long after it happened`,
-    x: { label: 'seconds since the death', max: Math.min(longest, now) / 1000 },
-    y: { label: 'known to …, %', min: 0, max: 100 },
+    title: 'Failure detection',
+    subtitle: `${plural(deaths.length, 'failure')}; cumulative share detected over time`,
+    x: { label: 'seconds since the failure', max: Math.min(longest, now) / 1000 },
+    y: { label: 'detected, %', min: 0, max: 100 },
     series,
   });
 }
@@ -112,13 +112,13 @@ function bandwidthChart(simulation: Simulation): string {
   const curve = (of: (point: (typeof points)[number]) => number): Point[] =>
     downsampled(points.map((point): Point => [(point.at - zero) / 1000, of(point) / 1000]));
   return lineChart({
-    title: 'Sent by a node',
-    subtitle: 'Datagrams and streams together, without UDP and TCP headers; shaded while a step lasts',
-    x: { label: 'seconds since the cluster had formed', min: 0, max: (simulation.now - zero) / 1000 },
+    title: 'Traffic per node',
+    subtitle: 'Datagrams and streams together, without UDP and TCP headers; steps are shaded',
+    x: { label: 'seconds since the cluster formed', min: 0, max: (simulation.now - zero) / 1000 },
     y: { label: 'kB/s', min: 0 },
     marks: marksOf(simulation),
     series: [
-      { label: '99 % of the nodes send less', points: curve(({ p99 }) => p99), color: 1 },
+      { label: 'p99', points: curve(({ p99 }) => p99), color: 1 },
       { label: 'mean', points: curve((point) => point.mean), color: 0 },
     ],
   });
@@ -135,7 +135,7 @@ function marksOf({ steps, zero = 0, now }: Simulation): Mark[] {
     }));
 }
 
-/** The percentage of `total` that has come by each time, in seconds, as a staircase. */
+/** The cumulative percentage of `total` over time in seconds, as a step curve. */
 function shares(times: readonly number[], total: number): Point[] {
   const sorted = ascending(times);
   const every = Math.max(1, Math.ceil(sorted.length / MAX_POINTS));

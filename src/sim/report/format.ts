@@ -72,12 +72,12 @@ const CONDITION_LABELS = {
   readonly [word: string, kind: 'time' | 'share' | 'bytes']
 >;
 
-/** A share of 1 as people write it: 5 %, 0.1 %. */
+/** Formats a fraction as a percentage: 5 %, 0.1 %. */
 function percent(share: number): string {
   return `${Number((share * 100).toFixed(3))} %`;
 }
 
-/** Seconds as people read them: 0.84 s, 12.3 s, 4 min 5 s. */
+/** Formats a duration: 0.84 s, 12.3 s, 4 min 5 s. */
 export function seconds(ms: number | null): string {
   if (ms === null) return '–';
   if (ms < 9_995) return `${(ms / 1000).toFixed(2)} s`;
@@ -86,7 +86,7 @@ export function seconds(ms: number | null): string {
   return `${Math.floor(whole / 60)} min ${whole % 60} s`;
 }
 
-/** Bytes a second: 840 B/s, 1.24 kB/s. */
+/** Formats a data rate: 840 B/s, 1.24 kB/s. */
 export function bytes(value: number): string {
   if (value < 1000) return `${Math.round(value)} B/s`;
   if (value < 1_000_000) return `${threeDigits(value / 1000)} kB/s`;

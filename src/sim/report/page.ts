@@ -15,7 +15,7 @@ export function resultsPage(simulation: Simulation, results: Results, command: s
     '<html lang="en"><head><meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width,initial-scale=1">',
     '<meta name="color-scheme" content="light dark">',
-    `<title>Rehearsal: ${escaped(title)}</title>`,
+    `<title>Simulation: ${escaped(title)}</title>`,
     `<style>${PAGE_STYLE}</style></head><body><main>`,
     header(results, title, command),
     tiles(results),
@@ -42,7 +42,7 @@ function header(results: Results, title: string, command: string): string {
   const secret = results.encrypted ? ', encrypted' : '';
   return [
     `<header><h1>${escaped(title)} <span class="badge ${className}">${word}</span></h1>`,
-    `<p>Weather: ${escaped(conditionsText(results.weather))}${secret}. The cluster ${formedText(results)} and was watched for ${seconds(results.duration_ms)} of virtual time.</p>`,
+    `<p>Network: ${escaped(conditionsText(results.weather))}${secret}. The cluster ${formedText(results)} and was observed for ${seconds(results.duration_ms)} of virtual time.</p>`,
     `<p><code>${escaped(command)}</code></p></header>`,
   ].join('\n');
 }
@@ -51,7 +51,7 @@ function header(results: Results, title: string, command: string): string {
 function badgeOf(results: Results): readonly [word: string, look: 'good' | 'bad' | 'warn'] {
   if (!results.complete) return ['interrupted', 'warn'];
   if (!results.converged) return ['not converged', 'bad'];
-  return results.nodes_at_end === 0 ? ['nobody left', 'warn'] : ['converged', 'good'];
+  return results.nodes_at_end === 0 ? ['no nodes running', 'warn'] : ['converged', 'good'];
 }
 
 function tiles(results: Results): string {
@@ -60,21 +60,18 @@ function tiles(results: Results): string {
   if (results.steps.length > 0) {
     list.push([
       seconds(results.converged ? results.converged_ms : null),
-      'until all agreed, after the last step',
+      'convergence time after the last step',
     ]);
   }
   if (detection.count > 0) {
-    list.push([seconds(detection.first.p50_ms), 'until the first member notices a death, median']);
-    list.push([seconds(detection.all.p50_ms), 'until all members know of a death, median']);
+    list.push([seconds(detection.first.p50_ms), 'failure detection by the first member, median']);
+    list.push([seconds(detection.all.p50_ms), 'failure detection by all members, median']);
   }
-  if (events.sent > 0) list.push([seconds(events.each.p99_ms), 'until 99 % of members have a user event']);
-  list.push([
-    plainNumber(wrong.quiet.announcements),
-    'times a live member was called failed for no reason but the weather',
-  ]);
+  if (events.sent > 0) list.push([seconds(events.each.p99_ms), 'user event latency, p99']);
+  list.push([plainNumber(wrong.quiet.announcements), 'false positives caused by network conditions alone']);
   if (sent !== null) {
     const mean = sent.datagram_bytes_per_second.mean + sent.stream_bytes_per_second.mean;
-    list.push([bytes(mean), 'sent by a node, mean']);
+    list.push([bytes(mean), 'traffic sent per node, mean']);
   }
   const tile = ([value, label]: readonly [string, string]): string =>
     `<div class="tile"><b>${escaped(value)}</b><span>${escaped(label)}</span></div>`;
@@ -101,7 +98,7 @@ function table(
 function steps({ steps: list }: Results): string {
   return table(
     'Steps',
-    ['what', 'at', 'until', 'all agreed after'],
+    ['step', 'start', 'end', 'converged after'],
     list.map((step) => [
       step.text,
       seconds(step.at_ms),
@@ -114,16 +111,16 @@ function steps({ steps: list }: Results): string {
 function times(results: Results): string {
   const { detection, leaves, joins, user_events: events } = results;
   const rows: readonly (readonly [string, Percentiles])[] = [
-    ['death noticed by the first member', detection.first],
-    ['death known to a member', detection.each],
-    ['death known to all', detection.all],
-    ['death known to a member, from the first on', detection.dissemination],
-    ['leave known to a member', leaves.each],
-    ['leave known to all', leaves.all],
-    ['join known to a member', joins.each],
-    ['join known to all', joins.all],
+    ['failure detection, first member', detection.first],
+    ['failure detection, each member', detection.each],
+    ['failure detection, all members', detection.all],
+    ['failure dissemination', detection.dissemination],
+    ['leave, each member', leaves.each],
+    ['leave, all members', leaves.all],
+    ['join, each member', joins.each],
+    ['join, all members', joins.all],
     ['user event, each member', events.each],
-    ['user event, the last member', events.all],
+    ['user event, all members', events.all],
   ];
   const line = ([label, spread]: readonly [string, Percentiles]): string[] => [
     label,
@@ -134,11 +131,11 @@ function times(results: Results): string {
     ...(leaves.called_failed.announcements === 0 ? [] : [`${leaversText(leaves)}.`]),
     ...(events.missed === 0
       ? []
-      : [`User events missed ${events.missed} of ${events.missed + events.deliveries} times.`]),
+      : [`${events.missed} of ${events.missed + events.deliveries} user event deliveries were missed.`]),
   ];
   return table(
-    'How long until',
-    ['', 'count', 'mean', 'median', '90 %', '99 %', 'max'],
+    'Latency',
+    ['', 'count', 'mean', 'median', 'p90', 'p99', 'max'],
     rows.filter(([, spread]) => spread.count > 0).map(line),
     notes.join(' '),
   );
@@ -146,7 +143,7 @@ function times(results: Results): string {
 
 function falsePositives(results: Results): string {
   return table(
-    'Live members called failed',
+    'False positives (live members declared failed)',
     ['', 'times', 'members'],
     failureRows(results).map(([label, { announcements, members }]) => [
       label,
@@ -158,10 +155,10 @@ function falsePositives(results: Results): string {
 
 function bandwidth(results: Results): string {
   return table(
-    'Sent by a node',
-    ['', 'mean', '99 %', 'max'],
+    'Traffic per node',
+    ['', 'mean', 'p99', 'max'],
     trafficRows(results),
-    'Payloads of UDP and TCP, without their headers. Nodes that run at the end.',
+    'UDP and TCP payloads without headers, sent by the nodes that are running at the end.',
   );
 }
 
@@ -177,13 +174,13 @@ function settings({ timings }: Results): string {
 
 function faults({ faults: counts }: Results): string {
   return table(
-    'What the world did',
+    'Injected faults',
     ['', 'times'],
     Object.entries(counts).map(([name, count]) => [FAULTS[name as FaultName], plainNumber(count)]),
   );
 }
 
-/** How the HTML report looks: one column on a phone, two on a desk, in light and dark. */
+/** How the HTML report looks: one column on narrow screens, two on wide ones, in light and dark themes. */
 const PAGE_STYLE = `
 :root{color-scheme:light dark;--paper:#fff;--ground:#f3f4f6;--ink:#1b1d21;--soft:#5d636e;--line:#e3e5e9}
 @media(prefers-color-scheme:dark){:root{--paper:#16181c;--ground:#0d0e11;--ink:#e9eaec;--soft:#9aa0aa;--line:#2a2d33}}
@@ -215,7 +212,7 @@ const GAP = 16;
 const HEADER = 104;
 const WIDTH = 2 * CHART.width + 3 * GAP;
 
-/** The plots alone, as one SVG with a heading: for a page or a ticket that has its own words. */
+/** The plots alone, as one SVG with a heading: for embedding in a page or a ticket. */
 export function resultsPicture(simulation: Simulation, results: Results, command: string): string {
   const charts = chartsOf(simulation);
   const height = HEADER + Math.ceil(charts.length / 2) * (CHART.height + GAP);
@@ -231,10 +228,10 @@ export function resultsPicture(simulation: Simulation, results: Results, command
     '<style>.ground{fill:#f3f4f6}.head{font-size:24px;font-weight:600}.said{font-size:15px}.typed{font:13px monospace}',
     '@media(prefers-color-scheme:dark){.ground{fill:#0d0e11}}</style>',
     `<rect class="ground" width="${WIDTH}" height="${height}"/>`,
-    // After the first chart: its rules for texts are those of the document.
+    // The headings follow the first chart, whose text styles apply to the whole document.
     ...placed,
     heading(34, 'title head', title),
-    heading(60, 'note said', `Weather: ${conditionsText(results.weather)}`),
+    heading(60, 'note said', `Network: ${conditionsText(results.weather)}`),
     heading(84, 'label typed', command),
     '</svg>',
     '',

@@ -8,7 +8,7 @@ import type { TrafficShare } from '../run/traffic.ts';
 import { FAULT_NAMES } from '../world/faults.ts';
 import { actionText } from './format.ts';
 
-/** How a number of times are spread, milliseconds; all undefined where there are none. */
+/** A distribution of durations in milliseconds. The statistics are null if there are no samples. */
 export type Percentiles = {
   readonly count: number;
   readonly mean_ms: number | null;
@@ -62,7 +62,7 @@ export function resultsOf(simulation: Simulation, isComplete: boolean) {
   };
 }
 
-/** By their names in scenario files, with the unit. */
+/** The timings, keyed by their names in scenario files plus the unit. */
 function timingResults({ plan }: Simulation): Readonly<Record<string, number>> {
   const timings = timingsOf(plan);
   const entries = Object.entries(TIMINGS).map(([key, [name]]) => [
@@ -90,7 +90,7 @@ function stepResults({ steps }: Simulation, zero: Millis) {
   });
 }
 
-/** From the end of the last step until all agreed for good. */
+/** The time from the end of the last step to final convergence. */
 function convergedMs({ steps, observer, zero }: Simulation): number | null {
   if (zero === undefined || !observer.views.isAgreed) return null;
   const last = Math.max(zero, ...steps.done.map(({ until }) => until));
@@ -169,7 +169,7 @@ function percentilesOf(values: readonly Millis[]): Percentiles {
   };
 }
 
-/** To a thousandth; null for undefined, which JSON has not. */
+/** Rounds to three decimals. Returns null for undefined, which JSON cannot represent. */
 function rounded(value: number): number;
 function rounded(value: number | undefined): number | null;
 function rounded(value: number | undefined): number | null {

@@ -1,7 +1,7 @@
 import { bytes, conditionsText, perSecond, seconds } from './format.ts';
 import type { Percentiles, Results } from './results.ts';
 
-/** Marks words in a text for a terminal; each returns its text unchanged where there is none. */
+/** Terminal styles. Each returns its text unchanged if the output is not a terminal. */
 export interface TextPaint {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;
@@ -33,8 +33,8 @@ export function resultsText(results: Results, paint: TextPaint): string[] {
 /** Explains the digest. An interrupted simulation cannot be reproduced from its command line alone. */
 export function traceText({ trace_hash: hash, complete }: Results): string {
   return complete
-    ? `Trace ${hash}: the same command gives the same trace, to the last byte.`
-    : `Trace ${hash} of what was rehearsed so far.`;
+    ? `Trace ${hash}: the same command always produces this trace.`
+    : `Trace ${hash} covers the run up to the interruption.`;
 }
 
 /** How long the cluster took to form. */
@@ -51,13 +51,13 @@ function headline(results: Results): string {
 function conditions(results: Results): string[] {
   return [
     ...wrapped(
-      `weather: ${conditionsText(results.weather)}; gossip ${results.encrypted ? 'encrypted' : 'plain'}`,
+      `network: ${conditionsText(results.weather)}; gossip ${results.encrypted ? 'encrypted' : 'unencrypted'}`,
     ),
-    `${formedText(results)}, then watched for ${seconds(results.duration_ms)}`,
+    `${formedText(results)}, then observed for ${seconds(results.duration_ms)}`,
   ];
 }
 
-/** A text in lines that leave room for the indent. */
+/** Wraps text to the report's width, allowing for the indent. */
 function wrapped(text: string): string[] {
   const lines: string[] = [''];
   for (const word of text.split(' ')) {
@@ -73,7 +73,7 @@ function stepLines({ steps }: Results, paint: TextPaint): string[] {
   const shown = steps.slice(0, STEPS_SHOWN);
   const hidden = steps.length - shown.length;
   return [
-    row(paint.bold('Steps'), 'Steps'.length, ['all agree']),
+    row(paint.bold('Steps'), 'Steps'.length, ['converged']),
     ...shown.map((step) => {
       const at = seconds(step.at_ms).padStart(11);
       const agreed = step.agreed_ms === null ? (step.asks_agreement ? 'never' : '') : after(step.agreed_ms);
@@ -88,10 +88,10 @@ function stepLines({ steps }: Results, paint: TextPaint): string[] {
 }
 
 function after(ms: number): string {
-  return ms === 0 ? 'at once' : `after ${seconds(ms)}`;
+  return ms === 0 ? 'immediately' : `after ${seconds(ms)}`;
 }
 
-/** A label and cells at the right edge; `length` is what the label takes on a screen. */
+/** A label followed by right-aligned cells. `length` is the label's width without escape sequences. */
 function row(label: string, length: number, cells: readonly string[]): string {
   const right = cells.map((cell) => cell.padStart(CELL)).join('');
   return label + ' '.repeat(Math.max(1, WIDTH - length - right.length)) + right;
@@ -100,19 +100,19 @@ function row(label: string, length: number, cells: readonly string[]): string {
 function timeLines(results: Results, paint: TextPaint): string[] {
   const { detection, leaves, joins, user_events: events } = results;
   const rows: readonly (readonly [string, Percentiles])[] = [
-    ['death noticed by the first', detection.first],
-    ['death known to all', detection.all],
-    ['death known, from the first on', detection.dissemination],
-    ['leave known to all', leaves.all],
-    ['join known to all', joins.all],
+    ['failure detection, first member', detection.first],
+    ['failure detection, all members', detection.all],
+    ['failure dissemination', detection.dissemination],
+    ['leave, all members', leaves.all],
+    ['join, all members', joins.all],
     ['user event, each member', events.each],
-    ['user event, the last member', events.all],
+    ['user event, all members', events.all],
   ];
   const filled = rows.filter(([, spread]) => spread.count > 0);
   if (filled.length === 0) return [];
-  const head = ['count', 'median', '90 %', '99 %', 'max'];
+  const head = ['count', 'median', 'p90', 'p99', 'max'];
   return [
-    row(paint.bold('How long until'), 'How long until'.length, head),
+    row(paint.bold('Latency'), 'Latency'.length, head),
     ...filled.map(([label, spread]) =>
       row(`  ${label}`, label.length + 2, [
         String(spread.count),
@@ -129,12 +129,14 @@ function remarks({ detection, leaves, user_events: events }: Results, paint: Tex
   if (leaves.called_failed.announcements > 0) lines.push(paint.yellow(`  ${leaversText(leaves)}`));
   if (detection.unknown_to_some > 0) {
     lines.push(
-      paint.yellow(`  ${detection.unknown_to_some} of ${detection.count} deaths did not become known to all`),
+      paint.yellow(
+        `  ${detection.unknown_to_some} of ${detection.count} failures were not detected by every member`,
+      ),
     );
   }
   if (events.missed > 0) {
     const total = events.deliveries + events.missed;
-    lines.push(paint.yellow(`  user events missed ${events.missed} of ${total} times`));
+    lines.push(paint.yellow(`  ${events.missed} of ${total} user event deliveries were missed`));
   }
   return lines;
 }
@@ -142,22 +144,22 @@ function remarks({ detection, leaves, user_events: events }: Results, paint: Tex
 /** A node that receives a member's death before its leave intent reports a failure. */
 export function leaversText({ called_failed: { announcements, members } }: Results['leaves']): string {
   const who = `${members} ${members === 1 ? 'member that left was' : 'members that left were'}`;
-  return `${who} called failed ${announcements} ${announcements === 1 ? 'time' : 'times'}: the word came late`;
+  return `${who} declared failed ${announcements} ${announcements === 1 ? 'time' : 'times'}: the leave arrived late`;
 }
 
-/** Live members that were called failed, by what explains it. */
+/** False positives by cause. */
 export function failureRows({ false_positives: wrong }: Results) {
   return [
-    ['by or about a member that was cut off or stopped', wrong.unreachable],
-    ['while others were cut off or stopped, or just after', wrong.aftermath],
-    ['for no such reason', wrong.quiet],
+    ['by or about a partitioned or paused member', wrong.unreachable],
+    ['during or just after a partition or pause of others', wrong.aftermath],
+    ['with no partition or pause', wrong.quiet],
   ] as const;
 }
 
 function falsePositiveLines(results: Results, paint: TextPaint): string[] {
   const { quiet } = results.false_positives;
   return [
-    row(paint.bold('Live members called failed'), 26, ['times', 'members']),
+    row(paint.bold('False positives'), 'False positives'.length, ['times', 'members']),
     ...failureRows(results).map(([label, count]) => {
       const cells = [String(count.announcements), String(count.members)];
       const line = row(`  ${label}`, label.length + 2, cells);
@@ -167,7 +169,7 @@ function falsePositiveLines(results: Results, paint: TextPaint): string[] {
   ];
 }
 
-/** What a node sends in a second: the mean, what 99 % stay below, and the most. */
+/** Traffic sent per node and second: mean, 99th percentile and maximum. */
 export function trafficRows({ bandwidth }: Results): readonly (readonly [label: string, ...string[]])[] {
   if (bandwidth === null) return [];
   const rows = [
@@ -184,7 +186,7 @@ function bandwidthLines(results: Results, paint: TextPaint): string[] {
   if (rows.length === 0) return [];
   const wide = (text: string): string => text.padStart(13);
   return [
-    row(paint.bold('Sent by a node'), 14, ['mean', '99 %', 'max'].map(wide)),
+    row(paint.bold('Traffic per node'), 'Traffic per node'.length, ['mean', 'p99', 'max'].map(wide)),
     ...rows.map(([label, ...cells]) => row(`  ${label}`, label.length + 2, cells.map(wide))),
     '',
   ];
@@ -194,17 +196,16 @@ function verdict(results: Results, paint: TextPaint): string {
   if (!results.complete) {
     return paint.yellow(
       results.converged
-        ? 'Interrupted; just then all members agreed about who is alive.'
+        ? 'Interrupted; at that point all members agreed about who is alive.'
         : 'Interrupted before all members agreed.',
     );
   }
   if (!results.converged) {
     return paint.red('NOT CONVERGED: some running members disagree about who is alive.');
   }
-  if (results.nodes_at_end === 0)
-    return paint.yellow('No node runs any more: there is nobody left to agree.');
+  if (results.nodes_at_end === 0) return paint.yellow('No nodes are running, so convergence does not apply.');
   if (results.steps.length === 0) return paint.green('All members agree about who is alive.');
   const { converged_ms: ms } = results;
-  const when = ms === null || ms === 0 ? 'when the last step was over' : `${seconds(ms)} after the last step`;
+  const when = ms === null || ms === 0 ? 'when the last step ended' : `${seconds(ms)} after the last step`;
   return paint.green(`Converged: all members agreed about who is alive ${when}.`);
 }

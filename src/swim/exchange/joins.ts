@@ -98,18 +98,21 @@ export function explainStreamError(address: Address, error: StreamError): Exchan
     case 'local':
       return {
         code: 'nothing-free',
-        text: `${during}: this host has no free connection: too many are open, or files; see 'ulimit -n'`,
+        text: `${during}: too many open connections or files on this host; see 'ulimit -n'`,
       };
     case 'reset':
       return { code: 'connection-reset', text: `${during}: read: connection reset by peer` };
     case 'timeout':
       return { code: 'timeout', text: `${during}: i/o timeout` };
     case 'overload':
-      return { code: 'overload', text: `${during}: more unfinished messages than this node may hold` };
+      return {
+        code: 'overload',
+        text: `${during}: this node has reached its limit for partially received messages`,
+      };
     case 'ended':
       return {
         code: 'no-answer',
-        text: `EOF: ${peer} closed the connection without an answer; its cluster label may differ from ours, or it is no gossip port`,
+        text: `EOF: ${peer} closed the connection without an answer; its cluster label may differ from ours, or this is not a gossip port`,
       };
     case 'garbage':
       return withCause({

@@ -214,7 +214,7 @@ export class FastFailureDetector {
       return;
     }
     counters.add('inquests:dead');
-    const message = `Marking as failed, ${isGone ? 'its process is gone' : 'others do not reach it either'}`;
+    const message = `Marking as failed, ${isGone ? 'its process is gone' : 'other members cannot reach it either'}`;
     const text = message.replace('as', () => `${name} as`);
     trace?.note({ level: 'INFO', source: 'memberlist', message, text, fields: { node: name } });
     const { membership, sender } = this.#parts;

@@ -33,8 +33,8 @@ describe('isolateObservers', () => {
       ]),
     );
     expect(logged).toEqual([
-      'Failed to tell what happens to the metrics: disk full',
-      'Failed to tell what happens to the history: disk full',
+      'Failed to report activity to the metrics: disk full',
+      'Failed to report activity to the history: disk full',
     ]);
   });
 

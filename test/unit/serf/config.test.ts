@@ -29,9 +29,7 @@ describe('invalid settings', () => {
     const config = serfConfig('n1', ADDRESS, {});
     const cidrsAllowed = [{ addr: Uint8Array.of(192, 168, 0, 0), bits: 16 }];
     const [fault] = serfConfigErrors({ ...config, swim: { ...config.swim, cidrsAllowed } });
-    expect(fault?.message).toBe(
-      'the address of this node itself, 10.0.0.1, is in none of the ranges of cidrs_allowed',
-    );
+    expect(fault?.message).toBe('the address of this node, 10.0.0.1, is outside the ranges in cidrs_allowed');
   });
 
   it.each([

@@ -421,7 +421,7 @@ describe('operations', () => {
   it('too many waiting joins are refused', () => {
     const { serf } = node();
     for (let i = 0; i <= MAX_WAITING_JOINS; i += 1) serf.join(0, i, [], { ignoreOld: false });
-    expect(() => serf.join(0, 9999, [], { ignoreOld: false })).toThrow('joins are waiting already');
+    expect(() => serf.join(0, 9999, [], { ignoreOld: false })).toThrow('joins are already waiting');
   });
 
   it.each([

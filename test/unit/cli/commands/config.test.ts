@@ -125,9 +125,9 @@ describe('config check', () => {
   it.each([
     ['protocol', 9, "Protocol version '9' too high. Must be in range: [2, 5]"],
     ['user_event_size_limit', 10_000, 'user event size limit exceeds limit of 9216 bytes'],
-    ['node_name', 'x'.repeat(1_100), 'Node name is 1100 characters. No member takes one of more than 1024'],
+    ['node_name', 'x'.repeat(1_100), 'Node name is 1100 characters. Members reject names longer than 1024'],
     ['tags', { a: 'x'.repeat(600) }, 'Encoded length of tags exceeds limit of 512 bytes'],
-    ['cidrs_allowed', ['10.0.0.0/8'], 'the address of this node itself, 127.0.0.1, is in none of the ranges'],
+    ['cidrs_allowed', ['10.0.0.0/8'], 'the address of this node, 127.0.0.1, is outside the ranges'],
     ['rpc_addr', 'localhost', 'listen tcp: address localhost: missing port in address'],
     [
       'rpc_socket',

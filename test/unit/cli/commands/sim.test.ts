@@ -76,7 +76,7 @@ describe('reeve sim', () => {
       ['-seed', '-1'],
       'Cannot run the simulation: -seed: must be a whole number from 0 to 4294967295, not "-1"',
     ],
-    [['-partition', '20%'], 'Cannot run the simulation: -partition 20%: says not for how long'],
+    [['-partition', '20%'], 'Cannot run the simulation: -partition 20%: needs a duration'],
     [['-scenario', '/nowhere.json'], "Cannot read the scenario '/nowhere.json': "],
     [['-scenario', '/'], "Cannot read the scenario '/': it is a directory"],
     [['-scenario', '/dev/zero'], "Cannot read the scenario '/dev/zero': larger than"],
@@ -100,8 +100,8 @@ describe('reeve sim', () => {
 
   it('does not report convergence for a cluster with no members left', async () => {
     const { stdout } = await run([...SMALL, '-kill', '100%']);
-    expect(stdout).toContain('No node runs any more');
-    expect(stdout).not.toContain('death known to all');
+    expect(stdout).toContain('No nodes are running');
+    expect(stdout).not.toContain('failure detection, all members');
     expect(stdout).not.toMatch(/[ \t]$/m);
   });
 

@@ -115,7 +115,7 @@ describe('a snapshot file', () => {
   it('resets a clock with an out-of-range time and logs it', async () => {
     const { file, log } = await open(fresh('event-clock: 9007199254740991\n'));
     expect(file.startSettings).toMatchObject({ lastTimes: { event: 0 }, eventMinTime: 1 });
-    expect(log).toEqual(['Ignoring event clock time, which nobody counts up to: 9007199254740991']);
+    expect(log).toEqual(['Ignoring event clock time, which is out of range: 9007199254740991']);
     await file.close();
   });
 });

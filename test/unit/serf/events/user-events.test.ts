@@ -111,9 +111,7 @@ describe('receiving a user event', () => {
     const count = Math.ceil((1.5 * MAX_EVENT_MEMORY_BYTES) / payload.length);
     for (let i = 1; i <= count; i += 1) expect(events.receive(0, event(i, 'burst', payload))).toBe(true);
     expect(events.receive(0, event(count + 1, 'after'))).toBe(true);
-    expect(on.texts()[0]).toMatch(
-      /^event memory is full: the oldest \d+ user events made room for new ones$/,
-    );
+    expect(on.texts()[0]).toMatch(/^event memory is full: the oldest \d+ user events were evicted$/);
     for (let i = 1; i <= count; i += 1) expect(events.receive(0, event(i, 'burst', payload))).toBe(false);
     const kept = events.slots().reduce((sum, slot) => sum + slot.events.length, 0);
     expect(kept * payload.length).toBeLessThan(MAX_EVENT_MEMORY_BYTES);

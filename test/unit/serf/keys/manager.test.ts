@@ -300,7 +300,7 @@ describe('one at a time', () => {
   it('the queue is bounded; an extra operation is rejected without affecting the waiting ones', () => {
     const on = rig();
     for (let i = 0; i <= WAITING_KEY_OPERATIONS; i += 1) on.start({ action: 'install', key: NEW });
-    expect(() => on.start({ action: 'list' })).toThrow('64 key operations are waiting already');
+    expect(() => on.start({ action: 'list' })).toThrow('64 key operations are already waiting');
     on.expire();
     expect(on.start({ action: 'list' })).toBeGreaterThan(0);
     expect(on.asked).toHaveLength(2);
@@ -536,7 +536,7 @@ describe('in a cluster', () => {
       expect(run(nodes[0]!, { action: 'install', key: text(i) }).report.messages.size).toBe(0);
     }
     const { report } = run(nodes[0]!, { action: 'install', key: text(18) });
-    const warning = 'keyring now holds 18 keys; listing more than 17 may end Serf 0.9.4 agents';
+    const warning = 'keyring now holds 18 keys; listing more than 17 may crash Serf 0.9.4 agents';
     expect(report).not.toHaveProperty('error');
     expect([...report.messages.values()]).toEqual([warning, warning, warning]);
     expect(nodes[2]!.texts()).toContain(warning);

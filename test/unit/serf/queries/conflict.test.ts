@@ -102,7 +102,7 @@ describe('the name conflict vote', () => {
     end();
     expect(pinged).toEqual(['me 10.0.0.7:7946']);
     expect(on.texts().at(-1)).toBe(
-      'nobody voted in name conflict resolution, and nobody there has our name: 10.0.0.7:7946',
+      'ignoring name conflict: no member voted, and no node with this name answers at the other address: 10.0.0.7:7946',
     );
     expect(evictions).toEqual([]);
     noticed();

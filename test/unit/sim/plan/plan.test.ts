@@ -14,7 +14,7 @@ describe('scenario files', () => {
     [{ profile: 'man' }, 'profile: must be one of lan, wan, local, not "man"'],
     [{ weather: { los: '5%' } }, 'weather: unknown key "los"; did you mean "loss"?'],
     [{ weather: { loss: '500%' } }, 'weather.loss: must be a share such as "5%" or 0.05, not "500%"'],
-    [{ weather: { latency: 5 } }, 'weather.latency: must be a time such as "10s", not 5'],
+    [{ weather: { latency: 5 } }, 'weather.latency: must be a duration such as "10s", not 5'],
     [
       { timings: { probe_intervall: '1s' } },
       'timings: unknown key "probe_intervall"; did you mean "probe_interval"?',
@@ -24,10 +24,10 @@ describe('scenario files', () => {
     [{ steps: [{ at: '1s', kil: 3 }] }, 'steps[0]: unknown key "kil"; did you mean "kill"?'],
     [{ steps: [{ at: '1s' }] }, 'steps[0]: must have exactly one of'],
     [{ steps: [{ at: '1s', kill: 1, leave: 1 }] }, 'not kill and leave'],
-    [{ steps: [{ kill: 1 }] }, 'steps[0]: says not when'],
+    [{ steps: [{ kill: 1 }] }, 'steps[0]: needs a start time'],
     [{ steps: [{ at: '1s', kill: 1, for: '1s' }] }, 'steps[0]: unknown key "for"'],
     [{ steps: [{ at: '1', kill: 1 }] }, 'steps[0].at: missing unit in duration "1"'],
-    [{ steps: [{ at: '1s', kill: ['web1'] }] }, 'steps[0].kill[0]: "web1" is no node'],
+    [{ steps: [{ at: '1s', kill: ['web1'] }] }, 'steps[0].kill[0]: "web1" is not a node name'],
     [{ steps: [{ at: '1s', kill: [] }] }, 'steps[0].kill: names nobody'],
     [
       { steps: [{ at: '1s', partition: '20%', direction: 'up' }] },
@@ -101,8 +101,8 @@ describe('faults given on the command line', () => {
     ['kill', 'x', 'must be a number of nodes, a share such as "20%" or a list of names, not "x"'],
     ['kill', '0', 'must be a whole number from 1 to'],
     ['kill', '3@soon', 'invalid duration "soon"'],
-    ['kill', '0%', 'is about nobody'],
-    ['partition', '20%', 'says not for how long'],
+    ['kill', '0%', 'selects no nodes'],
+    ['partition', '20%', 'needs a duration'],
     ['partition', '120%:5s', 'must be a share'],
     ['pause', '3:10', 'missing unit in duration "10"'],
     ['join', '5%', 'must be a whole number from 1 to 20000, not "5%"'],
@@ -130,7 +130,7 @@ describe('plans', () => {
   it('a step after the end is refused', () => {
     const faults = [{ kind: 'kill', text: '1' }] as const;
     expect(() => makePlan({ ...NOTHING, typed: { duration: '10s' }, faults }, {}, undefined)).toThrow(
-      'kill at 10s: the rehearsal ends after 10s; give it a longer duration',
+      'kill at 10s: the simulation ends after 10s; increase the duration',
     );
     expect(makePlan({ ...NOTHING, typed: { duration: '11s' }, faults }, {}, undefined).durationMs).toBe(
       11_000,
@@ -140,7 +140,9 @@ describe('plans', () => {
 
   it('references to nodes that will not exist are rejected', () => {
     const steps = readScenario({ nodes: 5, steps: [{ at: '1s', kill: ['n9'] }] });
-    expect(() => makePlan(NOTHING, steps, undefined)).toThrow('there is no node n9: the last one is n5');
+    expect(() => makePlan(NOTHING, steps, undefined)).toThrow(
+      'there is not a node name n9: the last one is n5',
+    );
     const faults = [{ kind: 'kill', text: '9' }] as const;
     expect(() => makePlan({ ...NOTHING, typed: { nodes: '5' }, faults }, {}, undefined)).toThrow(
       'there are only 5 nodes',

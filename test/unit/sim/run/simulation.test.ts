@@ -61,9 +61,9 @@ describe('a simulation', () => {
     expect([called.announcements >= 1, called.members]).toEqual([true, 1]);
     expect(results.false_positives.quiet.announcements).toBe(0);
     expect(resultsText(results, PAINT).join('\n')).toMatch(
-      /1 member that left was called failed \d+ times?: the word came late/,
+      /1 member that left was declared failed \d+ times?: the leave arrived late/,
     );
-    expect(resultsPage(rehearsal, results, '')).toContain('1 member that left was called failed');
+    expect(resultsPage(rehearsal, results, '')).toContain('1 member that left was declared failed');
   });
 
   it('its tracked membership views match what every node reports', () => {

@@ -4,5 +4,7 @@ import { explainStreamError } from '../../../../src/swim/exchange/joins.ts';
 it('reports a local lack of connections as a local problem, not as a network problem', () => {
   const peer = { ip: '10.0.0.2', port: 7946 };
   const { text } = explainStreamError(peer, { type: 'local', opened: false });
-  expect(text).toMatch(/^dial tcp 10\.0\.0\.2:7946: this host has no free connection: .*ulimit -n/);
+  expect(text).toMatch(
+    /^dial tcp 10\.0\.0\.2:7946: too many open connections or files on this host; .*ulimit -n/,
+  );
 });
