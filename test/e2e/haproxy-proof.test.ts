@@ -147,7 +147,7 @@ async function expectLoud(at: Site): Promise<void> {
   );
 }
 
-describeWithHaproxy('haproxy before ten web servers', () => {
+describeWithHaproxy('haproxy in front of ten web servers', () => {
   it('loses requests only when a server dies, and only until the failure is detected', {
     timeout: 170_000,
   }, async () => {

@@ -42,7 +42,7 @@ const ATTACK = `async (agent) => {
   return loot;
 }`;
 
-describeWithChromium('an agent, to the page of another site', () => {
+describeWithChromium('an agent accessed from a cross-origin page', () => {
   let agent: ChildProcess;
   let site: Server;
   let browser: Browser;

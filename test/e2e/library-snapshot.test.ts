@@ -37,7 +37,7 @@ describe('a library node with a snapshot', () => {
     expect(third.members().map(({ name }) => name)).toEqual(['node']);
   });
 
-  it('does not start on a path that is no file, and leaves the port free', async () => {
+  it('does not start if the path is not a file, and leaves the port free', async () => {
     const path = folder;
     await expect(start('node', '127.100.31.1', { snapshot: { path } })).rejects.toMatchObject({
       code: 'ERR_SNAPSHOT',

@@ -32,7 +32,7 @@ const shows = (name: string, content: string): Promise<unknown> =>
     throw new Error(`${name} is:\n${text(name)}`, { cause: error });
   });
 
-describeWithSerf('recipes beside a real serf', () => {
+describeWithSerf('recipes in a cluster with a Serf agent', () => {
   it('hosts keeps a failed member, ssh is added at run time, a load balancer drops the member, and removal undoes it', async () => {
     writeFileSync(at('hosts'), '127.0.0.1\tlocalhost\n');
     const start = await recipe('add', 'hosts', '-target', at('hosts'));

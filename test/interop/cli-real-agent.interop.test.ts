@@ -9,7 +9,7 @@ describeWithSerf("our command line and Serf's against a real agent", () => {
   describeCommandLines({ start: startSerf, net: '127.81' });
 });
 
-describeWithSerf('words that need no agent', () => {
+describeWithSerf('commands that need no agent', () => {
   it('have the same exit codes', async () => {
     for (const args of [
       [],

@@ -315,7 +315,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       await same(conversation(request('join', 1, body), request('members-filtered', 2, { Name: 'zz' })));
     });
 
-    it('join that nobody answers: the text, and a body after it', async () => {
+    it('an unanswered join: the error message, followed by a body', async () => {
       const outcome = await same(async (ip) => {
         const heard = await conversation(
           request('join', 1, { Existing: ['127.98.200.1', 'x/127.98.200.2:7999'], Replay: true }),
@@ -338,7 +338,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
       ]);
     });
 
-    it('force-leave of nobody, of the empty name, of nothing and of the agent itself', async () => {
+    it('force-leave of an unknown name, an empty name, no name, and the agent itself', async () => {
       await same(
         conversation(
           request('force-leave', 1, { Node: 'nobody', Prune: false }),

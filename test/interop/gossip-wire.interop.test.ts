@@ -199,7 +199,7 @@ if (SERF_BIN === undefined) {
   process.stdout.write('gossip-wire: skipped, as no serf is on the PATH to compare with\n');
 }
 
-describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s', (_name, binary, first) => {
+describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip with %s', (_name, binary, first) => {
   let pair: readonly [Subject, Subject];
   const kept: (typeof closing)[number][] = [];
   beforeAll(async () => {
@@ -515,7 +515,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip beside %s',
 });
 
 describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
-  'a silent member beside %s',
+  'a silent member in a cluster with %s',
   (_name, binary, first) => {
     it('is pinged and notified of its suspicion, gets gossip about its death only from Serf, and is notified of a leave', async () => {
       const pair = await subjects(binary, first + 2);
@@ -593,58 +593,55 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
   },
 );
 
-describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
-  'encrypted gossip beside %s',
-  (_name, binary, first) => {
-    it("is answered in version 1 whatever the request's version; plaintext and unknown keys get no answer", async () => {
-      const keyring = new Keyring([], KEY);
-      const pair = await subjects(binary, first + 3, { keys: [KEY], peer: { keyring } });
-      const sealing = (key: Uint8Array, protocolVersion: number): EnvelopeConfig =>
-        envelope({ keyring: new Keyring([], key), protocolVersion });
-      const random = seededRandom(2);
-      const packet = (config: EnvelopeConfig) => (seq: number) =>
-        sealPacket(ping(NAME)(seq), config, { crc: false }, random);
-      const expected: readonly (readonly [string, EnvelopeConfig, unknown])[] = [
-        ['version 0', sealing(KEY, 1), { type: m.MessageType.ack }],
-        ['version 1', sealing(KEY, 2), { type: m.MessageType.ack }],
-        ['another key', sealing(OTHER_KEY, 2), 'silence'],
-        ['plaintext', envelope(), 'silence'],
-      ];
-      for (const [title, config, answer] of expected) {
-        const got = await same(pair, (subject) => ask(subject, packet(config), { raw: true }));
-        expect([title, got]).toMatchObject([title, answer]);
-      }
-      const replies: unknown[] = [];
-      for (const [title, config] of expected) {
-        const bytes = sealStream(ping(NAME)(9), config, random);
-        replies.push(
-          await same(pair, async (subject) => {
-            const reply = await subject.peer.exchange(subject.ip, bytes, { raw: true });
-            return { title, start: [reply.bytes[0], reply.bytes[5]], ...(replyOf(reply, subject) as object) };
-          }),
-        );
-      }
-      const sealed = { start: [m.MessageType.encrypt, 1], closed: true };
-      expect(replies).toMatchObject([
-        { ...sealed, type: m.MessageType.ack, body: { seqNo: 9 } },
-        { ...sealed, type: m.MessageType.ack, body: { seqNo: 9 } },
-        {
-          ...sealed,
-          type: m.MessageType.error,
-          body: { error: 'no installed keys could decrypt the message' },
-        },
-        {
-          ...sealed,
-          type: m.MessageType.error,
-          body: { error: 'encryption is configured but remote state is not encrypted' },
-        },
-      ]);
-      await same(pair, async (subject) => members(subject));
-    });
-  },
-);
+describe.skipIf(SERF_BIN === undefined).each(BINARIES)('encrypted gossip with %s', (_name, binary, first) => {
+  it("is answered in version 1 whatever the request's version; plaintext and unknown keys get no answer", async () => {
+    const keyring = new Keyring([], KEY);
+    const pair = await subjects(binary, first + 3, { keys: [KEY], peer: { keyring } });
+    const sealing = (key: Uint8Array, protocolVersion: number): EnvelopeConfig =>
+      envelope({ keyring: new Keyring([], key), protocolVersion });
+    const random = seededRandom(2);
+    const packet = (config: EnvelopeConfig) => (seq: number) =>
+      sealPacket(ping(NAME)(seq), config, { crc: false }, random);
+    const expected: readonly (readonly [string, EnvelopeConfig, unknown])[] = [
+      ['version 0', sealing(KEY, 1), { type: m.MessageType.ack }],
+      ['version 1', sealing(KEY, 2), { type: m.MessageType.ack }],
+      ['another key', sealing(OTHER_KEY, 2), 'silence'],
+      ['plaintext', envelope(), 'silence'],
+    ];
+    for (const [title, config, answer] of expected) {
+      const got = await same(pair, (subject) => ask(subject, packet(config), { raw: true }));
+      expect([title, got]).toMatchObject([title, answer]);
+    }
+    const replies: unknown[] = [];
+    for (const [title, config] of expected) {
+      const bytes = sealStream(ping(NAME)(9), config, random);
+      replies.push(
+        await same(pair, async (subject) => {
+          const reply = await subject.peer.exchange(subject.ip, bytes, { raw: true });
+          return { title, start: [reply.bytes[0], reply.bytes[5]], ...(replyOf(reply, subject) as object) };
+        }),
+      );
+    }
+    const sealed = { start: [m.MessageType.encrypt, 1], closed: true };
+    expect(replies).toMatchObject([
+      { ...sealed, type: m.MessageType.ack, body: { seqNo: 9 } },
+      { ...sealed, type: m.MessageType.ack, body: { seqNo: 9 } },
+      {
+        ...sealed,
+        type: m.MessageType.error,
+        body: { error: 'no installed keys could decrypt the message' },
+      },
+      {
+        ...sealed,
+        type: m.MessageType.error,
+        body: { error: 'encryption is configured but remote state is not encrypted' },
+      },
+    ]);
+    await same(pair, async (subject) => members(subject));
+  });
+});
 
-describe.skipIf(SERF_BIN === undefined).each(BINARIES)('IPv6 beside %s', (_name, binary, first) => {
+describe.skipIf(SERF_BIN === undefined).each(BINARIES)('IPv6 with %s', (_name, binary, first) => {
   it.each(['we join them', 'they join us'])('%s, and both list both at ::1', async (direction) => {
     const group = first + (direction === 'we join them' ? 4 : 5);
     const port = 17_000 + 10 * group;

@@ -68,7 +68,7 @@ const DONE = {
 
 describeWithSerf('keys in a mixed cluster', () => {
   it(
-    'rotate from either agent by either command line, under load: no event lost, nobody failed, equal files',
+    'rotate from either agent with either CLI under load, with no lost events, no failures and equal files',
     async () => {
       const { s1, s2, r1, r2 } = await startMixed('127.101.1', K1);
       const all = [s1, s2, r1, r2];
@@ -106,7 +106,7 @@ describeWithSerf('keys in a mixed cluster', () => {
   );
 
   it(
-    'a key is not removed while a member has not confirmed the new one, whoever asks our agent; force overrides',
+    'reeve does not remove a key until every member has confirmed the new one, with either CLI, unless forced',
     async () => {
       const { s1, s2, r1, r2 } = await startMixed('127.101.2', K1);
       expect(await r1.keys(`-install=${K2}`)('reeve')).toMatchObject({ code: 0 });

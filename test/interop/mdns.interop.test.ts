@@ -162,7 +162,7 @@ describeWithNamespaces('mDNS', () => {
     );
   });
 
-  it('lets a real agent find ours, with replay as configured', async () => {
+  it('lets a Serf agent discover reeve, with replay as configured', async () => {
     const ours = await start('reeve', LEFT, '10.77.1.1', '-discover=x', '-replay');
     await polled(ours);
     expect(ours.logs()).toContain('joining: [10.77.1.1:7946] replay: true');
@@ -202,7 +202,7 @@ describeWithNamespaces('mDNS', () => {
   });
 
   it.each(['-mdns-disable-ipv6', '-mdns-disable-ipv4'])(
-    'uses the interface it is told to (%s)',
+    'uses the configured interface (%s)',
     async (family) => {
       const real = await start('serf', LEFT, '10.77.1.1', '-discover=x');
       groupsVia(RIGHT, DECOY);
@@ -211,7 +211,7 @@ describeWithNamespaces('mDNS', () => {
     },
   );
 
-  it('uses no other interface than the one it is told to', async () => {
+  it('uses only the configured interface', async () => {
     const real = await start('serf', LEFT, '10.77.1.1', '-discover=x');
     const ours = await start('reeve', RIGHT, '10.77.2.1', '-discover=x', `-mdns-iface=${DECOY}`);
     await polled(ours);

@@ -14,7 +14,7 @@ afterEach(async () => {
 /** Far above what anybody reaches by counting. */
 const FAR = 2 ** 52;
 
-describeMixed('a real agent that one packet took to a far Lamport time', (real) => {
+describeMixed('a Serf agent whose Lamport time one packet pushed out of range', (real) => {
   const handlers = ['-event-handler=query:sound=echo heard', '-event-handler=user=echo'];
 
   /** Who answers a query. */

@@ -60,7 +60,7 @@ async function startTrio(real: Real, group: number, kind: Kind): Promise<Trio> {
   return { observers: [s1, r1], victim, start };
 }
 
-describeMixed('death and return among real agents and ours', (real) => {
+describeMixed('failure and rejoin in a mixed cluster', (real) => {
   describe.concurrent('in clusters of both kinds', () => {
     it('a killed node fails for everyone, and rejoins under its name', async () => {
       const { s1, r1, s2, r2 } = await startCluster(real, 11);

@@ -46,7 +46,7 @@ function kindsOfComplaint(nodes: readonly Node[]): Set<string> {
   return new Set(nodes.flatMap(complaints).map((line) => line.replace(/\b[a-z]\d\b|[\d.:]+/g, '#')));
 }
 
-describeMixed('a cluster of real agents and ours at rest', (real) => {
+describeMixed('an idle mixed cluster', (real) => {
   it('reports no failures, logs no warnings that a Serf-only cluster would not, and identifies reeve agents by release', {
     timeout: 2 * PUSH_PULLS_TIMEOUT_MS,
   }, async () => {

@@ -262,7 +262,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
       expect([name, seen.userEvents().filter((line) => !line.startsWith('after '))]).toEqual([name, []]);
   });
 
-  it('has delivered nothing twice, and has seen nobody fail', () => {
+  it('has delivered nothing twice and has seen no failures', () => {
     for (const { name, seen, logs } of all) {
       const events = seen.userEvents();
       expect([name, events.filter((line, i) => events.indexOf(line) !== i)]).toEqual([name, []]);

@@ -11,7 +11,7 @@ afterEach(() => {
 });
 afterAll(stopAll);
 
-describeMixed('what ends a real agent', (real) => {
+describeMixed('a message that crashes a Serf agent', (real) => {
   it('is not forwarded to it by reeve, but later messages are', async () => {
     const ours = await startNode(real, 'reeve', {
       name: 'ours',

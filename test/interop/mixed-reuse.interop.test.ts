@@ -11,7 +11,7 @@ afterAll(stopAll);
 const REAPED_WITHIN_MS = 60_000;
 const PAST_RECLAIM_TIME_MS = 1_500;
 
-describeMixed('names and addresses used again among real agents and ours', (real) => {
+describeMixed('reuse of names and addresses in a mixed cluster', (real) => {
   describe.concurrent('in clusters of both kinds', () => {
     it('a Serf agent that reeve has reaped is rediscovered without a join', async () => {
       const file = join(scratchFolder(), 'reap.json');

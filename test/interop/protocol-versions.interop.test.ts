@@ -10,7 +10,7 @@ const QUERIES_FROM = 4;
 /** Before this version only the role is told to others. */
 const TAGS_FROM = 3;
 
-describeMixed('every protocol version beside every other', (real) => {
+describeMixed('every combination of protocol versions', (real) => {
   const pairs = [2, 3, 4, 5].flatMap((theirs) => [2, 5].map((ours) => ({ theirs, ours })));
   it.concurrent.each([...pairs, { theirs: 3, ours: 3 }, { theirs: 4, ours: 4 }])(
     'serf -protocol=$theirs and ours -protocol=$ours',

@@ -66,7 +66,7 @@ async function event(daemon: Daemon, name: string): Promise<void> {
 
 const OTHER = { serf: 'reeve', reeve: 'serf' } as const satisfies Record<Kind, Kind>;
 
-describeWithSerf('a snapshot goes on under the other program', () => {
+describeWithSerf('a snapshot is portable between Serf and reeve', () => {
   it.each<[Kind, number, boolean]>([
     ['serf', 1, false],
     ['reeve', 2, false],

@@ -6,7 +6,7 @@ import { rawArgs } from '../../../src/cli/context.ts';
 describe('the words of a command line', () => {
   const shell = (script: string): Buffer => execFileSync('/bin/sh', ['-c', script]);
 
-  it.runIf(process.platform === 'linux')('keep every byte, also where it is no UTF-8', () => {
+  it.runIf(process.platform === 'linux')('keep every byte, including invalid UTF-8', () => {
     // What Node.js says of its arguments, and what the kernel does.
     const print =
       "process.stdout.write(JSON.stringify(process.argv.slice(1)) + String.fromCharCode(10)); process.stdout.write(require('fs').readFileSync('/proc/self/cmdline'))";

@@ -3,7 +3,7 @@ import { textOfBytes } from '../../../src/base/bytes.ts';
 import { columns, goJson } from '../../../src/cli/format.ts';
 
 describe('columns', () => {
-  it('pads all cells but the last to the widest, two blanks apart', () => {
+  it('pads all cells but the last to the widest, two spaces apart', () => {
     expect(
       columns([
         ['a', '127.0.0.1:7946', 'alive', 'role=web'],

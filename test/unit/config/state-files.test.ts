@@ -151,18 +151,15 @@ describe('the lock of a state directory', () => {
     expect(readdirSync(path('state'))).toEqual([]);
   });
 
-  it.runIf(process.getuid?.() === 0)(
-    'is not taken where somebody else has made the directory first',
-    async () => {
-      chmodSync(directory, 0o1777);
-      mkdirSync(path('theirs'));
-      chownSync(path('theirs'), 65_534, 65_534);
-      const told: string[] = [];
-      (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
-      expect(told).toEqual([expect.stringContaining('user 65534 can change it')]);
-      expect(readdirSync(path('theirs'))).toEqual([]);
-    },
-  );
+  it.runIf(process.getuid?.() === 0)('is not taken if another user created the directory first', async () => {
+    chmodSync(directory, 0o1777);
+    mkdirSync(path('theirs'));
+    chownSync(path('theirs'), 65_534, 65_534);
+    const told: string[] = [];
+    (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
+    expect(told).toEqual([expect.stringContaining('user 65534 can change it')]);
+    expect(readdirSync(path('theirs'))).toEqual([]);
+  });
 
   it('names a script that holds it by the command it was installed as', async () => {
     const command = path('installed-agent');

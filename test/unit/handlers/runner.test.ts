@@ -212,7 +212,7 @@ describe('a script', () => {
     expect(context.lines).toHaveLength(1);
   });
 
-  test('gets values that are no UTF-8 as the peer sent them', async () => {
+  test('gets values that are not valid UTF-8 as the peer sent them', async () => {
     const { runner, context } = realRunner([
       'user,query=printf %s "$SERF_USER_EVENT$SERF_QUERY_NAME$SERF_TAG_OLD" | od -An -tx1',
     ]);

@@ -90,7 +90,7 @@ describe('the log', () => {
     expect(out.lines).toHaveLength(7);
   });
 
-  it('shows monitors every level, without the four blanks', async () => {
+  it('sends every level to monitors, without the four-space indent', async () => {
     const { log } = logTo('text', 'WARN');
     log.write('TRACE', 'serf', 'quiet');
     log.write('ERR', 'serf', 'loud');

@@ -57,7 +57,7 @@ describe('syslog', () => {
     ],
     ['socket', 'logger', 'there is no DIR/socket: start a syslog daemon'],
   ])(
-    'says what to do where there is no %s, keeps the lines, and sends them once it is there',
+    'shows the fix if there is no %s, buffers the lines, and sends them once it exists',
     async (missing, name, why) => {
       const told: string[] = [];
       const syslog = start(path(name), (text) => told.push(text), missing !== 'socket');

@@ -40,7 +40,7 @@ describe('recipe.json', () => {
     expect(() => recipe(more)).toThrow(files.path('tiny/recipe.json'));
   });
 
-  test('that is no JSON is refused by name', () => {
+  test('that is not valid JSON is rejected with its file name', () => {
     files.put('broken/recipe.json', '{');
     expect(() => readRecipe(files.path('broken'))).toThrow(/broken\/recipe\.json: /);
   });

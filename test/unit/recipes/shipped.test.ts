@@ -23,7 +23,7 @@ describe('the recipes of the package', () => {
     expect(presets).not.toContainEqual(expect.stringMatching(/^systemctl reload /));
   });
 
-  test.each(names)('%s has a page of one screen that shows how to install it', (name) => {
+  test.each(names)('%s has a one-screen README that shows how to install it', (name) => {
     const { folder, summary } = findRecipe(recipeDirectory(), name);
     expect(readdirSync(folder)).toContain('README.md');
     const page = readFileSync(join(folder, 'README.md'), 'utf8');

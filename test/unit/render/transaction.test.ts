@@ -243,7 +243,7 @@ describe('a managed block', () => {
     },
   );
 
-  it('is not written while somebody else writes the file', async () => {
+  it('is not written while another process writes the file', async () => {
     const target = files.path('f');
     put(target, '');
     const others = {

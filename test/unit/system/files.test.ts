@@ -174,7 +174,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     replaceFile(path('theirs/f'), 'new');
   });
 
-  it('follows its own links in a directory like /tmp, and nobody else’s', () => {
+  it('follows only its own symlinks in a directory like /tmp', () => {
     mkdirSync(path('tmp'));
     chmodSync(path('tmp'), 0o1777);
     writeFileSync(path('real'), 'old');

@@ -56,7 +56,7 @@ describe('a search', () => {
     ['q', 'say "hi" x'],
     ['my key', 'a=b c'],
     ['constructor', ''],
-  ])('finds the tag %s=%s that somebody has chosen', (key, value) => {
+  ])('finds the selected tag %s=%s', (key, value) => {
     const [first] = MEMBERS;
     const tagged = { ...(first as (typeof MEMBERS)[number]), tags: { [key]: value } };
     const text = withTag(withTag('', key, 'another'), key, value);

@@ -321,7 +321,7 @@ describe('join, leave, force-leave, tags, info', () => {
       ['tags', new Map<string, string>()],
     ]);
 
-  it('info as text is sorted and ends without blanks', async () => {
+  it('info as text is sorted and has no trailing spaces', async () => {
     expect((await run(['info'], { client: { stats } })).stdout).toBe(
       'agent:\n\tname = a\nserf:\n\tfailed = 0\n\tmembers = 3\ntags:\n',
     );
@@ -393,7 +393,7 @@ describe('keys', () => {
     expect(keys).toHaveBeenCalledWith({ action, key: 'k==' });
   });
 
-  it('-remove -force overrides the guard; -force alone is a mistake', async () => {
+  it('-remove -force overrides the guard; -force alone is an error', async () => {
     const keys = vi.fn(async () => report);
     await run(['keys', '-remove=k==', '-force'], { client: { keys } });
     expect(keys).toHaveBeenCalledWith({ action: 'remove', key: 'k==', force: true });

@@ -68,7 +68,7 @@ describe('config check', () => {
     });
   });
 
-  it('names every mistake with its lines, in order, and shows no secret, exit 1', async () => {
+  it('reports every error in order with its lines, shows no secret, and exits 1', async () => {
     const path = file(
       'bad.json',
       '{\n  "bind": "1.2.3.4:x",\n  "nodename": "a",\n  "retry_interval": "5",\n  "encrypt_key": "hunter2!"\n}',

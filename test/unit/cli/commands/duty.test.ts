@@ -98,7 +98,7 @@ describe('run-if-owner', () => {
     expect((await run([test[0] ?? '', '-else=3', ...test.slice(1)], other)).code).toBe(3);
   });
 
-  it('runs nothing while the duty is only claimed, or being given up', async () => {
+  it('runs nothing while the duty is only claimed or is being released', async () => {
     for (const phase of ['claiming', 'releasing'] as const) {
       const { code } = await run(['run-if-owner', 'vip', '--', 'false'], agent([vip('web1', { phase })]));
       expect(code).toBe(0);

@@ -36,7 +36,7 @@ describe('query --strict', () => {
     });
   });
 
-  it('counts a name that is no live member as missing', async () => {
+  it('counts a name that is not a live member as missing', async () => {
     for (const node of ['c', 'ghost']) {
       const world = cluster(response('a', 'ok'));
       expect(await run(['query', '--strict', '-node=a', `-node=${node}`, 'up'], world)).toMatchObject({
@@ -46,12 +46,12 @@ describe('query --strict', () => {
     }
   });
 
-  it('asks nobody but the members whose tags match', async () => {
+  it('queries only the members whose tags match', async () => {
     const world = cluster(response('a', 'ok'));
     expect(await run(['query', '--strict', '-tag', 'role=w', 'up'], world)).toMatchObject({ code: 0 });
   });
 
-  it('exits 4 when nobody was asked', async () => {
+  it('exits 4 when no member was queried', async () => {
     expect(await run(['query', '--strict', '-tag', 'role=db', 'up'], cluster())).toMatchObject({
       code: 4,
       stderr: 'No member was queried: no live member matches the filters.\n',
@@ -115,7 +115,7 @@ describe('query --group', () => {
     );
   });
 
-  it('says so when nobody answered', async () => {
+  it('reports when no member answered', async () => {
     expect((await run(['query', '--group', 'version'], cluster())).stdout).toBe(
       "Query 'version' dispatched\n\nNobody answered.\n",
     );
@@ -135,7 +135,7 @@ describe('query --group', () => {
 });
 
 describe('query -format=jsonl', () => {
-  it('prints one line for each record and one at the end; bytes that are no text as base64', async () => {
+  it('prints one line for each record and one at the end, with binary data as base64', async () => {
     const { stdout } = await run(
       ['query', '-format=jsonl', 'x'],
       cluster(ack('a'), response('a', '<\n'), response('b', Uint8Array.of(0xff))),

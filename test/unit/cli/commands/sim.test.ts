@@ -89,7 +89,7 @@ describe('reeve sim', () => {
     expect(stderr.trimEnd().split('\n')).toHaveLength(1);
   });
 
-  it('a mistake in a scenario names its file', async () => {
+  it('an error in a scenario names its file', async () => {
     const path = join(folder, 'mistake.json');
     writeFileSync(path, '{"nodes": 5, "steps": [{ "at": "1s", "kil": 3 }]}');
     const { stderr } = await run(['sim', '-scenario', path]);
@@ -105,7 +105,7 @@ describe('reeve sim', () => {
     expect(stdout).not.toMatch(/[ \t]$/m);
   });
 
-  it('a scenario that is no JSON is refused with its line and column', async () => {
+  it('a scenario that is not valid JSON is rejected with the line and column', async () => {
     const path = join(folder, 'bad.json');
     writeFileSync(path, '{\n  "nodes": 5,\n}');
     const { stderr } = await run(['sim', '-scenario', path]);

@@ -62,7 +62,7 @@ describe('an object of named blocks', () => {
     expect(decoded.value?.get('a')).toEqual(new Map([['run', 'r']]));
   });
 
-  it('names every mistake of a file at once, each on its own line', () => {
+  it('reports every error in a file at once, each on its own line', () => {
     expect(
       mistakes(
         '{"a": {\n"rum": "r",\n"limit": 10,\n"kind": "sate",\n"wait": "5",\n"removed": "x%",\n"on": 1,\n"names": [\n7],\n"set": {\n"K": 1},\n"queue": {\n"dept": 1}}}',

@@ -48,7 +48,7 @@ describe('a DNS message', () => {
     );
   });
 
-  it('keeps names that are no UTF-8', () => {
+  it('keeps names that are not valid UTF-8', () => {
     const read = decodeDns(bytes('0000 0000 0001 0000 0000 0000  02 ff61 00  00ff 0001'));
     expect(Buffer.from(encodeDns(read)).subarray(12)).toEqual(bytes('02 ff61 00  00ff 0001'));
   });

@@ -183,7 +183,7 @@ describe('a question', () => {
 });
 
 describe('multicast DNS', () => {
-  it('uses the families it is told to', async () => {
+  it('uses the configured address families', async () => {
     const { network } = await start({ families: ['IPv6'] });
     expect(network.sockets.map(({ kind, family }) => `${kind} ${family}`)).toEqual([
       'listen IPv6',

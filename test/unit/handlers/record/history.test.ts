@@ -40,7 +40,7 @@ async function run(history: RunHistory, ltime: number, handler = 'h'): Promise<v
 }
 
 describe('the run history', () => {
-  test.runIf(process.getuid?.() === 0)('is written to no file behind a link of another user', async () => {
+  test.runIf(process.getuid?.() === 0)("is not written through another user's symlink", async () => {
     writeFileSync(join(folder, 'secret'), 'of root');
     symlinkSync(join(folder, 'secret'), path());
     lchownSync(path(), 65_534, 65_534);
@@ -221,7 +221,7 @@ describe('an interrupted run', () => {
     expect(causes).toEqual(rerunInterrupted ? ['interrupted', 'event'] : ['event']);
   });
 
-  test('is not repeated for ever when the repetition was interrupted too', async () => {
+  test('is not repeated indefinitely if the repetition was also interrupted', async () => {
     const dead = open();
     await dead.begin({ handler: 'h', cause: 'interrupted', attempt: 1, about: user('u', 1) }).saved;
     await dead.close();

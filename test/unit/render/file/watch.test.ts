@@ -41,7 +41,7 @@ async function asked(): Promise<readonly [answer: string | undefined, seconds: n
 }
 
 describe('a watched file', () => {
-  it('may be written at once as long as nobody else changes it', async () => {
+  it('may be written immediately if no other process changes it', async () => {
     watched();
     isOpen = true;
     expect(await asked()).toEqual([undefined, 0]);

@@ -94,7 +94,7 @@ describe('the rules of fields', () => {
     [{ 'tags.': 'port' }, 'is not a member field'],
     [{ addr: 'ipx' }, "'ipx' of 'addr' is not a known grammar"],
     [{ name: '/(/' }, 'not a valid regular expression'],
-  ])('are refused when they make no sense: %j', (fields, expected) => {
+  ])('are rejected if they are invalid: %j', (fields, expected) => {
     expect(() => rules(fields as unknown as Record<string, string>)).toThrow(expected);
   });
 });

@@ -401,7 +401,7 @@ describe('calls against a misbehaving agent', () => {
     });
   });
 
-  it('a record that makes no sense ends the connection with an error', async () => {
+  it('an invalid record closes the connection with an error', async () => {
     await using agent = await scripted((socket) => {
       socket.write(frame(2, ''));
       socket.write(frame(2, '', { Event: 'odd' }));

@@ -183,7 +183,7 @@ describe('members-filtered', () => {
     expect(await names(filter)).toEqual(wanted);
   });
 
-  it('tells what agent a member runs only to a client that asks for it', async () => {
+  it('reports which agent a member runs only to a client that requests it', async () => {
     const mixed = new FakeBackend();
     mixed.memberList = [member('ours', { agent: 'reeve 0.2.0' }), member('serf')];
     const agents = async (command: string, body?: object): Promise<unknown> =>
@@ -204,7 +204,7 @@ describe('members-filtered', () => {
     { Tags: Object.fromEntries(Array.from({ length: 3 }, (_, i) => [`t${i}`, 'x'.repeat(3000)])) },
     { Tags: Object.fromEntries(Array.from({ length: 9 }, (_, i) => [`t${i}`, '\\PL'])) },
     { Name: `(?i)[${'b-\u{1e921}'.repeat(9)}]` },
-  ])('a bad expression is an error beside an empty list: %j', async (filter) => {
+  ])('a bad expression returns an error and an empty list: %j', async (filter) => {
     const [header, body] = await ask(backend, 'members-filtered', filter, 2);
     expect(header).toMatchObject({ Seq: 1, Error: expect.stringMatching(/^Fail|^Filter (?:of|with)/) });
     expect(body).toEqual({ Members: [] });

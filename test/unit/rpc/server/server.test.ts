@@ -128,7 +128,7 @@ describe('listening', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('a file that is no socket is never removed', async () => {
+  it('a file that is not a socket is never removed', async () => {
     const path = socketPath();
     writeFileSync(path, 'precious');
     await expect(listen([{ path }])).rejects.toMatchObject({ code: 'ERR_RPC_LISTEN' });

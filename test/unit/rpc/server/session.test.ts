@@ -17,7 +17,7 @@ describe('handshake', () => {
     }
   });
 
-  it('a bad version leaves the connection open, a second handshake is an error, a bad version is told first', async () => {
+  it('a bad version leaves the connection open, a second handshake is an error, and a bad version is reported first', async () => {
     await using rigged = await rig();
     const client = await rigged.client({ handshake: false });
     expect(await client.ask('handshake', 1, { Version: 2 })).toEqual([failed(1, 'Unsupported IPC version')]);
@@ -201,7 +201,7 @@ describe('requests', () => {
     expect(rigged.backend.calls).toEqual([]);
   });
 
-  it('a body beside a command that takes none is skipped, as old clients send one', async () => {
+  it('a body sent with a command that takes none is skipped, because old clients send one', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     client.send('members', 1, {});
