@@ -16,7 +16,7 @@ export function isMappedV4(bytes: Uint8Array): boolean {
   return true;
 }
 
-/** Canonical text (RFC 5952) of 4 or 16 bytes; a mapped address reads as dotted IPv4. Other lengths give undefined. */
+/** Formats 4 or 16 bytes as in RFC 5952, and a mapped address as dotted IPv4. Undefined for other lengths. */
 export function ipText(bytes: Uint8Array): string | undefined {
   if (bytes.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
   if (bytes.length !== 16) return undefined;
@@ -45,7 +45,7 @@ export function mayBeIpText(text: string): boolean {
   return (first >= ZERO && first <= NINE) || text.includes(':');
 }
 
-/** True when `ip` is the canonical text of the IPv4 address in the four bytes from `at` on. */
+/** True if `ip` is the canonical text of the four-byte IPv4 address at offset `at`. */
 export function isIpText(ip: string, bytes: Uint8Array, at: number): boolean {
   let octet = 0;
   let index = 0;
@@ -61,7 +61,7 @@ export function isIpText(ip: string, bytes: Uint8Array, at: number): boolean {
   return index === 3 && octet === bytes[at + 3];
 }
 
-/** Raw bytes of IP text: 4 for IPv4, 16 for IPv6 (a zone is dropped, a mapped address stays 16). Bad text gives undefined. */
+/** Parses an IP into 4 bytes (IPv4) or 16 (IPv6, even if IPv4-mapped), dropping any zone. Undefined if invalid. */
 export function ipBytes(text: string): Uint8Array | undefined {
   const zone = text.indexOf('%');
   const bare = zone < 0 ? text : text.slice(0, zone);
@@ -108,7 +108,7 @@ function v6Bytes(text: string): Uint8Array | undefined {
   return out;
 }
 
-/** `1.2.3.4:7946` or `[::1]:7946`. */
+/** Formats an address as `1.2.3.4:7946` or `[::1]:7946`. */
 export function hostPort(address: Address): string {
   return address.ip.includes(':') ? `[${address.ip}]:${address.port}` : `${address.ip}:${address.port}`;
 }
@@ -123,7 +123,7 @@ export function parseHostPort(text: string): Address | undefined {
   return ip === undefined ? undefined : { ip, port: number };
 }
 
-/** True when both name the same IP, a mapped IPv4 and its four bytes being the same. */
+/** Compares two IPs. An IPv4-mapped address equals its four-byte form. */
 export function sameIp(a: Uint8Array, b: Uint8Array): boolean {
   const text = ipText(a);
   return text !== undefined && text === ipText(b);

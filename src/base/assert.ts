@@ -3,7 +3,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Error(`broken invariant: ${message}`);
 }
 
-/** Marks a `switch` that covers its union; a new member then fails to compile. */
+/** Marks a `switch` as exhaustive, so that an unhandled case fails to compile. */
 export function unreachable(value: never): never {
   throw new Error(`broken invariant: unexpected ${JSON.stringify(value)}`);
 }

@@ -1,4 +1,4 @@
-/** Byte helpers, and text that survives invalid UTF-8. */
+/** Byte helpers, including lossless conversion of invalid UTF-8 to strings and back. */
 
 /** A shared empty array; never written to. */
 export const NO_BYTES = new Uint8Array(0);
@@ -44,8 +44,8 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * Text from a peer's bytes without loss: a byte that is not part of valid UTF-8 becomes the lone surrogate
- * U+DC00 + byte, so two different byte strings never become one name. `bytesOfText` reverses it exactly.
+ * Decodes UTF-8 without loss. An invalid byte becomes the lone surrogate U+DC00 + byte, so different byte strings never
+ * decode to the same name. `bytesOfText` is the exact inverse.
  */
 export function textOfBytes(bytes: Uint8Array): string {
   const buffer = asBuffer(bytes);
@@ -66,7 +66,7 @@ export function textOfBytes(bytes: Uint8Array): string {
   return out;
 }
 
-/** The bytes of text made by `textOfBytes`; any other lone surrogate becomes U+FFFD. */
+/** The inverse of `textOfBytes`. Lone surrogates that `textOfBytes` cannot produce become U+FFFD. */
 export function bytesOfText(text: string): Uint8Array {
   let invalid = false;
   for (let i = 0; i < text.length && !invalid; i += 1) {

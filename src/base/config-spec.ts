@@ -117,7 +117,7 @@ interface KeyFacts<T extends ConfigType> {
   readonly reloadable?: true;
   /** A secret: never shown, never logged. */
   readonly masked?: true;
-  /** Serf has no such key. */
+  /** Marks a key that exists in reeve but not in Serf. */
   readonly own?: true;
   /** The placeholder for the value in help: `addr`, `path`, `key`. */
   readonly hint?: string;

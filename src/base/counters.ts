@@ -10,7 +10,7 @@ export class Tally {
   }
 }
 
-/** Plain named counters: drops by reason, messages by kind. Reading never disturbs counting. */
+/** Named counters, such as drops by reason and messages by kind. Reading does not reset them. */
 export class Counters {
   readonly #values = new Map<string, number>();
   readonly #tallies: (readonly [name: string, tally: Tally])[] = [];

@@ -14,15 +14,15 @@ interface Entry {
 /** A handle to a deadline that can be set repeatedly without a lookup by name. */
 export interface DeadlineSlot {
   set(at: Millis): void;
-  /** Removes it; false when it was not set. */
+  /** Cancels the deadline. Returns false if it was not set. */
   cancel(): boolean;
 }
 
 const NOT_IN_HEAP = -1;
 
 /**
- * An indexed binary heap of named deadlines. Cancelling really removes, so nothing stale ever fires; equal instants
- * fire in the order they were set. Every operation is O(log n).
+ * An indexed binary heap of named deadlines. Cancelling removes the entry, so a stale deadline never fires. Equal
+ * deadlines fire in the order they were set. Every operation is O(log n).
  */
 export class Deadlines {
   readonly #heap: Entry[] = [];
@@ -56,7 +56,7 @@ export class Deadlines {
     this.#add({ key: undefined, at, order: this.#order, due, index: NOT_IN_HEAP });
   }
 
-  /** A deadline without a name, not yet set. */
+  /** Creates an unnamed deadline that is not set yet. */
   slot(due: Deadline): DeadlineSlot {
     const entry: Entry = { key: undefined, at: 0, order: 0, due, index: NOT_IN_HEAP };
     return {
@@ -87,7 +87,7 @@ export class Deadlines {
     return this.#byKey.get(key)?.at;
   }
 
-  /** The earliest instant set; `Infinity` when empty. */
+  /** The earliest deadline, or `Infinity` if there is none. */
   next(): Millis {
     return this.#next;
   }

@@ -22,8 +22,8 @@ const MAX_DURATION_MS = 2 ** 63 / 1e6;
 const PART = /^(\d+\.?\d*|\.\d+)([^\d.]*)/;
 
 /**
- * Milliseconds, fractional and possibly negative. Throws `ERR_DURATION` with Go's own text: `time: missing unit in
- * duration "5"`, `time: unknown unit "x" in duration "5x"`, `time: invalid duration "x"`.
+ * Parses a Go duration into milliseconds, which may be fractional or negative. Throws `ERR_DURATION` with Go's message,
+ * such as `time: missing unit in duration "5"`.
  */
 export function parseDuration(text: string): number {
   const sign = text.startsWith('-') ? -1 : 1;
@@ -46,7 +46,7 @@ export function parseDuration(text: string): number {
   return sign * total;
 }
 
-/** Go's spelling of a duration: `30s`, `1m30s`, `24h0m0s`, `1.5ms`, `0s`. */
+/** Formats a duration as Go does: `30s`, `1m30s`, `24h0m0s`, `1.5ms`, `0s`. */
 export function formatDuration(ms: number): string {
   const sign = ms < 0 ? '-' : '';
   const size = Math.abs(ms);

@@ -1,6 +1,6 @@
-/** Booleans and integers as Go's `strconv` reads them, which Serf's flags go through; see also duration.ts. */
+/** Parses booleans and integers like Go's `strconv`, which Serf uses for flags. See also duration.ts. */
 
-/** `1`, `t`, `true` and the like; undefined where Go would refuse. */
+/** Parses `1`, `t`, `true` and Go's other booleans. Returns undefined for anything else. */
 export function parseBool(text: string): boolean | undefined {
   if (/^(1|t|T|TRUE|true|True)$/.test(text)) return true;
   return /^(0|f|F|FALSE|false|False)$/.test(text) ? false : undefined;

@@ -28,7 +28,7 @@ export function laterOf(a: LamportTime, b: LamportTime): LamportTime {
   return a > b ? a : b;
 }
 
-/** For `sort`: the earlier time first. */
+/** A comparator that sorts earlier times first. */
 export function compareTimes(a: LamportTime, b: LamportTime): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

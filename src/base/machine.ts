@@ -1,6 +1,6 @@
 /** The contract between the synchronous protocol core and the host that provides its I/O and clock. */
 
-/** Milliseconds on a monotonic clock; fractional; comparable on one node only. */
+/** Fractional milliseconds on a monotonic clock. Times from different nodes are not comparable. */
 export type Millis = number;
 
 /** A destination for datagrams and streams. `ip` is a canonical IPv4 or IPv6 address, never a host name. */
@@ -9,7 +9,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** A stream's number, chosen by the host and never reused while the machine lives. */
+/** Identifies a stream. The host assigns IDs and never reuses them for the same state machine. */
 export type StreamId = number;
 
 /** Identifies an asynchronous operation. The state machine settles it exactly once. */
@@ -18,7 +18,7 @@ export type OperationId = number;
 /** Why a stream could not be opened or broke. `local` is an error on this host. */
 export type StreamFailure = 'refused' | 'reset' | 'unreachable' | 'local';
 
-/** What happened on a stream. `bytes` is borrowed: valid during the call only. */
+/** An event on a stream. `bytes` is valid only during the call. */
 export type StreamInput =
   | { readonly type: 'accepted'; readonly from: Address }
   | { readonly type: 'opened' }
@@ -36,11 +36,11 @@ export type DatagramFailure = 'unreachable' | 'refused' | 'local';
 export interface Machine {
   datagram(now: Millis, from: Address, bytes: Uint8Array): void;
   stream(now: Millis, id: StreamId, input: StreamInput): void;
-  /** A datagram this machine sent that the host could not deliver. */
+  /** Reports that the host could not deliver an outgoing datagram. */
   undeliverable(now: Millis, to: Address, why: DatagramFailure): void;
   /** Fires every deadline at or before `now`, in order. */
   tick(now: Millis): void;
-  /** When the machine next wants `tick`; `Infinity` when idle. */
+  /** When `tick` must next be called, or `Infinity` if no deadline is set. */
   nextDeadline(): Millis;
 }
 
@@ -53,6 +53,6 @@ export interface NetworkEffects {
   /** Starts connecting; `opened` or `failed` follows as stream input, never during this call. */
   openStream(to: Address): StreamId;
   writeStream(id: StreamId, bytes: Uint8Array): void;
-  /** Sends what was written, then closes; no input for `id` follows. */
+  /** Flushes and closes a stream. No further input arrives for `id`. */
   closeStream(id: StreamId): void;
 }

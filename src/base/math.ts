@@ -16,7 +16,7 @@ const SQRT2 = Math.SQRT2;
 const TWO54 = 18_014_398_509_481_984;
 const EXPONENT_BIAS = 1023;
 
-/** Below: the coefficients 2/(2k+1) of log((1+s)/(1-s)) = 2s + s·R(s²), as a minimax fit (fdlibm, e_log.c). */
+/** Minimax coefficients, near 2/(2k+1), for log((1+s)/(1-s)) = 2s + s·R(s²) (fdlibm, e_log.c). */
 const L1 = 0.6666666666666735;
 const L2 = 0.3999999999940942;
 const L3 = 0.2857142874366239;
@@ -27,13 +27,13 @@ const L7 = 0.14798198605116586;
 
 const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
-/** Which half of a double holds its exponent; 1 on every machine Node runs on. */
+/** The index of the 32-bit half of a double that holds the exponent. It is 1 on little-endian CPUs. */
 const HIGH = ((): 0 | 1 => {
   float[0] = 1;
   return words[1] === 0 ? 0 : 1;
 })();
 
-/** x as mantissa · 2^exponent, the mantissa in [√½, √2]; x is positive and finite. */
+/** Splits a positive, finite x into mantissa · 2^exponent, with the mantissa in [√½, √2]. */
 function split(x: number): { readonly mantissa: number; readonly exponent: number } {
   const isSubnormal = x < 2.2250738585072014e-308;
   float[0] = isSubnormal ? x * TWO54 : x;
@@ -102,10 +102,7 @@ export function ascending(values: Iterable<number>): number[] {
   return [...values].sort((a, b) => a - b);
 }
 
-/**
- * The smallest value that at least the fraction `p` (0..1) of the values do not exceed (nearest rank); undefined if
- * there are none. `sorted` is in ascending order.
- */
+/** The nearest-rank `p`-quantile (0..1) of values in ascending order. Undefined if there are no values. */
 export function quantile(sorted: readonly number[], p: number): number | undefined {
   const rank = Math.ceil(Math.min(1, Math.max(0, p)) * sorted.length);
   return sorted[Math.max(0, rank - 1)];

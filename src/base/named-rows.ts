@@ -29,7 +29,7 @@ export class NamedRows<T extends { readonly name: string }> {
     return this.#size;
   }
 
-  /** Row numbers are below this; it grows by half at a time. */
+  /** The number of allocated rows. It grows by 50% at a time. */
   get capacity(): number {
     return this.#items.length;
   }
@@ -115,14 +115,14 @@ export class NamedRows<T extends { readonly name: string }> {
   }
 }
 
-/** A power of two. */
+/** The size of the index for this many rows. It is a power of two. */
 function slotsFor(rows: number): number {
   let slots = 1;
   while (slots < SLOTS_PER_ROW * rows) slots *= 2;
   return slots;
 }
 
-/** `wide` with the values of the shorter column `old` at its start. */
+/** Copies the column `old` to the start of the longer column `wide`, and returns `wide`. */
 export function widened<T extends Uint8Array | Uint32Array | Float64Array>(old: T, wide: T): T {
   wide.set(old);
   return wide;

@@ -1,4 +1,4 @@
-/** How full a queue or table is. Nothing in a node grows beyond its named limit. */
+/** The current size and the limit of a queue or table. */
 export interface QueueUsage {
   readonly what: string;
   readonly size: number;

@@ -4,7 +4,7 @@ export interface Random {
   float(): number;
   /** Uniform integer in [0, bound); `bound` is a positive safe integer. */
   below(bound: number): number;
-  /** Fresh bytes; a real host draws them from the operating system because nonces depend on them. */
+  /** Random bytes. A real host gets them from the operating system, because they are used for nonces. */
   bytes(length: number): Uint8Array;
 }
 

@@ -1,10 +1,10 @@
-/** This release, equal to package.json's; a constant, so that nobody reads a file for it and bundling cannot lose it. */
+/** Must equal the version in package.json. A constant needs no file read and survives bundling. */
 export const VERSION = '0.2.0';
 
-/** What this program is called where agents of several kinds are listed. */
+/** The name that identifies reeve in lists that also contain other kinds of agent. */
 export const PROGRAM = 'reeve';
 
-/** A release as three numbers; what may follow them in its name is left out. */
+/** A version number without any suffix. */
 export type Release = readonly [major: number, minor: number, patch: number];
 
 export const RELEASE: Release = releaseOf(VERSION);

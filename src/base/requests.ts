@@ -13,9 +13,9 @@ export interface QueryParams {
   /** Tag → RE2 expression searched in its value; all must match. */
   readonly filterTags: ReadonlyMap<string, string>;
   readonly requestAck: boolean;
-  /** Random members that forward a copy of each answer, 0..255. */
+  /** How many random members relay a copy of each reply, 0..255. */
   readonly relayFactor: number;
-  /** 0 for the default. */
+  /** 0 selects the default timeout. */
   readonly timeoutMs: number;
   /**
    * Ends the query before its deadline once every alive member that passes the filters has answered (`responses`), or
@@ -52,19 +52,19 @@ export interface KeyRequest {
   readonly key?: string;
   /** Removes a key even if that may lock members out. Serf's agents ignore this field. */
   readonly force?: boolean;
-  /** Random members that forward a copy of each answer, 0..255. */
+  /** How many random members relay a copy of each reply, 0..255. */
   readonly relayFactor?: number;
 }
 
 /** The result of a key operation (serf.md 12). RPC clients get it even if the operation failed. */
 export interface KeyReport {
-  /** Members that were alive when the question went out. */
+  /** The number of members that were alive when the request was sent. */
   readonly numNodes: number;
   readonly numResp: number;
   readonly numErr: number;
-  /** Messages by member. An error need not have one. */
+  /** Messages by member name. A member may report an error without a message. */
   readonly messages: ReadonlyMap<string, string>;
-  /** How many members have each key, by its base64. Only a listing has any. */
+  /** How many members have each key, indexed by the key in base64. Empty unless keys were listed. */
   readonly keys: ReadonlyMap<string, number>;
   /** How many members encrypt with each key. Empty for a change, and in every report from `RpcClient`. */
   readonly primaryKeys: ReadonlyMap<string, number>;

@@ -31,7 +31,7 @@ export class Ring<T> {
   }
 
   shift(): T | undefined {
-    // Most readers keep up.
+    // Fast path: most readers keep up, so at most one item is waiting.
     if (this.#items.length <= 1) return this.#items.pop();
     const item = this.#items[this.#taken];
     this.#taken += 1;

@@ -3,7 +3,7 @@
 /** Longer words are not compared, because the cost is quadratic and they are unlikely to be typos. */
 const MAX_WORD_LENGTH = 64;
 
-/** The candidate at most a third of its letters (and at least one edit) away, or undefined. */
+/** The closest candidate, if any. One edit is always allowed, and longer words allow one per three letters. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   if (word.length > MAX_WORD_LENGTH) return undefined;
   let best: string | undefined;
@@ -18,7 +18,7 @@ export function nearest(word: string, candidates: readonly string[]): string | u
   return best;
 }
 
-/** Edits between two words, where swapping two neighbours is one edit (optimal string alignment). */
+/** The edit distance (optimal string alignment). Swapping two adjacent letters counts as one edit. */
 function editDistance(a: string, b: string): number {
   const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, j) => j)];
   for (let i = 1; i <= a.length; i += 1) {

@@ -3,7 +3,7 @@
 /** Names of recipes, renderers and handlers. They go into file names, log lines and command lines without quotes. */
 export const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/;
 
-/** `1 member`, `3 members`. */
+/** Formats a count with its noun: `1 member`, `3 members`. */
 export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -18,29 +18,29 @@ export interface CoordinateClientParts {
   readonly config: CoordinateConfig;
   readonly random: Random;
   readonly counters: Counters;
-  /** Where to begin; the origin if absent. */
+  /** The initial coordinate. The default is the origin. */
   readonly start?: Coordinate;
 }
 
 interface Peer {
   /** The peer's last accepted coordinate. */
   coordinate: Coordinate;
-  /** The last round trips to it, in seconds, oldest first. */
+  /** The latest round-trip times to the peer, in seconds, oldest first. */
   readonly rtts: number[];
 }
 
-/** Keeps this node's coordinate, moving it with every round trip measured (serf.md 17.4). */
+/** Maintains this node's coordinate, updating it with every measured round-trip time (serf.md 17.4). */
 export class CoordinateClient {
   readonly #config: CoordinateConfig;
   readonly #random: Random;
   readonly #counters: Counters;
   readonly #origin: Coordinate;
-  /** Seconds by which estimates fell short lately; a ring. */
+  /** A ring buffer of recent errors: measured minus estimated round-trip time, in seconds. */
   readonly #shortfalls: number[];
   #nextShortfall = 0;
   readonly #peers = new Map<string, Peer>();
   readonly #own: MovingCoordinate;
-  /** A copy of our own for others to keep, while it has not moved. */
+  /** A cached copy of this node's coordinate that callers may keep. Cleared when the coordinate changes. */
   #shown: Coordinate | undefined;
   #resets = 0;
 
@@ -59,12 +59,12 @@ export class CoordinateClient {
     return this.#shown;
   }
 
-  /** The same, borrowed: it moves with the next update. */
+  /** This node's coordinate without a copy. The next update modifies it. */
   get current(): Readonly<Coordinate> {
     return this.#own;
   }
 
-  /** How often the coordinate had to start again because arithmetic left the finite numbers. */
+  /** How often the coordinate was reset because it became NaN or infinite. */
   get resets(): number {
     return this.#resets;
   }
@@ -75,8 +75,8 @@ export class CoordinateClient {
   }
 
   /**
-   * A round trip of `rttMs` milliseconds to `node`, which says it is at `other`. Returns why it was refused, in Serf's
-   * words; nothing has changed then.
+   * Applies a round-trip time to `node`, whose reported coordinate is `other`. If the sample is rejected, nothing
+   * changes and the reason is returned in Serf's wording.
    */
   update(node: string, other: Coordinate, rttMs: number): string | undefined {
     const problem = this.#validate(other, rttMs);
@@ -99,7 +99,7 @@ export class CoordinateClient {
     this.#peers.delete(node);
   }
 
-  /** Starts again, without the shortfalls: one that is infinite would undo every update until it leaves the window. */
+  /** Resets the coordinate and the recent errors. One infinite error would invalidate every update in its window. */
   #reset(): void {
     const { vec, ...rest } = this.#origin;
     Object.assign(this.#own, rest);
@@ -116,7 +116,7 @@ export class CoordinateClient {
     return `round trip time not in valid range, duration ${given} is not a positive value less than ${limit}`;
   }
 
-  /** Records a member's coordinate and round-trip time. A median filters out spikes; of two samples the larger counts. */
+  /** Records a peer's coordinate and round-trip time. Returns the median time, which filters out spikes. */
   #median(node: string, coordinate: Coordinate, rtt: number): number {
     const peer = this.#peers.get(node);
     if (peer === undefined) {
@@ -130,7 +130,7 @@ export class CoordinateClient {
     return middleOf(rtts);
   }
 
-  /** Vivaldi: as far as our own uncertainty allows, to where the distance would be what was measured. */
+  /** The Vivaldi step: moves this node so that the estimate nears the measurement, weighted by relative error. */
   #move(other: Coordinate, measured: number): void {
     const { vivaldiCC, vivaldiCE, vivaldiErrorMax } = this.#config;
     const own = this.#own;
@@ -144,7 +144,7 @@ export class CoordinateClient {
     push(this.#config, this.#random, own, force, other);
   }
 
-  /** Half of what estimates fell short on average; the window counts as full from the start. */
+  /** Sets the adjustment to half the mean of the recent errors. Unfilled slots of the window count as zero. */
   #adjust(other: Coordinate, rtt: number): void {
     const shortfalls = this.#shortfalls;
     const size = shortfalls.length;
@@ -164,7 +164,7 @@ export class CoordinateClient {
 
 const sorted: number[] = [];
 
-/** The value in the middle; of an even number the upper of the two. The few values are sorted by insertion. */
+/** The median, found by insertion sort. For an even count it is the larger of the two middle values. */
 function middleOf(values: readonly number[]): number {
   sorted.length = 0;
   for (let i = 0; i < values.length; i += 1) {

@@ -1,23 +1,23 @@
-/** What the update rule depends on; every member of a cluster must agree on it (serf.md 17.1). */
+/** Vivaldi parameters. They must be the same on every member of a cluster (serf.md 17.1). */
 export interface CoordinateConfig {
-  /** Components of a position, height not counted. */
+  /** The number of dimensions, excluding height. */
   readonly dimensionality: number;
-  /** Error of a fresh coordinate, and the largest one. */
+  /** The initial and maximum error of a coordinate. */
   readonly vivaldiErrorMax: number;
   /** Largest weight of one sample in the error estimate. */
   readonly vivaldiCE: number;
   /** Largest weight of one sample in a move. */
   readonly vivaldiCC: number;
   readonly adjustmentWindowSize: number;
-  /** Seconds; the smallest height. */
+  /** The minimum height, in seconds. */
   readonly heightMin: number;
-  /** Round trips per member that the median is taken of. */
+  /** The number of round-trip samples per member in the median filter. */
   readonly latencyFilterSize: number;
-  /** Scale, in seconds, of the pull towards the origin: the larger, the weaker. */
+  /** The scale of the pull towards the origin, in seconds. A larger value weakens the pull. */
   readonly gravityRho: number;
 }
 
-/** Serf's own values. */
+/** The same defaults as in Serf. */
 export const COORDINATE_DEFAULTS = {
   dimensionality: 8,
   vivaldiErrorMax: 1.5,
@@ -29,8 +29,8 @@ export const COORDINATE_DEFAULTS = {
   gravityRho: 150,
 } as const satisfies CoordinateConfig;
 
-/** Shorter lengths have no direction, and nothing is divided by less. */
+/** Lengths below this count as zero. It is also the smallest divisor used. */
 export const ZERO_THRESHOLD = 1e-6;
 
-/** Longer round trips say more about a stalled node than about the network. */
+/** Longer round trips are rejected, because they indicate a stalled node rather than network latency. */
 export const MAX_RTT_MS = 10_000;

@@ -3,17 +3,17 @@ import type { Random } from '../base/random.ts';
 import { type CoordinateConfig, ZERO_THRESHOLD } from './config.ts';
 
 /**
- * A place in round-trip space (Vivaldi with height, adjustment and gravity, as in Serf). Never changed in place.
- * The arithmetic follows Serf's operation by operation, so that both give the same bits (serf.md 17.4).
+ * An immutable network coordinate (Vivaldi with height, adjustment and gravity). The arithmetic follows Serf's step by
+ * step, so that the results are bit-identical (serf.md 17.4).
  */
 export interface Coordinate {
   /** Position, in seconds. */
   readonly vec: readonly number[];
-  /** Confidence: 0 is certain; no unit. */
+  /** The unitless error estimate. 0 means full confidence. */
   readonly error: number;
   /** Seconds added to every estimate, to make up for what positions cannot express. */
   readonly adjustment: number;
-  /** Seconds every path of this node has in common: its access link. */
+  /** The latency of this node's access link, in seconds. It is part of every path. */
   readonly height: number;
 }
 
@@ -25,7 +25,7 @@ export interface MovingCoordinate {
   height: number;
 }
 
-/** Where a node is that has measured nothing yet. */
+/** The initial coordinate of a node that has no measurements yet. */
 export function originCoordinate(config: CoordinateConfig): Coordinate {
   return {
     vec: new Array<number>(config.dimensionality).fill(0),
@@ -42,12 +42,12 @@ export function isFiniteCoordinate(coordinate: Coordinate): boolean {
   return Number.isFinite(error) && Number.isFinite(adjustment) && Number.isFinite(height);
 }
 
-/** True when the two lie in the same space; only then have they a distance. */
+/** True if both coordinates have the same dimensions, which is required to compute a distance. */
 export function isCompatible(a: Coordinate, b: Coordinate): boolean {
   return a.vec.length === b.vec.length;
 }
 
-/** Seconds between two places, without their adjustments. The caller has made sure that they are compatible. */
+/** The distance in seconds between two compatible coordinates, without their adjustments. */
 export function rawDistance(a: Coordinate, b: Coordinate): number {
   assert(a.vec.length === b.vec.length, 'coordinates of one space');
   let sum = 0;
@@ -59,8 +59,8 @@ export function rawDistance(a: Coordinate, b: Coordinate): number {
 }
 
 /**
- * The estimated round trip between two nodes: seconds, cut to whole nanoseconds (serf.md 17.3). Adjustments count only
- * while the sum stays positive. The caller has made sure that the two are compatible.
+ * The estimated round-trip time between two compatible coordinates, in seconds, truncated to whole nanoseconds (serf.md
+ * 17.3). Adjustments apply only if the result stays positive.
  */
 export function distance(a: Coordinate, b: Coordinate): number {
   const raw = rawDistance(a, b);
@@ -68,7 +68,7 @@ export function distance(a: Coordinate, b: Coordinate): number {
   return secondsOfNanos(Math.trunc((adjusted > 0 ? adjusted : raw) * 1e9));
 }
 
-/** Seconds of a whole number of nanoseconds, rounded as Go rounds them: seconds and the rest apart. */
+/** Converts nanoseconds to seconds. Whole seconds and the remainder are converted separately, as in Go. */
 export function secondsOfNanos(nanos: number): number {
   const rest = nanos % 1e9;
   return (nanos - rest) / 1e9 + rest / 1e9;
@@ -89,10 +89,13 @@ export function push(
   own.height = Math.max(height, config.heightMin);
 }
 
-/** The direction found last, for the one caller that asks for it at once. */
+/** The result of `setDirection`, reused between calls. Read it immediately. */
 const unit: number[] = [];
 
-/** Sets `unit` to the direction from `b` to `a` and returns the length before; for points that coincide any, and 0. */
+/**
+ * Sets `unit` to the direction from `b` to `a` and returns their distance. Coinciding points give a random direction
+ * and 0.
+ */
 function setDirection(a: readonly number[], b: readonly number[], random: Random): number {
   assert(a.length === b.length, 'coordinates of one space');
   unit.length = a.length;

@@ -1,18 +1,18 @@
-/** Draws places of round-trip space on a plane, as flat as they lie: distances stay about what they are. */
+/** Projects network coordinates onto a plane, approximately preserving their distances. */
 
-/** Turns of the axes for each drawing: enough to follow the places, and few enough that a picture does not jump. */
+/** Iterations per drawing: enough to track the coordinates, and few enough that the picture does not jump. */
 const ITERATIONS = 8;
 
-/** Shorter than any distance that was measured. */
+/** A length below any measurable distance. */
 const NOTHING = 1e-12;
 
 type Axis = readonly number[];
 
-/** A plane that turns slowly, so that one drawing looks like the one before. */
+/** A projection plane that rotates slowly, so that consecutive drawings look alike. */
 export class Plane {
   #axes: readonly [Axis, Axis] = [[], []];
 
-  /** Where each place is on the plane, the middle of all at 0, 0; places have equally many dimensions. */
+  /** Projects points of equal dimensions onto the plane, with their centre at (0, 0). */
   draw(places: readonly (readonly number[])[]): readonly (readonly [x: number, y: number])[] {
     const [first] = places;
     if (first === undefined) return [];
@@ -23,7 +23,7 @@ export class Plane {
     return centred.map((place) => [dot(place, x), dot(place, y)]);
   }
 
-  /** Towards the two directions in which the places lie furthest apart (orthogonal iteration). */
+  /** Rotates the axes towards the two directions of greatest spread (orthogonal iteration). */
   #rotateAxes(places: readonly Axis[], dimensions: number): void {
     const spread = Array.from({ length: dimensions }, (_row, i) =>
       Array.from({ length: dimensions }, (_column, j) =>
@@ -54,7 +54,7 @@ function dot(a: Axis, b: Axis): number {
   return sum;
 }
 
-/** An axis that is square to none of the space's own. */
+/** An initial axis that is not perpendicular to any coordinate axis. */
 function slanted(dimensions: number, sign: 1 | -1): Axis {
   return Array.from({ length: dimensions }, (_, i) => (1 + i / dimensions) * (i % 2 === 0 ? 1 : sign));
 }
@@ -65,7 +65,7 @@ function straight(axis: Axis, otherwise: Axis): Axis {
   return length > NOTHING * NOTHING ? axis.map((value) => value / length) : otherwise;
 }
 
-/** What of `axis` is square to `other`. */
+/** The normalised component of `axis` that is perpendicular to `other`. */
 function across(axis: Axis, other: Axis): Axis {
   const shared = dot(axis, other);
   return straight(

@@ -5,7 +5,7 @@ import type { Random } from '../base/random.ts';
 
 /** AES-GCM blocks: version, nonce, ciphertext, tag (memberlist.md 1.8). */
 
-/** 0 pads the plaintext (PKCS#7), 1 does not. Both are always understood. */
+/** Version 0 pads the plaintext (PKCS#7) and version 1 does not. Both can always be decrypted. */
 export type CipherVersion = 0 | 1;
 
 const NONCE_BYTES = 12;
@@ -13,7 +13,7 @@ const TAG_BYTES = 16;
 const PAD_BLOCK = 16;
 const HEAD_BYTES = 1 + NONCE_BYTES;
 
-/** Bytes a block may exceed its plaintext by, which is also the length of the shortest block, by version. */
+/** The maximum encryption overhead in bytes, by version. It is also the minimum length of a block. */
 export const BLOCK_OVERHEAD = { 0: 45, 1: 29 } as const satisfies Readonly<Record<CipherVersion, number>>;
 
 export function cipherVersion(protocolVersion: number): CipherVersion {
@@ -28,10 +28,10 @@ function padLength(version: CipherVersion, length: number): number {
   return version === 0 ? PAD_BLOCK - (length % PAD_BLOCK) : 0;
 }
 
-/** What a block is bound to besides its key: concatenated, it is the associated data. */
+/** The parts that are concatenated to form the AES-GCM associated data. */
 export type AssociatedData = readonly Uint8Array[];
 
-/** Encrypts `plaintext` into `out` at `at`, where `blockLength` bytes are free. The nonce is drawn from `random`. */
+/** Encrypts `plaintext` into `out` at offset `at`, which needs `blockLength` bytes. `random` supplies the nonce. */
 export function encryptInto(
   out: Uint8Array,
   at: number,

@@ -2,24 +2,24 @@ import { assert } from '../base/assert.ts';
 import { WireError } from '../base/errors.ts';
 import { MessageType } from './message-type.ts';
 
-/** Many messages in one datagram (memberlist.md 1.5). */
+/** Compound messages, which pack several messages into one datagram (memberlist.md 1.5). */
 
-/** Parts we put in one compound: memberlist before 0.2.4 misreads 128 and more. */
+/** The maximum number of parts sent in one compound. memberlist before 0.2.4 misreads 128 or more. */
 export const MAX_COMPOUND_PARTS = 127;
-/** Bytes a compound costs besides its parts: type byte and count. */
+/** The overhead per compound: the type byte and the part count. */
 export const COMPOUND_HEADER_BYTES = 2;
-/** Bytes each part costs besides itself: its length. */
+/** The overhead per part: its length field. */
 export const COMPOUND_PART_BYTES = 2;
 
 const MAX_PART_BYTES = 0xffff;
 
-/** The parts of a received compound, as views; `truncated` of them were cut off and are missing. */
+/** The parts of a received compound, as views. `truncated` counts the parts that were cut off. */
 export interface Compound {
   readonly parts: readonly Uint8Array[];
   readonly truncated: number;
 }
 
-/** A compound of at most MAX_COMPOUND_PARTS messages, type byte included. */
+/** Encodes at most MAX_COMPOUND_PARTS messages as a compound, including its type byte. */
 export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length > MAX_COMPOUND_PARTS) assert(false, `compound of ${parts.length} parts`);
   let size = COMPOUND_HEADER_BYTES;
@@ -41,8 +41,9 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Splits the body after the type byte. A part longer than what remains ends the list; those before it count. Empty
- * parts are kept, bytes after the last part ignored. WireError `compound-truncated` when even the lengths are cut.
+ * Splits a compound's body, which follows the type byte. Decoding stops at the first truncated part and returns the
+ * earlier parts. Empty parts are kept, and trailing bytes are ignored. Throws WireError `compound-truncated` if the
+ * list of lengths is incomplete.
  */
 export function decodeCompound(body: Uint8Array): Compound {
   const count = body[0];

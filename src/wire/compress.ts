@@ -4,25 +4,25 @@ import { lzwDecode, lzwEncode } from './lzw.ts';
 import { MessageType } from './message-type.ts';
 import { bytes, decode, encode, structOf, u8 } from './msgpack.ts';
 
-/** The compress message: another message inside LZW (memberlist.md 1.6). */
+/** The compress message, which wraps another message in LZW compression (memberlist.md 1.6). */
 
-/** Decompressed bytes one datagram may unfold to; far above what any peer packs. */
+/** The maximum decompressed size of a datagram. It is far above what any peer sends. */
 export const MAX_PACKET_PLAINTEXT = 1024 * 1024;
-/** Decompressed bytes one stream may unfold to; memberlist's own limit. */
+/** The maximum decompressed size of a stream, as in memberlist. */
 export const MAX_STREAM_PLAINTEXT = 40 * 1024 * 1024;
 
 const LZW_ALGORITHM = 0;
 
 const compressedKind = structOf({ algo: ['Algo', u8], buf: ['Buf', bytes] });
 
-/** Bytes of the message besides its `Buf`, where that is short. */
+/** The overhead of a compress message whose `Buf` field is short. */
 const MIN_HEADER_BYTES = encode(
   compressedKind,
   { algo: LZW_ALGORITHM, buf: NO_BYTES },
   MessageType.compress,
 ).length;
 
-/** The compress message holding `message`, or undefined when it is not shorter than `limit` bytes. */
+/** Wraps `message` in a compress message. Returns undefined unless the result is shorter than `limit` bytes. */
 export function compressMessage(
   message: Uint8Array,
   limit = Number.POSITIVE_INFINITY,
@@ -34,8 +34,8 @@ export function compressMessage(
 }
 
 /**
- * The message inside the body (after the type byte) of a compress message. WireErrors: `compress-algorithm`,
- * `compress-empty`, `compress-truncated`, `compress-code`, `compress-too-large` beyond `cap` bytes.
+ * Decompresses the body of a compress message, which follows the type byte. WireErrors: `compress-algorithm`,
+ * `compress-empty`, `compress-truncated`, `compress-code`, `compress-too-large` (more than `cap` bytes).
  */
 export function decompressMessage(body: Uint8Array, cap: number): Uint8Array {
   const { algo, buf } = decode(compressedKind, body);

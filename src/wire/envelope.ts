@@ -15,7 +15,7 @@ import type { Keyring } from './keyring.ts';
 import { encodeLabelHeader, findLabel, labelOverhead } from './label.ts';
 import { MessageType } from './message-type.ts';
 
-/** What surrounds a message: label( encrypt( crc( compress( message ) ) ) ), each layer optional (memberlist.md 1.10). */
+/** The optional layers around a message: label(encrypt(crc(compress(message)))) (memberlist.md 1.10). */
 
 /** How this node wraps outgoing messages, and what it requires of incoming ones. The keyring is read on every use. */
 export interface EnvelopeConfig {
@@ -24,16 +24,16 @@ export interface EnvelopeConfig {
   /** A proxy in front of this node removes the label, so a message that still has one is refused. */
   readonly skipInboundLabelCheck: boolean;
   readonly keyring: Keyring | undefined;
-  /** Refuse plaintext while there are keys. */
+  /** Reject incoming plaintext if a key is installed. */
   readonly verifyIncoming: boolean;
-  /** Encrypt what is sent while there are keys. */
+  /** Encrypt outgoing messages if a key is installed. */
   readonly verifyOutgoing: boolean;
   readonly compression: boolean;
-  /** memberlist protocol we speak, 1..5; decides the cipher version. */
+  /** The memberlist protocol version, 1..5. It determines the cipher version. */
   readonly protocolVersion: number;
 }
 
-/** Header of the stream framing of a block: type byte and length. */
+/** The header before an encrypted block on a stream: the type byte and the length. */
 export const STREAM_HEADER_BYTES = 5;
 
 const CRC_HEADER_BYTES = 5;
@@ -44,8 +44,9 @@ export function hasKeys(config: EnvelopeConfig): boolean {
 }
 
 /**
- * Bytes a datagram needs besides its messages (memberlist.md 4.8). `sealed`: as this node seals now. `any-key`: as soon
- * as any key is installed, the rule memberlist's gossip follows. A checksum is not counted, as peers do not.
+ * The overhead of a datagram in bytes (memberlist.md 4.8). `sealed` counts encryption only if this node encrypts now.
+ * `any-key` counts it whenever a key is installed, as memberlist's gossip does. Neither counts the checksum, because
+ * peers do not.
  */
 export function packetOverhead(config: EnvelopeConfig, rule: 'sealed' | 'any-key'): number {
   const encrypted = hasKeys(config) && (rule === 'any-key' || config.verifyOutgoing);
@@ -54,8 +55,8 @@ export function packetOverhead(config: EnvelopeConfig, rule: 'sealed' | 'any-key
 }
 
 /**
- * Wraps a message for a datagram: compressed if that is strictly smaller, with a checksum if `crc`, encrypted if there
- * are keys, labelled. Returns fresh memory, or where nothing changes and it is `owned`, the message itself.
+ * Wraps a message for a datagram. It is compressed if that makes it smaller, checksummed if `crc` is set, encrypted if
+ * there are keys, and labelled. Returns a new buffer, unless the message is `owned` and needs no wrapping.
  */
 export function sealPacket(
   message: Uint8Array,
@@ -94,7 +95,7 @@ export function openPacket(bytes: Uint8Array, config: EnvelopeConfig): Uint8Arra
   return message;
 }
 
-/** WireError `label-mismatch` or `label-double` unless what arrived in front of data is what `config` expects. */
+/** Throws WireError `label-mismatch` or `label-double` unless the received label is what `config` expects. */
 export function checkLabel(label: Uint8Array, config: EnvelopeConfig): void {
   if (config.skipInboundLabelCheck) {
     if (label.length > 0) throw new WireError('label-double', 'unexpected double label');
@@ -128,12 +129,12 @@ function withChecksum(payload: Uint8Array): Uint8Array {
   return out;
 }
 
-/** What starts a stream we open; nothing without a label. The accepting side sends none. */
+/** The label header that starts an outgoing stream, or empty if there is no label. The accepting side sends none. */
 export function labelHeader(config: EnvelopeConfig): Uint8Array {
   return encodeLabelHeader(config.label);
 }
 
-/** Wraps a message for a stream: compressed whenever compression is on, encrypted if there are keys. Fresh memory. */
+/** Wraps a message for a stream in a new buffer, with compression if enabled and encryption if there are keys. */
 export function sealStream(message: Uint8Array, config: EnvelopeConfig, random: Random): Uint8Array {
   const payload = config.compression ? (compressMessage(message) ?? message) : message;
   const key = config.verifyOutgoing ? config.keyring?.primary : undefined;
@@ -148,12 +149,12 @@ export function sealStream(message: Uint8Array, config: EnvelopeConfig, random: 
   return out;
 }
 
-/** Bytes of the block that follows a stream's encryption header. */
+/** Reads the length of the encrypted block from a stream's encryption header. */
 export function streamBlockLength(header: Uint8Array): number {
   return readU32(header, 1);
 }
 
-/** Decrypts a stream's block; `framed` is the header with the whole block. WireErrors as for `decryptBlock`. */
+/** Decrypts a stream's block. `framed` holds the header and the block. Throws the WireErrors of `decryptBlock`. */
 export function openStreamBlock(framed: Uint8Array, keyring: Keyring, config: EnvelopeConfig): Uint8Array {
   const header = framed.subarray(0, STREAM_HEADER_BYTES);
   return decryptBlock(framed.subarray(STREAM_HEADER_BYTES), keyring.list(), [header, config.label]);

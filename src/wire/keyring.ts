@@ -11,15 +11,15 @@ export function validateKey(key: Uint8Array): void {
 }
 
 /**
- * The keys of a cluster (memberlist.md 7). The first is primary: it alone encrypts, every key decrypts. Changes take
- * effect at once for everything sent and received later; an empty ring means encryption is off.
+ * The encryption keys of a cluster (memberlist.md 7). Only the first (primary) key encrypts, but every key decrypts.
+ * Changes take effect immediately. An empty keyring disables encryption.
  */
 export class Keyring {
   #keys: readonly Uint8Array[] = [];
 
   /**
-   * @param primary becomes the first key, also when `keys` does not hold it
-   * @throws CodedError `ERR_KEY_PRIMARY_MISSING` for keys without a primary one, `ERR_KEY_SIZE`
+   * @param primary becomes the first key, even if it is not in `keys`
+   * @throws CodedError `ERR_KEY_PRIMARY_MISSING` for keys without a primary key, or `ERR_KEY_SIZE`
    */
   constructor(keys: readonly Uint8Array[] = [], primary?: Uint8Array) {
     if (primary === undefined || primary.length === 0) {
@@ -41,12 +41,12 @@ export class Keyring {
     return this.#keys[0];
   }
 
-  /** All keys, the primary first; a snapshot that later changes do not touch. */
+  /** A snapshot of all keys, with the primary key first. */
   list(): readonly Uint8Array[] {
     return this.#keys;
   }
 
-  /** Installs a key behind the others; does nothing when it is there. Throws CodedError `ERR_KEY_SIZE`. */
+  /** Appends a key unless it is already installed. Throws CodedError `ERR_KEY_SIZE`. */
   add(key: Uint8Array): void {
     validateKey(key);
     if (this.#indexOf(key) < 0) this.#keys = [...this.#keys, copyBytes(key)];
@@ -62,7 +62,7 @@ export class Keyring {
     this.#keys = [chosen, ...this.#keys.filter((_, i) => i !== index)];
   }
 
-  /** Removes a key; an absent one is no error. Throws CodedError `ERR_KEY_PRIMARY`, `ERR_KEYRING_EMPTY`. */
+  /** Removes a key if it is installed. Throws CodedError `ERR_KEY_PRIMARY` or `ERR_KEYRING_EMPTY`. */
   remove(key: Uint8Array): void {
     if (this.#keys.length === 0) throw new CodedError('ERR_KEYRING_EMPTY', 'keyring is empty');
     const index = this.#indexOf(key);

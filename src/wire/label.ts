@@ -5,11 +5,11 @@ import { MessageType } from './message-type.ts';
 
 /** The cluster label: a plaintext prefix that keeps clusters apart (memberlist.md 1.9). */
 
-/** The length is one byte. */
+/** The label's length must fit in one byte. */
 export const MAX_LABEL_BYTES = 255;
 const HEADER_BYTES = 2;
 
-/** Bytes the header of `label` takes: none for an empty one. */
+/** The size of the header for `label`, or 0 if the label is empty. */
 export function labelOverhead(label: Uint8Array): number {
   return label.length === 0 ? 0 : HEADER_BYTES + label.length;
 }
@@ -25,7 +25,7 @@ export function encodeLabelHeader(label: Uint8Array): Uint8Array {
   return out;
 }
 
-/** A label found in front of data, as a view, and where the data starts. */
+/** A view of a received label, and the offset of the data after it. */
 export interface FoundLabel {
   readonly label: Uint8Array;
   readonly end: number;
@@ -34,8 +34,8 @@ export interface FoundLabel {
 const NO_LABEL: FoundLabel = { label: NO_BYTES, end: 0 };
 
 /**
- * Looks for a label header. Undefined when more bytes are needed to tell; data that starts otherwise has no label.
- * WireError `label-empty` for a header without a label.
+ * Parses the label header, if the data starts with one. Returns undefined if more bytes are needed. Throws WireError
+ * `label-empty` if the header holds an empty label.
  */
 export function findLabel(bytes: Uint8Array): FoundLabel | undefined {
   if (bytes.length === 0) return undefined;

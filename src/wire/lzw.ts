@@ -1,8 +1,8 @@
 import { WireError } from '../base/errors.ts';
 
 /**
- * LZW as Go's compress/lzw has it: least significant bit first, eight-bit literals, no early change
- * (memberlist.md 1.6). The encoder's output equals Go's bit for bit.
+ * LZW as in Go's compress/lzw: least significant bit first, eight-bit literals, no early change (memberlist.md 1.6).
+ * The encoder's output is bit-identical to Go's.
  */
 
 const CLEAR = 256;
@@ -14,20 +14,20 @@ const TABLE_CODES = 1 << MAX_WIDTH;
 const NONE = -1;
 
 /**
- * The text of a code is that of another and one byte more. Most codes are only ever continued by one byte: that one is
- * kept beside the code as `byte << 12 | longer code`, 0 for none yet, and found without a search.
+ * The dictionary is a trie in which a child code extends its parent's string by one byte. Most codes have one child, so
+ * the first child is stored here as `byte << 12 | child` (0 for none) and needs no hash lookup.
  */
 const firstChild = new Int32Array(TABLE_CODES);
 
-/** Further bytes a code is continued by. Twice the codes there can be, so that searches stay short; a power of two. */
+/** The size of the hash table for further children: a power of two, and twice the number of codes. */
 const HASH_SLOTS = 8192;
 const SLOT_MASK = HASH_SLOTS - 1;
 const HASH_FACTOR = 0x9e37_79b1;
 const HASH_SHIFT = 19;
-/** `code << 20 | byte << 12 | longer code`; 0 is empty, since no longer code is 0. */
+/** Each entry is `code << 20 | byte << 12 | child`. 0 marks an empty slot, because no child code is 0. */
 const otherChildren = new Int32Array(HASH_SLOTS);
 const BYTE_SHIFT = MAX_WIDTH;
-/** The slots that are taken, so that a short message costs no long clearing. */
+/** The occupied hash slots, listed so that clearing the table after a short message is fast. */
 const taken = new Uint16Array(TABLE_CODES);
 let takenCount = 0;
 
@@ -38,12 +38,12 @@ function clearTexts(): void {
   takenCount = 0;
 }
 
-/** One code of at most 12 bits per byte, a clear per 3838 codes, the first clear and the end. */
+/** The worst case: a 12-bit code per byte, a clear code per 3838 codes, the initial clear code and the end code. */
 function maxOutputBytes(length: number): number {
   return Math.ceil(((length + Math.floor(length / 3838) + 4) * MAX_WIDTH) / 8);
 }
 
-/** The slot of a code and the byte after it, or the free one where they belong. */
+/** Finds the hash slot for a code and its next byte, or the free slot in which to insert them. */
 function slotOf(key: number): number {
   let slot = Math.imul(key, HASH_FACTOR) >>> HASH_SHIFT;
   for (;;) {
@@ -53,7 +53,7 @@ function slotOf(key: number): number {
   }
 }
 
-/** Pairs of neighbouring bytes, as far as the slots tell them apart; a pair was seen in this input if its stamp is there. */
+/** A hash table of adjacent byte pairs. A slot that holds the current stamp was seen in the current input. */
 const PAIR_SLOTS = 4096;
 const PAIR_SHIFT = 20;
 const MAX_STAMP = 0xffff;
@@ -61,9 +61,9 @@ const pairStamps = new Uint16Array(PAIR_SLOTS);
 let stamp = 0;
 
 /**
- * True when the output surely takes `bytes` or more, found out in a fraction of the time that making it takes. The text of a
- * code has been in the input before it, so where a pair of bytes stands for the first time, one code ends and another begins:
- * there are more codes than different pairs, and the first clear and the end, of nine bits or more each.
+ * A quick check that returns true only if the output is certain to need at least `bytes` bytes. A code stands for a
+ * string that occurred earlier, so the first occurrence of a byte pair always starts a new code. The output therefore
+ * has more codes than distinct pairs, plus the clear and end codes, each of at least nine bits.
  */
 function needsAtLeast(input: Uint8Array, bytes: number): boolean {
   const { length } = input;
@@ -93,9 +93,9 @@ function needsAtLeast(input: Uint8Array, bytes: number): boolean {
   return false;
 }
 
-/** Where output is made before it is copied out at its right length; never handed out. */
+/** A reusable output buffer. Callers receive a copy. */
 let scratch = new Uint8Array(65_536);
-/** A bigger workspace than this is not kept. */
+/** A larger output buffer is not kept for reuse. */
 const MAX_KEPT_BYTES = 1_048_576;
 
 function workspace(size: number): Uint8Array<ArrayBuffer> {
@@ -106,8 +106,8 @@ function workspace(size: number): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Compresses `input`. Undefined as soon as the output would reach `limit` bytes, which makes trying cheap for data that
- * does not shrink.
+ * Compresses `input`. Returns undefined as soon as the output would reach `limit` bytes, so that incompressible data
+ * costs little time.
  */
 export function lzwEncode(input: Uint8Array, limit = Number.POSITIVE_INFINITY): Uint8Array | undefined {
   if (limit < Number.POSITIVE_INFINITY && needsAtLeast(input, limit)) return undefined;
@@ -181,10 +181,10 @@ function encodeWithin(input: Uint8Array, limit: number): Uint8Array | undefined 
   return at >= limit ? undefined : out.slice(0, at);
 }
 
-/** Where in the output the text of a code stands, and how long it is; a literal's length alone. */
+/** The offset in the output and the length of each code's string. Literals have only a length. */
 const starts = new Int32Array(TABLE_CODES);
 const lengths = new Uint16Array(TABLE_CODES).fill(1);
-/** Longer texts are copied by the engine. */
+/** Longer strings are copied natively instead of in a loop. */
 const SHORT_TEXT = 40;
 
 /**
@@ -223,7 +223,7 @@ export function lzwDecode(input: Uint8Array, cap: number): Uint8Array {
     }
     if (code > hi && code > END) throw new WireError('compress-code', 'lzw: invalid code');
 
-    // The new code is the last text and one byte more, which is the first of what follows: all of it is in the output.
+    // The new code is the previous string plus the first byte of the next string, so it points into the output.
     if (last !== NONE) {
       const lastLength = last < CLEAR ? 1 : (lengths[last] as number);
       starts[hi] = size - lastLength;
@@ -251,7 +251,7 @@ export function lzwDecode(input: Uint8Array, cap: number): Uint8Array {
   }
 }
 
-/** Repeats earlier output. A text that ends where it is copied to is written as it is read, byte by byte. */
+/** Copies earlier output. Overlapping ranges are copied byte by byte. */
 function copyText(out: Uint8Array, from: number, to: number, length: number): void {
   if (length > SHORT_TEXT && from + length <= to) out.copyWithin(to, from, from + length);
   else for (let i = 0; i < length; i += 1) out[to + i] = out[from + i] as number;

@@ -2,7 +2,7 @@ import { asBuffer, copyBytes, textOfBytes } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { ValueScan } from './scan.ts';
 
-/** Array elements and map entries one decoded value may hold in all; keeps tiny elements from growing into big objects. */
+/** The maximum total of array elements and map entries in a value. It bounds the memory that small input can use. */
 export const MAX_DECODED_ITEMS = 1_048_576;
 
 const NIL = 0xc0;
@@ -14,11 +14,10 @@ function fail(code: string, message: string): never {
 }
 
 /**
- * A cursor over the msgpack of the gossip port. It accepts everything memberlist.md 1.4 says a receiver must: text and
- * bytes in either family, every integer width, nil for anything. Input is borrowed; what is returned is copied.
- *
- * Errors are WireErrors: `msgpack-truncated`, `msgpack-type` (another kind of value), `msgpack-range` (does not fit the
- * field), `msgpack-items` (more elements than MAX_DECODED_ITEMS), `msgpack-depth`.
+ * A cursor over gossip msgpack. As memberlist.md 1.4 requires, it accepts str and bin interchangeably, every integer
+ * width, and nil for any type. Returned values are copies of the input. WireErrors: `msgpack-truncated`, `msgpack-type`
+ * (unexpected type), `msgpack-range` (does not fit the field), `msgpack-items` (more than MAX_DECODED_ITEMS),
+ * `msgpack-depth`.
  */
 export class Reader {
   readonly #bytes: Buffer;
@@ -44,8 +43,8 @@ export class Reader {
   }
 
   /**
-   * Any integer. Beyond ±2^53 the nearest double is returned.
-   * @param signed read a 64-bit unsigned form above 2^63-1 as Go's signed fields do: negative
+   * Reads an integer of any width. Beyond ±2^53 it returns the nearest double.
+   * @param signed treat a uint64 above 2^63-1 as negative, as Go's signed fields do
    */
   integer(signed: boolean): number {
     const head = this.#head();
@@ -64,7 +63,7 @@ export class Reader {
     return (isNegative ? high - WORD : high) * WORD + bytes.readUInt32BE(at + 4);
   }
 
-  /** The integer of eight bytes that was read last, exactly; it was not negative. */
+  /** The exact value of the eight-byte integer that was just read, which must not be negative. */
   lastWord(): bigint {
     return this.#bytes.readBigUInt64BE(this.#at - 8);
   }
@@ -87,7 +86,7 @@ export class Reader {
     return this.#wrongType('a boolean', head);
   }
 
-  /** Text of either family; nil is empty. Invalid UTF-8 survives as `textOfBytes` says. */
+  /** Reads a str or bin value as a string, and nil as empty. Invalid UTF-8 is preserved (see `textOfBytes`). */
   text(): string {
     const length = this.#stringLength('text');
     const start = this.#at;
@@ -99,7 +98,7 @@ export class Reader {
     return bytes.toString('latin1', start, this.#at);
   }
 
-  /** Bytes of either family, or an array of integers 0..255; nil is `null`. */
+  /** Reads bytes from a str, a bin or an array of integers 0..255. Returns `null` for nil. */
   bytes(): Uint8Array | null {
     if (this.takeNil()) return null;
     const head = this.#bytes[this.#at] ?? 0;
@@ -110,7 +109,7 @@ export class Reader {
     return copyBytes(this.#bytes, start, this.#at);
   }
 
-  /** The element count of an array; nil is 0. Each announced element is known to have at least a byte present. */
+  /** Reads an array's length (0 for nil), and checks that at least one byte remains per element. */
   arrayLength(): number {
     const head = this.#head();
     if (head === NIL) return 0;
@@ -135,7 +134,7 @@ export class Reader {
     return (head & 0xf0) === 0x90 || head === 0xdc || head === 0xdd;
   }
 
-  /** Reads a map key and tells whether it is `expected`; otherwise stays before it. */
+  /** Consumes the next map key and returns true if it equals `expected`. Otherwise the cursor does not move. */
   takeKey(expected: Uint8Array): boolean {
     const bytes = this.#bytes;
     const start = this.#at;
@@ -145,7 +144,7 @@ export class Reader {
     return true;
   }
 
-  /** A map key of any string form, borrowed. */
+  /** Reads a map key in any string format. The result is a view of the input. */
   key(): Uint8Array {
     const length = this.#stringLength('a text key');
     const start = this.#at;
@@ -153,7 +152,7 @@ export class Reader {
     return this.#bytes.subarray(start, this.#at);
   }
 
-  /** Passes over one value of any kind, extensions included. */
+  /** Skips one value of any type, including extensions. */
   skip(): void {
     const scan = new ValueScan(this.#at);
     if (!scan.advance(this.#bytes, this.#bytes.length)) fail('msgpack-truncated', 'value ends early');

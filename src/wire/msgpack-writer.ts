@@ -2,21 +2,21 @@ import { assert } from '../base/assert.ts';
 import { bytesOfText, copyBytes } from '../base/bytes.ts';
 
 const FIRST_CAPACITY = 65_536;
-/** A bigger buffer than this is given back after the message that needed it. */
+/** A buffer larger than this is released after use. */
 const KEPT_CAPACITY = 1_048_576;
-/** Up to here a loop beats a call of `set`. */
+/** Up to this length, a loop is faster than `set`. */
 const SHORT_RAW = 128;
 const PAGE_BYTES = 8_192;
 const WORD = 0x1_0000_0000;
 
 /**
- * Writes the legacy dialect of the gossip port: text and bytes alike as raw, never str8 or bin, and integers in their
- * shortest unsigned form when they are not negative (memberlist.md 1.3).
+ * Writes the legacy msgpack dialect used for gossip (memberlist.md 1.3). Strings and bytes both use the raw format,
+ * never str8 or bin. Non-negative integers use their shortest unsigned form.
  */
 export class Writer {
   #buffer = Buffer.allocUnsafe(FIRST_CAPACITY);
   #at = 0;
-  /** What brief results share. */
+  /** The memory that `pooledResult` allocates from. */
   #page = new Uint8Array(0);
   #pageAt = PAGE_BYTES;
 
@@ -33,10 +33,7 @@ export class Writer {
     return copyBytes(this.#buffer, 0, this.#at);
   }
 
-  /**
-   * A copy of everything written, side by side with other such copies: as long as one is kept, so is the memory of all of
-   * a page. For what is gone at once.
-   */
+  /** Copies the output into a shared page. Use it only for short-lived data, because it keeps the whole page alive. */
   pooledResult(): Uint8Array {
     const length = this.#at;
     if (length > PAGE_BYTES / 8) return this.result();
@@ -113,7 +110,7 @@ export class Writer {
     this.#at += 9;
   }
 
-  /** Text made by `textOfBytes` or by us. */
+  /** Writes a string, restoring any invalid UTF-8 that `textOfBytes` preserved. */
   text(value: string): void {
     const length = value.length;
     if (length < 32) {
@@ -151,7 +148,7 @@ export class Writer {
     this.#header(count, 0x80, 16, 0xde);
   }
 
-  /** The header family `fix…` (below `fixLimit`), then `wide` with 16 bits, then `wide + 1` with 32 bits. */
+  /** Writes the shortest header: `fix` if `count` is below `fixLimit`, else `wide` (16 bits) or `wide + 1` (32 bits). */
   #header(count: number, fix: number, fixLimit: number, wide: number): void {
     this.#reserve(5);
     if (count < fixLimit) {

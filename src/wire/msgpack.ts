@@ -14,7 +14,7 @@ import { Writer } from './msgpack-writer.ts';
  */
 
 export interface Kind<T> {
-  /** What an absent or nil field means. */
+  /** The value of an absent or nil field. */
   readonly zero: T;
   read(from: Reader): T;
   write(to: Writer, value: T): void;
@@ -25,7 +25,7 @@ export interface Kind<T> {
 /** A field of a struct: its key on the wire, its kind, and whether its zero value is left out. */
 export type Field<T> = readonly [key: string, kind: Kind<T>, omit?: 'omit-empty'];
 
-/** The fields of `T` in Go's declaration order, which is the order of the array form. */
+/** The fields of `T` in Go's declaration order, which a struct encoded as an array also uses. */
 export type FieldTable<T> = { readonly [P in keyof T]-?: Field<T[P]> };
 
 /** A string; lossless for invalid UTF-8 (`textOfBytes`). */
@@ -50,7 +50,7 @@ export const bytesEmptyAsNil: Kind<Uint8Array> = {
   write: (to, value) => (value.length === 0 ? to.nil() : to.bytes(value)),
 };
 
-/** Bytes that keep nil (`null`) and empty apart. */
+/** Bytes, distinguishing nil (`null`) from empty. */
 export const bytesOrNull: Kind<Uint8Array | null> = {
   zero: null,
   read: (from) => from.bytes(),
@@ -65,7 +65,7 @@ export const bool: Kind<boolean> = {
   isEmpty: (value) => !value,
 };
 
-/** A double; reads every number. NaN and infinities pass through. */
+/** A double. It accepts any numeric format, including NaN and infinities. */
 export const f64: Kind<number> = {
   zero: 0,
   read: (from) => from.float(),
@@ -87,12 +87,11 @@ function unsigned(max: number): Kind<number> {
   };
 }
 
-/** One byte; see `unsigned`. */
 export const u8: Kind<number> = unsigned(0xff);
 export const u16: Kind<number> = unsigned(0xffff);
 export const u32: Kind<number> = unsigned(0xffff_ffff);
 
-/** A Lamport time: sixty-four bits, all of them exact. */
+/** A Lamport time, exact over the full 64 bits. */
 export const u64: Kind<LamportTime> = {
   zero: 0,
   read: (from) => {
@@ -107,7 +106,7 @@ export const u64: Kind<LamportTime> = {
   isEmpty: (value) => value === 0,
 };
 
-/** A signed integer; beyond ±2^53 reading gives the nearest double, writing takes safe integers only. */
+/** A signed integer. Reading rounds to the nearest double beyond ±2^53. Writing requires a safe integer. */
 export const i64: Kind<number> = { ...u32, read: (from) => from.integer(true) };
 
 /**
@@ -132,13 +131,15 @@ export function arrayOf<T>(kind: Kind<T>, empty: 'nil' | 'array' = 'nil'): Kind<
   };
 }
 
-/** What a map is written from: a Map, or anything else that goes through its entries as a Map does. */
+/** A Map, or any object that iterates over its entries like a Map. */
 export interface Entries<T> {
   readonly size: number;
   forEach(visit: (value: T, key: string) => void): void;
 }
 
-/** A map with text keys, in insertion order; a repeated key's last value wins. Nil reads as empty, empty is `80`. */
+/**
+ * A map with string keys in insertion order. The last duplicate wins. Nil reads as empty, and empty is written as 0x80.
+ */
 export function mapOf<T>(kind: Kind<T>): Kind<ReadonlyMap<string, T>> {
   return {
     zero: new Map(),
@@ -179,8 +180,8 @@ interface Slot {
 }
 
 /**
- * A struct: a map with keys sorted by bytes when written; read from a map in any order (unknown keys skipped, absent
- * ones zero, the last of repeated ones), from an array in declaration order, or from nil (all zero).
+ * A struct, written as a map with keys in byte order. It can be read from a map in any order, an array in declaration
+ * order, or nil. Unknown keys are skipped, absent fields get their zero value, and the last duplicate wins.
  */
 export function struct<T extends object>(fields: FieldTable<T>): Kind<T> {
   const table = Object.entries(fields as unknown as Readonly<Record<string, Field<unknown>>>);
@@ -217,7 +218,7 @@ export function struct<T extends object>(fields: FieldTable<T>): Kind<T> {
   };
 }
 
-/** A struct whose message has the type that its table says. */
+/** Like `struct`, but infers the message type from the field table. */
 export function structOf<const F extends Readonly<Record<string, Field<unknown>>>>(fields: F) {
   type Message = { readonly [P in keyof F]: F[P][1] extends Kind<infer T> ? T : never };
   return struct(fields as unknown as FieldTable<Message>);
@@ -250,19 +251,19 @@ function readMapForm(from: Reader, sorted: readonly Slot[], out: Record<string, 
   }
 }
 
-/** Consumes a key and returns its slot's index, or -1. Peers sort keys, so the slot after the last one is tried first. */
+/** Consumes a key and returns its index in `sorted`, or -1. Peers sort keys, so the next index is tried first. */
 function takeKnownKey(from: Reader, sorted: readonly Slot[], expected: number): number {
   for (let i = expected; i < sorted.length; i += 1) if (from.takeKey((sorted[i] as Slot).key)) return i;
   const key = from.key();
   return sorted.findIndex((slot) => equalBytes(slot.key, key));
 }
 
-/** Decodes the value at `from`; what follows it is ignored, as peers do. Throws WireError. */
+/** Decodes the value at `from` and ignores trailing bytes, as peers do. Throws WireError. */
 export function decode<T>(kind: Kind<T>, input: Uint8Array, from = 0): T {
   return kind.read(new Reader(input, from));
 }
 
-/** Decodes the value at `from` and tells where it ends, for messages with something after their map. Throws WireError. */
+/** Decodes the value at `from` and also returns its end offset, for messages with trailing data. Throws WireError. */
 export function decodeFirst<T>(
   kind: Kind<T>,
   input: Uint8Array,
@@ -275,21 +276,21 @@ export function decodeFirst<T>(
 
 const scratch = new Writer();
 
-/** Whatever `fill` writes, in fresh memory. */
+/** Returns the bytes that `fill` writes, in a new buffer. */
 export function encodeWith(fill: (to: Writer) => void): Uint8Array {
   scratch.reset();
   fill(scratch);
   return scratch.result();
 }
 
-/** The same for what is sent once and forgotten: it shares its memory with others that are, which spares the allocator. */
+/** Like `encodeWith`, but for short-lived messages. They share memory, which saves allocations. */
 export function encodePooled(fill: (to: Writer) => void): Uint8Array {
   scratch.reset();
   fill(scratch);
   return scratch.pooledResult();
 }
 
-/** Encodes `value`, after a type byte if one is given, before `tail` if one is given. Returns fresh memory. */
+/** Encodes `value` into a new buffer, with an optional type byte before it and an optional `tail` after it. */
 export function encode<T>(kind: Kind<T>, value: T, typeByte?: number, tail?: Uint8Array): Uint8Array {
   scratch.reset();
   if (typeByte !== undefined) scratch.byte(typeByte);

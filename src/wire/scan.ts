@@ -1,17 +1,16 @@
 import { WireError } from '../base/errors.ts';
 
-/** Containers inside containers one value may have; go-msgpack refuses the same depth. */
+/** The maximum nesting depth of a value, as in go-msgpack. */
 export const MAX_DEPTH = 1024;
 
-/** What a value may cost before anything is built from it. */
+/** Limits that are checked before a value is decoded. */
 export interface ScanLimits {
-  /** Containers inside containers. */
   readonly depth: number;
-  /** Values of any kind, containers included: an empty map of one byte costs a hundred in memory. */
+  /** The maximum number of values, including containers. A one-byte empty map takes about 100 bytes in memory. */
   readonly items: number;
 }
 
-/** A text inside a value: where its head starts, where its content starts and how long that is. */
+/** The location of a string: the offsets of its header and content, and the content's length. */
 export interface TextSpan {
   readonly head: number;
   readonly content: number;
@@ -19,22 +18,22 @@ export interface TextSpan {
 }
 
 /**
- * Finds where a msgpack value ends, without decoding it and without starting again when more bytes arrive: over any
- * number of chunks the work is proportional to the bytes. Throws WireError `msgpack-depth` or `msgpack-type` (0xc1).
+ * Finds the end of a msgpack value without decoding it. The scan resumes when more bytes arrive, so the total work is
+ * linear. Throws WireError `msgpack-depth` or `msgpack-type` (for byte 0xc1).
  */
 export class ValueScan {
   #at: number;
-  /** Values still owed to each open container, outermost first. */
+  /** The number of values remaining in each open container, outermost first. */
   readonly #remaining: number[];
   readonly #limits: ScanLimits | undefined;
   #items = 1;
-  /** The texts so far, in order; only with limits. */
+  /** The strings found so far, in order. They are collected only if limits were given. */
   readonly texts: TextSpan[] = [];
 
   /**
-   * @param from offset of the first byte
-   * @param count how many values in a row to pass
-   * @param limits refuses more with WireError `msgpack-items`, and extensions with `msgpack-type`
+   * @param from the offset of the first byte
+   * @param count the number of consecutive values to scan
+   * @param limits if given, too many values throw WireError `msgpack-items`, and extensions throw `msgpack-type`
    */
   constructor(from: number, count = 1, limits?: ScanLimits) {
     this.#at = from;
@@ -42,12 +41,12 @@ export class ValueScan {
     this.#limits = limits;
   }
 
-  /** Where the scan stands; the end once `advance` returned true. May lie beyond the bytes seen so far. */
+  /** The current offset, which may exceed the bytes received. Once `advance` returns true, it is the value's end. */
   get at(): number {
     return this.#at;
   }
 
-  /** Goes on over `bytes`, of which the first `length` are valid. True once the whole value is there. */
+  /** Continues the scan over the first `length` bytes. Returns true once the value is complete. */
   advance(bytes: Uint8Array, length: number): boolean {
     const remaining = this.#remaining;
     while (remaining.length > 0) {
@@ -92,14 +91,14 @@ function isExtension(head: number): boolean {
   return (head >= 0xc7 && head <= 0xc9) || (head >= 0xd4 && head <= 0xd8);
 }
 
-/** Bytes of the length that follows a first byte. */
+/** The size of the length field, indexed by a value's first byte. */
 const LENGTH_BYTES = byHead({
   1: [0xc4, 0xc7, 0xd9],
   2: [0xc5, 0xc8, 0xda, 0xdc, 0xde],
   4: [0xc6, 0xc9, 0xdb, 0xdd, 0xdf],
 });
 
-/** Bytes that follow whatever a length says: numbers, and the types of extensions with the content of short ones. */
+/** The size of the fixed part, indexed by first byte: a number, an extension's type, or a fixext's type and data. */
 const FIXED_BYTES = byHead({
   1: [0xc7, 0xc8, 0xc9, 0xcc, 0xd0],
   2: [0xcd, 0xd1, 0xd4],
@@ -117,13 +116,13 @@ function byHead(sizes: Readonly<Record<number, readonly number[]>>): Uint8Array 
   return table;
 }
 
-/** Values for each one that a length counts: two in a map, one in an array, none where it counts bytes. */
+/** The number of nested values per unit of length: 2 for a map, 1 for an array, and 0 otherwise. */
 function valuesEach(head: number): number {
   if (head >= 0x80 && head <= 0x9f) return head < 0x90 ? 2 : 1;
   return head < 0xdc || head > 0xdf ? 0 : head < 0xde ? 1 : 2;
 }
 
-/** The length of what begins at `at`, from its first byte or from those behind it. */
+/** The length of the value at `at`, read from its first byte or from its length field. */
 function lengthAt(bytes: Uint8Array, at: number, lengthBytes: number): number {
   const head = bytes[at] as number;
   if (lengthBytes === 0) return head < 0x80 || head > 0xbf ? 0 : head & (head < 0xa0 ? 0x0f : 0x1f);

@@ -3,9 +3,9 @@ import { decodeCompound } from './compound.ts';
 import { decompressMessage, MAX_PACKET_PLAINTEXT } from './compress.ts';
 import { MessageType } from './message-type.ts';
 
-/** Takes a datagram's message apart into plain messages (memberlist.md 1.5, 1.6, 1.10). */
+/** Unpacks compound and compressed datagrams into plain messages (memberlist.md 1.5, 1.6, 1.10). */
 
-/** Containers inside containers; peers nest a compound in a compress, nothing deeper. */
+/** The maximum nesting depth. Peers nest at most a compound inside a compress message. */
 export const MAX_PACKET_NESTING = 3;
 
 /** Receives the messages in order, and each part that was dropped. `message` is borrowed. */
@@ -14,16 +14,16 @@ export interface PacketSink {
   dropped(error: WireError): void;
 }
 
-/** True for a message that holds others, or is none at all; any other is what it is. */
+/** True for a compound, compressed or empty message, which must go through `unpackMessage`. */
 export function isContainer(message: Uint8Array): boolean {
   const type = message[0];
   return type === MessageType.compound || type === MessageType.compress || type === undefined;
 }
 
 /**
- * Gives each message found in `message` to `sink`, type byte first, compounds and compression removed. A part that
- * cannot be read is dropped alone. All decompressed bytes together stay below MAX_PACKET_PLAINTEXT. Drop codes:
- * `message-empty`, `packet-nesting`, `compound-truncated`, `compress-…`.
+ * Passes each plain message in `message` to `sink`, including its type byte. An unreadable part is dropped without
+ * affecting the others. MAX_PACKET_PLAINTEXT limits the total decompressed size. Drop codes: `message-empty`,
+ * `packet-nesting`, `compound-truncated`, `compress-…`.
  */
 export function unpackMessage(message: Uint8Array, sink: PacketSink): void {
   unpackPart(message, 0, { left: MAX_PACKET_PLAINTEXT }, sink);
