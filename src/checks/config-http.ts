@@ -52,7 +52,7 @@ export function httpOptions(url: string, fields: HttpFields): HttpOptions {
 export function httpError(url: string, fields: HttpFields): string | undefined {
   const { method, headers, tlsServerName = '' } = httpOptions(url, fields);
   if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) {
-    return `'http' is '${url.replace(/^(\w+:\/\/)?.*@/s, '$1***@')}': write a whole URL, such as http://127.0.0.1:8080/health`;
+    return `'http' is '${url.replace(/^(\w+:\/\/)?.*@/s, '$1***@')}': use a full URL, such as http://127.0.0.1:8080/health`;
   }
   if (!TOKEN.test(method)) return `'method' is '${fields.method}': write an HTTP method, such as HEAD`;
   if (!/^(?:[\w.-]{0,253}|[\da-f]*:[\da-f.]*:[\da-f:.]*)$/i.test(tlsServerName)) {

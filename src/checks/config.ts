@@ -191,13 +191,13 @@ function checkCheck(block: Block): string | undefined {
   const { http, tcp, unit, tag } = check;
   const kinds = ['http', 'tcp', 'unit', 'run', 'command'].filter((field) => block.has(field));
   if (kinds.length !== 1)
-    return `give one of http, tcp, unit, run and command${kinds.length === 0 ? '' : `, not ${kinds.join(' and ')}`}`;
+    return `set exactly one of http, tcp, unit, run and command${kinds.length === 0 ? '' : `, not ${kinds.join(' and ')}`}`;
   const [way = ''] = kinds;
   const isProgram = Object.hasOwn(PROGRAM_FIELDS, way);
   const idle = [...block.keys()].find((field) => Object.hasOwn(PROGRAM_FIELDS, field) && !isProgram);
-  if (idle !== undefined) return `'${idle}' is for checks with 'run' or 'command'`;
+  if (idle !== undefined) return `'${idle}' applies only to checks with 'run' or 'command'`;
   const httpOnly = [...block.keys()].find((field) => Object.hasOwn(HTTP_FIELDS, field) && way !== 'http');
-  if (httpOnly !== undefined) return `'${httpOnly}' is for checks with 'http'`;
+  if (httpOnly !== undefined) return `'${httpOnly}' applies only to checks with 'http'`;
   if (isProgram && (check.run ?? check.command?.[0] ?? '').trim() === '') return `'${way}' is empty`;
   if ((way === 'tcp' || way === 'unit') && check.warning !== undefined)
     return `'warning' needs an exit status or HTTP status, which 'tcp' and 'unit' checks do not have`;

@@ -150,8 +150,12 @@ export class DutyManager implements Feature {
     } catch (thrown) {
       error = messageOf(thrown);
     }
-    const outcome = error === '' ? 'it is claimed' : `refused, ${error}`;
-    log.write('INFO', 'agent', oneLine(`${sourceNode} wants duty '${name}' to move here: ${outcome}`));
+    const outcome = error === '' ? 'claimed' : `refused because ${error}`;
+    log.write(
+      'INFO',
+      'agent',
+      oneLine(`${sourceNode} requested moving duty '${name}' to this node: ${outcome}`),
+    );
     return { error };
   }
 

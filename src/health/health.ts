@@ -93,7 +93,8 @@ function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   const { flapping } = cluster.peerHealth();
   if (flapping.size === 0) return [];
   const text = `the link to ${listed([...flapping])} is flapping: handlers and renderers treat a flapping member as failed until its link is stable`;
-  const next = "check that host's network; after fixing it, run 'reeve join' there to end the wait";
+  const next =
+    "check that host's network; after fixing it, run 'reeve join' there to clear the flapping state";
   return [{ what: 'flapping', severity: 'warning', text, next }];
 }
 

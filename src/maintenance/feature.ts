@@ -47,7 +47,7 @@ export function maintenanceFeature(host: StartupHost) {
 }
 
 export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly HealthProblem[] {
-  const text = `this node is in maintenance, by ${by}${reason ? `: ${reason}` : ''}`;
+  const text = `this node is in maintenance, started by ${by}${reason ? `: ${reason}` : ''}`;
   return on ? [{ what: 'maint', severity: 'warning', text, next: "'reeve maint off' ends it" }] : [];
 }
 
@@ -65,7 +65,7 @@ async function answerQuery(
       };
     }
     const request = parse(MAINT_REQUEST, jsonIn(textOfBytes(payload ?? new Uint8Array())));
-    if (request === undefined) return { error: 'it cannot parse the request' };
+    if (request === undefined) return { error: 'that member cannot parse the request' };
     return { record: await maintenance.set({ ...request, by: `${request.by} at ${sourceNode}` }) };
   };
   const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));

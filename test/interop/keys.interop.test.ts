@@ -116,8 +116,8 @@ describeWithSerf('keys in a mixed cluster', () => {
       expect(await r1.keys(`-use=${K2}`)('reeve')).toMatchObject({ code: 0 });
 
       const refusal = (why: string): string =>
-        `failed:  s2  ${why}\n\nError removing key: key not removed: s2 could be locked out, not having confirmed the ` +
-        'primary key; install and use it again, force-leave members that are gone, or override with -force\n';
+        `failed:  s2  ${why}\n\nError removing key: key not removed: s2 did not confirm the primary key and could be ` +
+        'locked out. Repeat -install and -use for the primary key, force-leave members that are gone, or override with -force\n';
       const isRefused = async (why: string): Promise<void> => {
         const ours = await r1.keys(`-remove=${K1}`)('reeve');
         expect(ours).toEqual({
@@ -133,7 +133,7 @@ describeWithSerf('keys in a mixed cluster', () => {
         });
         for (const { file } of [s1, r1, r2]) expect(keysIn(file)).toEqual([K2, K1]);
       };
-      await isRefused('is failed, so its keys are unknown');
+      await isRefused('has failed, so its keys are unknown');
 
       // For a moment the change of the key is still passed on, also to whoever returns.
       for (const node of [s1, r1, r2]) {

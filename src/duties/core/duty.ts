@@ -116,7 +116,7 @@ export class Duty {
     if (confidence.settledAt === undefined)
       return `${cluster.self} has not synchronized with the cluster yet`;
     if (!hasQuorum(quorum, cluster.cluster)) return `${cluster.self} sees too few members`;
-    if (this.#phase === 'releasing') return `${cluster.self} is still releasing it`;
+    if (this.#phase === 'releasing') return `${cluster.self} is still releasing the duty`;
     this.#claim(cluster, ownership, 'moved manually');
     return undefined;
   }

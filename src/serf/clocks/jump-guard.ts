@@ -54,7 +54,7 @@ export class ClockJumpGuard {
     const isFar = !clock.reaches(last);
     const limit = isNew ? BigInt(LAST_FOLLOWED) + CLOCK_HEADROOM : LAST_FOLLOWED;
     if (isFar && (!from.isAsked || last > limit)) {
-      this.#report(name, last, `state of ${hostPort(from.address)}`);
+      this.#report(name, last, `the state of ${hostPort(from.address)}`);
       if (!from.isAsked) this.#ask(now, this.#caller(now, from.address));
       return false;
     }
@@ -72,7 +72,7 @@ export class ClockJumpGuard {
     if (count === 0) return;
     const where = hostPort(from.address);
     this.#context.counters.add('drop:time-far-ahead', count);
-    const message = 'ignored times far ahead';
+    const message = 'ignored Lamport times that are far ahead';
     const text = `${message} of the sender's own clock: ${count} in the state of ${where}`;
     this.#context.log('WARN', message, text, { from: from.address.ip });
   }
@@ -81,8 +81,12 @@ export class ClockJumpGuard {
     const { counters, clocks } = this.#context;
     counters.add('drop:time-far-ahead');
     const ours = clocks[clock].time;
-    const message = 'ignored a time far ahead';
-    this.#context.log('WARN', message, `${message}: ${what} says ${ltime}, the ${clock} clock is at ${ours}`);
+    const message = 'ignored a Lamport time that is too far ahead';
+    this.#context.log(
+      'WARN',
+      message,
+      `${message}: ${what} has time ${ltime}, but the local ${clock} clock is at ${ours}`,
+    );
   }
 
   /** Exchanges states with a member, to learn where its clock is. */

@@ -51,8 +51,8 @@ export class EventBackpressure {
       this.#context.counters.add('drop:event-backlog');
       throw new CodedError(
         'ERR_EVENT_BACKLOG',
-        `more events than the cluster can carry: members such as ${this.#open[0]?.member} have not read the last ones yet. ` +
-          'This one was not sent; send it again in a few seconds',
+        `more events than the cluster can carry: members such as ${this.#open[0]?.member} have not received earlier events yet. ` +
+          'This event was not sent. Retry in a few seconds',
       );
     }
     this.#events += 1;

@@ -26,7 +26,7 @@ export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   for (const { name, status } of members) {
     if (listings.has(name)) continue;
     if (status === 'alive') reasons.set(name, 'did not answer, so its keys are unknown');
-    if (status === 'failed') reasons.set(name, 'is failed, so its keys are unknown');
+    if (status === 'failed') reasons.set(name, 'has failed, so its keys are unknown');
   }
   for (const [name, listing] of listings) {
     const reason = lockOutReason(listing, facts);
@@ -40,8 +40,8 @@ export function lockOutText(reasons: ReadonlyMap<string, string>): string {
   const more = names.length > SHOWN_NAMES ? ` and ${names.length - SHOWN_NAMES} more` : '';
   const who = `${names.slice(0, SHOWN_NAMES).join(', ')}${more}`;
   return (
-    `key not removed: ${who} could be locked out, not having confirmed the primary key; ` +
-    'install and use it again, force-leave members that are gone, or override with -force'
+    `key not removed: ${who} did not confirm the primary key and could be locked out. ` +
+    'Repeat -install and -use for the primary key, force-leave members that are gone, or override with -force'
   );
 }
 

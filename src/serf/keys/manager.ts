@@ -116,8 +116,8 @@ export class KeyManager {
     const held = this.#context.config.swim.keyring?.size ?? 0;
     if (held > LISTABLE_KEYS) {
       const text =
-        `key not removed: the keyring holds ${held} keys, and listing more than ${LISTABLE_KEYS} to see who has ` +
-        'confirmed the primary key may crash Serf 0.9.4 agents; override with -force';
+        `key not removed: the keyring holds ${held} keys. The safety check must list them, and listing more than ` +
+        `${LISTABLE_KEYS} may crash Serf 0.9.4 agents. Use -force to skip the check`;
       this.#finish(now, job, unsentReport(text));
       return;
     }

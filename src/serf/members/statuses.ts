@@ -218,9 +218,9 @@ export class MemberStatuses {
   #retirePredecessors(now: Millis, { name, address }: MemberFacts): void {
     for (const record of this.#table.gone.failedAt(address)) {
       if (record.name === name) continue;
-      const text = `EventMemberReap (address now of ${name}): ${record.name} ${addressOf(record)}`;
+      const text = `EventMemberReap (address reused by ${name}): ${record.name} ${addressOf(record)}`;
       this.#log('INFO', 'EventMemberReap (address reused)', text, record);
-      this.#erase(now, record, `its address belongs to ${name} now`);
+      this.#erase(now, record, `because ${name} now uses its address`);
     }
   }
 
@@ -228,7 +228,8 @@ export class MemberStatuses {
   #evict(now: Millis): void {
     const { gone, size } = this.#table;
     const isFull = size >= this.#context.config.swim.membersLimit;
-    if (isFull && gone.oldest !== undefined) this.#erase(now, gone.oldest, 'there was no room for more');
+    if (isFull && gone.oldest !== undefined)
+      this.#erase(now, gone.oldest, 'because the member limit was reached');
   }
 
   #admit(now: Millis, facts: MemberFacts): MemberRecord {

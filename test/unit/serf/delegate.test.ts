@@ -171,7 +171,7 @@ describe('messages from peers', () => {
       'a time from far ahead',
       bytes(1, Buffer.from('82a54c54696d65cf0020000000000000a44e6f6465a161', 'hex')),
       'drop:time-far-ahead',
-      'ignored a time far ahead: join of a from 10.0.0.1:7946 says 9007199254740992, the member clock is at 1',
+      'ignored a Lamport time that is too far ahead: join of a from 10.0.0.1:7946 has time 9007199254740992, but the local member clock is at 1',
     ],
   ])('%s is dropped, counted and not passed on', (_what, message, counter, text) => {
     const { serf, delegate, gossip, texts } = node();

@@ -375,8 +375,8 @@ describe('a removal', () => {
     expect(on.report(id)).toMatchObject({ numNodes: 3, numErr: 1, numResp: listing === undefined ? 2 : 3 });
     expect(on.report(id)?.messages).toEqual(new Map([['c', why]]));
     expect(on.report(id)?.error).toBe(
-      'key not removed: c could be locked out, not having confirmed the primary key; ' +
-        'install and use it again, force-leave members that are gone, or override with -force',
+      'key not removed: c did not confirm the primary key and could be locked out. ' +
+        'Repeat -install and -use for the primary key, force-leave members that are gone, or override with -force',
     );
   });
 
@@ -384,7 +384,7 @@ describe('a removal', () => {
     const failed = rig({ members: { a: 'alive', b: 'failed', c: 'left' } });
     const id = failed.start({ action: 'remove', key: OLD });
     failed.answer({ a: both });
-    expect(failed.report(id)?.messages).toEqual(new Map([['b', 'is failed, so its keys are unknown']]));
+    expect(failed.report(id)?.messages).toEqual(new Map([['b', 'has failed, so its keys are unknown']]));
     const left = rig({ members: { a: 'alive', b: 'left', c: 'leaving' } });
     left.start({ action: 'remove', key: OLD });
     left.answer({ a: both });
@@ -397,7 +397,7 @@ describe('a removal', () => {
     const id = on.start({ action: 'remove', key: OLD });
     on.expire();
     expect(on.report(id)?.error).toContain(
-      'n10, n11, n12, n13, n14, n15, n16, n17, n18, n19 and 2 more could',
+      'n10, n11, n12, n13, n14, n15, n16, n17, n18, n19 and 2 more did not confirm',
     );
   });
 
