@@ -3,14 +3,14 @@ import { type EventFilter, matchesAny } from './filter.ts';
 import { type BufferOptions, Subscription } from './subscription.ts';
 
 export interface SubscribeOptions<E = ClusterEvent> extends BufferOptions<E> {
-  /** Only events that match one of these; absent means all. */
+  /** Only events that match one of these filters are delivered. The default is all events. */
   readonly filter?: readonly EventFilter[] | undefined;
 }
 
 /** What the library exports as `SubscribeOptions`. */
 export type PublicSubscribeOptions = SubscribeOptions<WithAnyTime<ClusterEvent>>;
 
-/** Counts since the bus was made; `subscribers` is the present number. */
+/** Totals since the bus was created, except `subscribers`, which is the current number. */
 export interface BusStats {
   readonly published: number;
   readonly dropped: number;
@@ -22,7 +22,7 @@ export interface BusStats {
  * others. Publishing never waits.
  */
 export class EventBus {
-  /** Each with the events it wants; undefined for all. */
+  /** Maps each subscription to its filters; undefined means all events. */
   readonly #subscriptions = new Map<Subscription<ClusterEvent>, readonly EventFilter[] | undefined>();
   #published = 0;
   #droppedByGone = 0;
@@ -34,7 +34,7 @@ export class EventBus {
     return { published: this.#published, dropped, subscribers: this.#subscriptions.size };
   }
 
-  /** Offers the event to every subscriber, in the order they came. Ignored once closed. */
+  /** Offers the event to all subscribers, in subscription order. Does nothing once the bus is closed. */
   publish(event: ClusterEvent): void {
     if (this.#closed) return;
     this.#published += 1;
@@ -56,7 +56,7 @@ export class EventBus {
     return subscription;
   }
 
-  /** Ends every subscription after what it has buffered. */
+  /** Ends all subscriptions. Readers still receive their buffered events. */
   close(): void {
     this.#closed = true;
     for (const subscription of [...this.#subscriptions.keys()]) subscription.close();

@@ -10,8 +10,8 @@ interface Transition {
 }
 
 /**
- * The member transitions of one window. Each member's transitions stay in order. Of successive ones with the same type only
- * the latest remains. What was taken is forgotten, so nothing is reported twice.
+ * The member transitions of one window, in order per member. Consecutive transitions of the same type are merged into
+ * the latest. `take` clears the window, so nothing is reported twice.
  */
 export class HeldMembers {
   readonly #byName = new Map<string, Transition[]>();
@@ -37,8 +37,8 @@ export class HeldMembers {
   }
 
   /**
-   * Empties the window into as few events as possible. Round n has the nth transition of every member, in one event for each
-   * type. Types come in the order in which the round first has them, members in the order of their names.
+   * Empties the window into as few events as possible. Round n holds every member's nth transition, with one event per
+   * type. Types are ordered by first appearance in the round, and members by name.
    */
   take(): MemberEvent[] {
     const histories = [...this.#byName.values()];

@@ -5,8 +5,8 @@ import { exactTimeOf, type UserEvent } from './event.ts';
 export const MAX_HELD_USER_EVENTS = 1024;
 
 /**
- * The coalescing user events of one window: for each name those with the highest Lamport time (serf.md 15.3). Events with
- * equal times are different events, and all of them stay.
+ * Keeps, for each name, the window's coalescing user events with the highest Lamport time (serf.md 15.3). Events with
+ * equal times are distinct, so all of them are kept.
  */
 export class HeldUserEvents {
   readonly #byName = new Map<string, UserEvent[]>();
@@ -29,7 +29,7 @@ export class HeldUserEvents {
     }
   }
 
-  /** Removes and returns what is held under one name, in order of arrival. */
+  /** Removes and returns the held events with this name, in order of arrival. */
   takeName(name: string): UserEvent[] {
     const held = this.#byName.get(name) ?? [];
     this.#byName.delete(name);

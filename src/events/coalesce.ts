@@ -10,7 +10,7 @@ import { QuietWindow } from './window.ts';
  */
 const MEMBER_LEAD_MS = 20;
 
-/** How long events of a kind are held back to be merged; both above 0 or no merging (serf.md 15.3). */
+/** How long events are held for merging. Merging is off unless both durations are above 0 (serf.md 15.3). */
 export interface CoalesceOptions {
   readonly memberPeriodMs: number;
   readonly memberQuiescentMs: number;
@@ -19,17 +19,15 @@ export interface CoalesceOptions {
 }
 
 export interface CoalescerOptions extends CoalesceOptions {
-  /** Receives every event that comes out, in order. */
+  /** Receives the released events, in order. */
   readonly sink: (event: ClusterEvent) => void;
 }
 
 /**
- * Merges bursts of events into few (serf.md 15.3 has the timing). Unlike Serf's coalescer it never hides or repeats a
- * member's transition: a join and an update in one window both come out, in order.
- *
- * A user event that does not coalesce first releases held ones of its name. Events of different names may overtake each
- * other. Queries never wait. The first change of members after a quiet time hardly waits, so that handlers react to it at
- * once. Only what follows it closely is merged.
+ * Merges bursts of events (serf.md 15.3). Unlike Serf's coalescer, it never hides or repeats a member's transition: a
+ * join and an update in one window are both emitted, in order. A non-coalescing user event first releases held events
+ * with the same name. Events with different names may be reordered. Queries are never held. The first membership change
+ * after a quiet period is held only briefly, so that handlers react immediately.
  */
 export class Coalescer {
   readonly #sink: (event: ClusterEvent) => void;
@@ -68,13 +66,13 @@ export class Coalescer {
     if (this.#userWindow.deadline() <= now) this.#flushUsers();
   }
 
-  /** Releases everything that is held, for a node that stops. */
+  /** Releases all held events when the node stops. */
   flush(_now: Millis): void {
     this.#flushMembers();
     this.#flushUsers();
   }
 
-  /** When `tick` is next wanted; `Infinity` while nothing is held. */
+  /** When `tick` must next be called; `Infinity` while nothing is held. */
   nextDeadline(): Millis {
     if (!this.#isHolding) return Number.POSITIVE_INFINITY;
     return Math.min(this.#memberWindow.deadline(), this.#userWindow.deadline());

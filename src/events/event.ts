@@ -2,7 +2,7 @@ import type { LamportTime } from '../base/lamport-time.ts';
 
 /** The events that a node gives to handlers, RPC streams and users of the library. */
 
-/** A member's status. The index of each is Serf's number for it. */
+/** Member statuses. The index of each status is its number in Serf. */
 export const MEMBER_STATUSES = ['none', 'alive', 'leaving', 'left', 'failed'] as const;
 export type MemberStatus = (typeof MEMBER_STATUSES)[number];
 
@@ -31,9 +31,9 @@ export interface MemberInfo {
   readonly delegateMin: number;
   readonly delegateMax: number;
   readonly delegateCur: number;
-  /** In listings, for members that run this program: `reeve 0.2.0`, or `reeve` while the release is not known. */
+  /** Set in listings for reeve agents: `reeve 0.2.0`, or `reeve` if the release is unknown. */
   readonly agent?: string;
-  /** In listings that ask for it: since when it has this status (ISO 8601), and who reported that. */
+  /** Set in listings on request: when the member entered this status (ISO 8601), and which node reported it. */
   readonly since?: string;
   readonly reportedBy?: string;
 }
@@ -85,7 +85,7 @@ export interface UserEvent extends EventTime {
   readonly coalesce: boolean;
 }
 
-/** A broadcast question. Answer it once, before the deadline, by `id`. */
+/** A query from a member. Respond to it by `id`, once, before the deadline. */
 export interface QueryEvent extends EventTime {
   readonly type: 'query';
   /** Local handle, unique on this node. */
@@ -94,7 +94,7 @@ export interface QueryEvent extends EventTime {
   readonly payload: Uint8Array | null;
   /** The name of the node that sent the query; empty if an old peer omitted it. */
   readonly sourceNode: string;
-  /** Milliseconds the asker still waits, counted from when the event was made. */
+  /** The time left to respond, in milliseconds from the creation of this event. */
   readonly timeoutMs: number;
 }
 

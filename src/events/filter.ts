@@ -13,8 +13,8 @@ export interface InvalidEventFilter {
 }
 
 /**
- * Reads a comma-separated list such as `member-join,user:deploy`; an empty text is `*`. Nothing is trimmed and case
- * matters, as in Serf. RPC streams use the same grammar.
+ * Parses a comma-separated list such as `member-join,user:deploy`. An empty string means `*`. As in Serf, entries are
+ * case-sensitive and not trimmed. RPC streams use the same grammar.
  */
 export function parseEventFilter(text: string): readonly EventFilter[] | InvalidEventFilter {
   const filters: EventFilter[] = [];
@@ -26,7 +26,6 @@ export function parseEventFilter(text: string): readonly EventFilter[] | Invalid
   return filters;
 }
 
-/** True when the entry lets the event through. */
 export function matches(filter: EventFilter, event: ClusterEvent): boolean {
   if (filter.type === '*') return true;
   if (filter.type !== event.type) return false;
@@ -34,7 +33,6 @@ export function matches(filter: EventFilter, event: ClusterEvent): boolean {
   return filter.name === '' || ('name' in event && event.name === filter.name);
 }
 
-/** True when any entry lets the event through. */
 export function matchesAny(filters: readonly EventFilter[], event: ClusterEvent): boolean {
   return filters.some((filter) => matches(filter, event));
 }

@@ -1,12 +1,12 @@
 import type { CodedError } from '../base/errors.ts';
 import { Ring } from '../base/ring.ts';
 
-/** Declared as a method, so that a listener may name only the item types that its filter lets through. */
+/** Declared as a method, so that a listener's parameter type may be narrowed to the items that its filter matches. */
 interface DropListener<T> {
   onDrop(item: T): void;
 }
 
-/** How much is buffered for a reader, and what happens to the rest. */
+/** The size of a reader's buffer and its overflow behaviour. */
 export interface BufferOptions<T> {
   /** Items held for a slow reader, at least 1. */
   readonly capacity: number;
@@ -37,7 +37,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   #failure: Error | undefined;
   #dropped = 0;
 
-  /** @param onEnd called once, when nothing more is taken; `byReader` is true if the reader left */
+  /** @param onEnd called once, when the subscription stops accepting items; `byReader` is true if the reader left */
   constructor(
     options: BufferOptions<T>,
     onEnd: (byReader: boolean) => void | Promise<void> = () => undefined,
@@ -58,7 +58,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     return this.#dropped;
   }
 
-  /** Gives one item to the reader, at once if it waits. */
+  /** Delivers an item to a waiting reader, or buffers it. */
   offer(item: T): void {
     if (this.#ended) return;
     const { capacity, overflow } = this.#options;
@@ -71,7 +71,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     this.#options.onDrop?.(lost);
   }
 
-  /** Takes nothing new. The reader still gets what is buffered, and then `failure`, if there is one. */
+  /** Stops accepting items. The reader still receives the buffered items, followed by `failure` if given. */
   close(failure?: Error): void {
     if (!this.#ended) this.#failure = failure;
     void this.#end(false, false);
@@ -96,7 +96,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     });
   }
 
-  /** The reader leaves, as it does at the end of a `for await` loop. The buffer is discarded. */
+  /** Ends the subscription and discards the buffer. Leaving a `for await` loop calls this. */
   async return(): Promise<IteratorResult<T, undefined>> {
     await this.#end(true, true);
     return { done: true, value: undefined };
@@ -119,7 +119,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     return this.#onEnd(byReader);
   }
 
-  /** Ends every pending `next`. The first one gets the failure. */
+  /** Settles all pending `next` calls. Only the first call receives the failure. */
   #release(): void {
     for (const { resolve, reject } of this.#waiting.splice(0)) {
       const failure = this.#failure;

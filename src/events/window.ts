@@ -1,11 +1,10 @@
 import type { Millis } from '../base/machine.ts';
 
 /**
- * The time for which events are held. It ends `quiescentMs` after the last one or `periodMs` after the first, whichever is
- * earlier (serf.md 15.3). Starts closed; `close` ends the window.
- *
- * With a `leadMs`, the window after a quiet time is only that long, so that a single event hardly waits. What follows it is
- * held as usual. The very first window is always long: it collects the members that a node meets when it starts.
+ * The period for which events are held. It ends `quiescentMs` after the last event or `periodMs` after the first,
+ * whichever is earlier (serf.md 15.3). With `leadMs`, the first window after a quiet period lasts only that long, so
+ * that a single event is barely delayed. The window at startup always has the full length, to collect the initial
+ * members.
  */
 export class QuietWindow {
   readonly #periodMs: number;
@@ -15,19 +14,19 @@ export class QuietWindow {
   #periodEnd: Millis = Number.POSITIVE_INFINITY;
   #quietEnd: Millis = Number.POSITIVE_INFINITY;
 
-  /** @param leadMs how long the first event after a quiet time is held; 0 for as long as the others */
+  /** @param leadMs how long the first event after a quiet period is held; 0 disables the shorter window */
   constructor(periodMs: number, quiescentMs: number, leadMs = 0) {
     this.#periodMs = periodMs;
     this.#quiescentMs = quiescentMs;
     this.#leadMs = leadMs;
   }
 
-  /** False when either length is 0: then nothing is held. */
+  /** False if either duration is 0, in which case no events are held. */
   get enabled(): boolean {
     return this.#periodMs > 0 && this.#quiescentMs > 0;
   }
 
-  /** An event is held from `now` on. */
+  /** Opens or extends the window for an event that arrived at `now`. */
   touch(now: Millis): void {
     if (this.#periodEnd === Number.POSITIVE_INFINITY) this.#periodEnd = now + this.#lengthAt(now);
     this.#quietEnd = now + this.#quiescentMs;

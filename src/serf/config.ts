@@ -12,7 +12,7 @@ import type { LastTimes } from './clocks/lamport.ts';
 export const MIN_PROTOCOL = 2;
 export const MAX_PROTOCOL = 5;
 
-/** memberlist's protocol under every Serf protocol (serf.md 4.3). */
+/** The memberlist protocol version that all Serf protocol versions use (serf.md 4.3). */
 export const SWIM_PROTOCOL = 2;
 
 /** Encoded tags, magic byte included, must fit SWIM's metadata. */
@@ -21,13 +21,13 @@ export const MAX_TAGS_BYTES = 512;
 /** No configuration may allow larger user events: 9 KiB. */
 export const MAX_USER_EVENT_BYTES = 9216;
 
-/** What a validated node name may consist of; peers' names are checked without a regular expression. */
+/** The characters allowed in a validated node name. */
 const NODE_NAME_CHARS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-.';
 
 /** Longest node name when names are validated, in bytes. */
 const MAX_NODE_NAME_BYTES = 128;
 
-/** A member of an earlier run. */
+/** A member that was known before this node restarted. */
 export interface PreviousNode {
   readonly name: string;
   readonly address: Address;
@@ -46,7 +46,7 @@ export interface RememberedFailure extends PreviousNode {
 
 /** The configuration of the Serf layer (serf.md 19). Durations are in milliseconds, sizes in bytes. */
 export interface SerfConfig {
-  /** The gossip layer's own settings; name and advertised address are taken from here. */
+  /** Gossip layer settings, including the node name and advertised address. */
   readonly swim: SwimConfig;
   /** Tags at start. */
   readonly tags: ReadonlyMap<string, string>;
@@ -55,7 +55,7 @@ export interface SerfConfig {
   readonly broadcastTimeoutMs: number;
   /** How long a leaving node still answers after its last broadcast. */
   readonly leavePropagateDelayMs: number;
-  /** Slots of the event ring; also the oldest event accepted, in ticks. */
+  /** The size of the event ring buffer, which is also the maximum age of an event in Lamport ticks. */
   readonly eventBuffer: number;
   readonly queryBuffer: number;
   readonly reapIntervalMs: number;
@@ -65,7 +65,7 @@ export interface SerfConfig {
   readonly reconnectTimeoutMs: number;
   /** Age at which a left member is forgotten. */
   readonly tombstoneTimeoutMs: number;
-  /** A failed member back within this time counts as a flap. */
+  /** A failed member that returns within this time counts as a flap. */
   readonly flapTimeoutMs: number;
   /**
    * How long a flapping member must stay alive before its join event is emitted. Only simulations set it to 0, as in
@@ -75,16 +75,16 @@ export interface SerfConfig {
   readonly queueCheckIntervalMs: number;
   readonly queueDepthWarning: number;
   readonly maxQueueDepth: number;
-  /** Above 0 the queue limit is max(this, 2 · members) instead of `maxQueueDepth`. */
+  /** If above 0, the queue limit is max(minQueueDepth, 2 · members) instead of `maxQueueDepth`. */
   readonly minQueueDepth: number;
   readonly queryTimeoutMult: number;
   readonly queryResponseSizeLimit: number;
   readonly querySizeLimit: number;
   readonly userEventSizeLimit: number;
-  /** Member events: longest wait and quiet time; either 0 turns coalescing off. */
+  /** The maximum delay and the quiet period for coalescing member events. If either is 0, coalescing is off. */
   readonly coalescePeriodMs: number;
   readonly quiescentPeriodMs: number;
-  /** The same for user events. */
+  /** The maximum delay and the quiet period for coalescing user events. */
   readonly userCoalescePeriodMs: number;
   readonly userQuiescentPeriodMs: number;
   readonly enableNameConflictResolution: boolean;
@@ -93,14 +93,11 @@ export interface SerfConfig {
   /** Events and queries with a smaller Lamport time are ignored; above 0 after a restart from a snapshot. */
   readonly eventMinTime: LamportTime;
   readonly queryMinTime: LamportTime;
-  /**
-   * True if events from `eventMinTime` on were missed since an earlier run. Otherwise events from before the join are
-   * old.
-   */
+  /** True if this node resumes an earlier run and wants the events it missed. If false, it ignores pre-join events. */
   readonly isReturning: boolean;
-  /** Last times of an earlier run; each clock starts after its own. */
+  /** The last Lamport times of the previous run. Each clock resumes after its saved time. */
   readonly lastTimes: LastTimes;
-  /** Members of an earlier run, contacted at startup. Those that had failed come last, in the given order. */
+  /** Members of the previous run, contacted at startup. Failed members are tried last, in the given order. */
   readonly previousNodes: {
     readonly alive: readonly PreviousNode[];
     readonly failed: readonly PreviousNode[];
@@ -111,7 +108,7 @@ export interface SerfConfig {
   readonly recordSnapshot: boolean;
   /** Vetoes a merge or one alive message by returning a reason (serf.md 14). */
   readonly admit: ((members: readonly MemberInfo[], merging: boolean) => string | undefined) | undefined;
-  /** Overrides the reap limit of one member; applied to failed and left ones alike. */
+  /** Overrides how long a failed or left member is kept before it is reaped. */
   readonly reconnectTimeoutOverride: ((member: MemberInfo, timeoutMs: number) => number) | undefined;
   /** Called after a key query changed the keyring. Returns an error message if the keyring file could not be written. */
   readonly persistKeyring: ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
@@ -158,7 +155,7 @@ export const SERF_DEFAULTS = {
   persistKeyring: undefined,
 } as const satisfies Omit<SerfConfig, 'swim'>;
 
-/** Settings that cannot work, each with Serf's text where Serf refuses it (serf.md 3, 4.1, 4.3). */
+/** Returns the configuration errors, using Serf's messages where Serf has the same check (serf.md 3, 4.1, 4.3). */
 export function serfConfigErrors(config: SerfConfig): readonly CodedError[] {
   const { protocolVersion: version, swim } = config;
   const errors: CodedError[] = [];
@@ -185,7 +182,7 @@ export function serfConfigErrors(config: SerfConfig): readonly CodedError[] {
   return errors;
 }
 
-/** What is wrong with a node name under validation: its characters first, then its length in bytes (serf.md 4.1). */
+/** Validates a node name's characters, then its length in bytes. Returns the first error (serf.md 4.1). */
 export function nodeNameError(name: string): string | undefined {
   if ([...name].some((char) => !NODE_NAME_CHARS.includes(char))) {
     return `Node name contains invalid characters ${name} , Valid characters include all alpha-numerics and dashes and '.'`;

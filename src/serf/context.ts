@@ -25,14 +25,14 @@ export interface SerfOptions {
   /** Receives measurements as they occur. */
   readonly metrics?: Metrics | undefined;
   readonly onFinding?: Findings<Finding> | undefined;
-  /** Makes the layer below; only tests give another one than SWIM itself. */
+  /** Lets tests replace the SWIM layer. */
   readonly createSwim?: ((options: SwimOptions) => SwimPort) | undefined;
 }
 
 /** A node's own run state (serf.md 6.1). */
 export type SerfState = 'alive' | 'leaving' | 'left' | 'shutdown';
 
-/** What every part of the Serf layer shares. */
+/** The state that all parts of the Serf layer share. */
 export class SerfContext {
   readonly config: SerfConfig;
   readonly random: Random;
@@ -62,12 +62,12 @@ export class SerfContext {
     return this.config.swim.name;
   }
 
-  /** False once we are leaving. */
+  /** False once this node has begun to leave. */
   get isStaying(): boolean {
     return this.state === 'alive';
   }
 
-  /** The layer below; it is made after the parts, because it needs their delegate. */
+  /** The SWIM layer. It is created after the Serf parts, because it needs their delegate. */
   get swim(): SwimPort {
     assert(this.#swim !== undefined, 'SWIM is connected before anything happens');
     return this.#swim;
@@ -77,7 +77,7 @@ export class SerfContext {
     this.#swim = swim;
   }
 
-  /** Does something at intervals, the first time one interval from now. */
+  /** Runs a task periodically, starting one interval from now. */
   every(now: Millis, what: string, intervalMs: Millis, action: Deadline): void {
     this.deadlines.set(what, now + intervalMs, (due) => {
       action(due);
@@ -91,7 +91,7 @@ export class SerfContext {
   }
 }
 
-/** What the Serf layer uses of SWIM; `Swim` has this shape. */
+/** The methods of `Swim` that the Serf layer uses. */
 export interface SwimPort extends Machine {
   start(now: Millis): void;
   join(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void;
@@ -105,12 +105,12 @@ export interface SwimPort extends Machine {
   addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void;
   /** Adds members as known and alive, without events or broadcasts. */
   preload(now: Millis, members: readonly SwimMember[]): void;
-  /** To be called after every input: something may have been queued for gossip. */
+  /** Call this after every input, to send any broadcasts that the input queued. */
   afterInput(now: Millis): void;
   /** Runs gossip early, because an operation is waiting for a queued broadcast. */
   expedite(now: Millis): void;
   sendUser(to: Address, payload: Uint8Array, peer?: string): void;
-  /** The host woke us `lateMs` after our deadline. */
+  /** Reports that a timer fired `lateMs` late. */
   lagged(now: Millis, lateMs: Millis): void;
   shutdown(now: Millis): void;
   loads(): QueueUsage[];
@@ -129,7 +129,7 @@ class SwimOperations {
   readonly #waiting = new Map<OperationId, SwimSettled>();
   #next: OperationId = 1;
 
-  /** A fresh number; call before starting the operation, which may settle at once. */
+  /** Returns a new operation ID. Call this before starting the operation, which may settle synchronously. */
   begin(settled: SwimSettled): OperationId {
     const operation = this.#next;
     this.#next += 1;

@@ -49,8 +49,8 @@ export class SerfDelegate implements SwimDelegate {
   readonly #context: SerfContext;
   readonly #parts: DelegateParts;
   /**
-   * True until this node meets another member, unless it resumes an earlier run. Older events are then ignored,
-   * whichever side joins, because this node may have handled them before a restart.
+   * True until this node first meets another member, unless it resumes an earlier run. A new node ignores events from
+   * before that first contact, whichever side joins, because it may have handled them before a restart.
    */
   #isNew: boolean;
 
@@ -185,7 +185,7 @@ export class SerfDelegate implements SwimDelegate {
     const { metrics } = this.#context.counters;
     if (metrics === undefined) return;
     for (const part of packer.parts.slice(earlier)) {
-      // Without the byte that frames each.
+      // The size excludes each message's type byte.
       for (let copy = 0; copy < copies; copy += 1) metrics.sample('serf.msgs.sent', part.length - 1);
     }
   }
@@ -284,7 +284,7 @@ export class SerfDelegate implements SwimDelegate {
   }
 }
 
-/** Serf's words for a message it cannot decode. */
+/** Serf's names for message types in decoding errors. */
 const MESSAGE_NAMES: Readonly<Record<number, string>> = {
   [SerfType.leave]: 'leave message',
   [SerfType.join]: 'join message',

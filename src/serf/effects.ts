@@ -3,7 +3,7 @@ import type { KeyReport } from '../base/requests.ts';
 import type { ClusterEvent } from '../events/event.ts';
 import type { JoinFailure } from '../swim/delegate.ts';
 
-/** One answer to a query of ours. */
+/** One ack or response to a local query. */
 export interface QueryAnswer {
   readonly type: 'ack' | 'response';
   readonly from: string;
@@ -20,7 +20,7 @@ export interface QueryTally {
   readonly silent: readonly string[];
 }
 
-/** Another member that uses our name; `votes` when the members decide who keeps it. */
+/** Another member that uses this node's name. `votes` is true if the cluster votes on which node keeps the name. */
 export interface ConflictingMember {
   readonly address: Address;
   readonly votes: boolean;
@@ -32,14 +32,14 @@ export type Outcome =
       readonly type: 'joined';
       readonly contacted: number;
       readonly failures: readonly JoinFailure[];
-      /** Another member that has our name, where the join met one. */
+      /** Set if the join found another member with this node's name. */
       readonly rival?: ConflictingMember;
     }
   /** A leave, force-leave or tag update whose broadcast was sent, or that had no peer to send it to. */
   | { readonly type: 'done' }
-  /** A key operation that asked the cluster, or failed before it could. */
+  /** The result of a key operation, whether or not its query was sent. */
   | { readonly type: 'keys'; readonly report: KeyReport }
-  /** The broadcast was still queued when its time was over. */
+  /** The broadcast was still queued when the timeout expired. */
   | { readonly type: 'timeout' }
   /** The node was shut down first. */
   | { readonly type: 'aborted' };
@@ -49,7 +49,7 @@ export interface SerfEffects extends NetworkEffects {
   publish(event: ClusterEvent): void;
   /** Ends a join, leave, force-leave, tag update or key operation exactly once. */
   settle(operation: OperationId, outcome: Outcome): void;
-  /** Delivers an ack or response to a local query. `undefined` ends the query and comes with the tally. */
+  /** Delivers an ack or response to a local query. The last call passes `undefined` and the tally. */
   answer(query: OperationId, answer: QueryAnswer | undefined, tally?: QueryTally): void;
   /** One snapshot line, without its newline. */
   record(line: string): void;

@@ -8,8 +8,8 @@ export type Finding =
   | { readonly type: 'join'; readonly member: MemberInfo }
   | { readonly type: 'update'; readonly member: MemberInfo; readonly before: MemberInfo }
   /**
-   * `death` is absent if a failed member is reported as left: by force-leave, or (with `isLate`) possibly by its own
-   * leave, which this node learned only from a push/pull.
+   * `death` is absent if a failed member becomes left. The cause is a force-leave or, with `isLate`, possibly the
+   * member's own leave, which this node learned of only from a push/pull.
    */
   | {
       readonly type: 'leave' | 'failed';
@@ -17,9 +17,9 @@ export type Finding =
       readonly death: Death | undefined;
       readonly isLate?: boolean;
     }
-  /** A member is forgotten; `why` is a phrase. */
+  /** A member was removed from the table. `why` is a human-readable reason. */
   | { readonly type: 'reap'; readonly member: MemberInfo; readonly why: string }
-  /** The node at `rival` uses the name of another one, perhaps ours. */
+  /** The node at `rival` uses the name of another member, possibly this node. */
   | { readonly type: 'conflict'; readonly node: string; readonly address: Address; readonly rival: Address }
   /** The name conflict vote has ended; `score` is how many of the voters chose this node. */
   | { readonly type: 'vote'; readonly isWon: boolean; readonly score: string };

@@ -42,7 +42,7 @@ export const QueryFlag = { ack: 1, noBroadcast: 2 } as const satisfies Readonly<
 
 export interface MessageCodec<T> {
   encode(message: T): Uint8Array;
-  /** Throws WireError when the body is damaged, or the type byte is missing or another one. */
+  /** Throws WireError if the body is corrupt, or the type byte is missing or wrong. */
   decode(message: Uint8Array): T;
 }
 
@@ -63,7 +63,7 @@ function codec<T>(type: number, kind: Kind<T>): MessageCodec<T> {
   };
 }
 
-/** `node` leaves, or is said to have left. */
+/** A leave intent for `node`, sent by the node itself or by a force-leave. */
 export const leaveCodec = codec(
   SerfType.leave,
   structOf({ ltime: ['LTime', u64], node: ['Node', text], prune: ['Prune', bool] }),
@@ -73,7 +73,7 @@ export type LeaveIntent = MessageIn<typeof leaveCodec>;
 export const joinCodec = codec(SerfType.join, structOf({ ltime: ['LTime', u64], node: ['Node', text] }));
 export type JoinIntent = MessageIn<typeof joinCodec>;
 
-/** What identifies a user event beside its time. */
+/** The fields that, together with the Lamport time, identify a user event. */
 const eventBody = structOf({ name: ['Name', text], payload: ['Payload', bytesOrNull] });
 export type EventBody = typeof eventBody.zero;
 
@@ -89,11 +89,11 @@ const pushPull = structOf({
   events: ['Events', arrayOf(nullable(eventSlot), 'array')],
   queryLTime: ['QueryLTime', u64],
 });
-/** Our whole state, exchanged over streams. */
+/** A node's complete Serf state, exchanged in a push/pull. */
 export const pushPullCodec = codec(SerfType.pushPull, pushPull);
 export type PushPullState = MessageIn<typeof pushPullCodec>;
 
-/** The same, from times that go through a table as they are written. */
+/** Encodes a push/pull, reading the members' times directly from the table. */
 export function encodeState(
   state: Omit<PushPullState, 'statusLTimes'> & { readonly statusLTimes: Entries<LamportTime> },
 ): Uint8Array {
@@ -116,7 +116,7 @@ export const queryCodec = codec(
   structOf({
     ltime: ['LTime', u64],
     id: ['ID', u32],
-    /** Where answers go. */
+    /** The address to send responses to. */
     addr: ['Addr', bytes],
     port: ['Port', u16],
     /** Empty from peers older than 0.9. */
@@ -186,7 +186,7 @@ export const keyResponseCodec = codec(
 );
 export type KeyResponseMessage = MessageIn<typeof keyResponseCodec>;
 
-/** Where a relay node forwards what follows the header. */
+/** The destination to which a relay forwards the enclosed message. */
 const relayHeader = structOf({
   dest: ['DestAddr', structOf({ ip: ['IP', bytes], port: ['Port', i64], zone: ['Zone', text] })],
   destName: ['DestName', text],
@@ -197,7 +197,7 @@ export function encodeRelay(header: typeof relayHeader.zero, inner: Uint8Array):
   return encode(relayHeader, header, SerfType.relay, inner);
 }
 
-/** The header of a relay message and, borrowed, everything after it. Throws WireError. */
+/** Returns a relay message's header and a view of the enclosed message. Throws WireError. */
 export function decodeRelay(message: Uint8Array): {
   readonly header: typeof relayHeader.zero;
   readonly inner: Uint8Array;

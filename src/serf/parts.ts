@@ -24,9 +24,8 @@ import { Recorder } from './snapshot/recorder.ts';
 export type SerfParts = ReturnType<typeof buildParts>;
 
 /**
- * Builds the parts; each gets the shared context and the other parts that it uses.
- *
- * @param evict called when the vote over our name was lost
+ * Builds and connects the parts.
+ * @param evict called if this node loses a name conflict vote
  */
 export function buildParts(context: SerfContext, evict: (now: Millis, reason: string) => void) {
   const table = new SerfMembers(context.random.below(2 ** 32));

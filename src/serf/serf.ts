@@ -25,14 +25,14 @@ import { buildParts, type SerfParts } from './parts.ts';
 import { type PeerHealth, peerHealthOf, serfLoads, serfStats } from './stats.ts';
 
 /**
- * A Serf node as a synchronous machine: SWIM below, and above it members with tags, intents, user events and queries.
- * This facade routes inputs and deadlines to the parts; the rules are theirs.
+ * A Serf node as a synchronous state machine. It adds tags, intents, user events and queries to SWIM. This facade only
+ * routes inputs and deadlines to the parts, which implement the protocol.
  */
 export class Serf implements Machine {
   readonly #context: SerfContext;
   readonly #parts: SerfParts;
 
-  /** Performs no effect. Throws a CodedError with Serf's text when the configuration cannot work. */
+  /** Has no side effects. Throws a CodedError if the configuration is invalid. */
   constructor(options: SerfOptions) {
     const { config, effects } = options;
     const [problem] = serfConfigErrors(config);
@@ -62,7 +62,7 @@ export class Serf implements Machine {
     return this.#context.state;
   }
 
-  /** Drops by reason and Serf's own counts, of both layers. */
+  /** The counters of the SWIM and Serf layers, including dropped messages by reason. */
   get counters(): ReadonlyMap<string, number> {
     return new Map([...this.#context.swim.counters, ...this.#context.counters.values]);
   }
@@ -71,7 +71,7 @@ export class Serf implements Machine {
     return this.#parts.outgoing.defaultTimeoutMs();
   }
 
-  /** Announces ourselves and starts every schedule. */
+  /** Announces this node and starts the periodic tasks. */
   start(now: Millis): void {
     this.#parts.statuses.start(now);
     this.#parts.queues.start(now);
@@ -105,7 +105,7 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** The host woke us `lateMs` after our deadline; a slow node distrusts itself. */
+  /** Reports that a timer fired `lateMs` late, which can worsen this node's health score. */
   lagged(now: Millis, lateMs: Millis): void {
     this.#context.swim.lagged(now, lateMs);
   }
@@ -142,7 +142,7 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Contacts members that should be there: all at once, with no join intent; settles as `joined` or `aborted`. */
+  /** Contacts expected members in parallel, without a join intent; settles as `joined` or `aborted`. */
   reach(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void {
     this.#parts.joins.reach(now, operation, targets);
     this.#fireDue(now);
@@ -176,7 +176,9 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Replaces our tags; settles as `done` or `timeout`. Throws when they are too big, and keeps the old ones. */
+  /**
+   * Replaces this node's tags; settles as `done` or `timeout`. Throws, changing nothing, if they are too large.
+   */
   setTags(now: Millis, operation: OperationId, tags: ReadonlyMap<string, string>): void {
     this.#refuseAfterShutdown();
     encodeTags(tags, this.#context.config.protocolVersion);
@@ -189,17 +191,20 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Broadcasts a user event, delivering it here first. Throws a CodedError when it is too big, or one too many. */
+  /** Delivers an event locally, then broadcasts it. Throws a CodedError if it is too large or the backlog is full. */
   userEvent(now: Millis, name: string, payload: Uint8Array | null, coalesce: boolean): void {
     this.#refuseAfterShutdown();
     this.#parts.userEvents.send(now, name, payload, coalesce);
     this.#context.swim.afterInput(now);
   }
 
-  /** False while `userEvent` would refuse: the cluster has not read the last ones yet. */
+  /** False while `userEvent` would throw because too many earlier events are unacknowledged. */
   readonly canSendEvent = (now: Millis): boolean => this.#parts.userEvents.backpressure.hasCapacity(now);
 
-  /** Asks the cluster; what comes back goes to `effects.answer`, `undefined` last. Throws a CodedError with Serf's text. */
+  /**
+   * Sends a query. Each ack and response is passed to `effects.answer`, and a final call with `undefined` marks the
+   * end. Throws a CodedError if the query cannot be sent.
+   */
   query(now: Millis, operation: OperationId, params: QueryParams): void {
     this.#refuseAfterShutdown();
     this.#parts.outgoing.ask(now, params, (_at, ...args) => this.#context.effects.answer(operation, ...args));
@@ -213,7 +218,7 @@ export class Serf implements Machine {
     this.#context.swim.afterInput(now);
   }
 
-  /** Answers a query event by its id. Throws a CodedError with Serf's text. */
+  /** Responds to a query event. Throws a CodedError if the response cannot be sent. */
   respond(now: Millis, queryId: number, payload: Uint8Array): void {
     this.#refuseAfterShutdown();
     this.#parts.incoming.respond(now, queryId, payload);
@@ -227,7 +232,7 @@ export class Serf implements Machine {
     if (address !== undefined) swim.contact(now, address, name, answered);
   }
 
-  /** Every member of every status, sorted by name. */
+  /** All members, including failed and left members, sorted by name. */
   members(): MemberInfo[] {
     const { members } = this.#context.swim;
     return sortedInfos(this.#parts.table).map((info) => {
@@ -236,7 +241,7 @@ export class Serf implements Machine {
     });
   }
 
-  /** Ourselves; only after `start`. */
+  /** This node's own member record, available after `start`. */
   localMember(): MemberInfo {
     const { facts } = this.#context.swim.self;
     const member = this.#parts.table.get(facts.name);
@@ -252,12 +257,12 @@ export class Serf implements Machine {
   readonly loads = (): ReturnType<typeof serfLoads> => serfLoads(this.#context, this.#parts);
   readonly peerHealth = (): PeerHealth => peerHealthOf(this.#context, this.#parts);
 
-  /** Where a member is in round-trip space; undefined while unknown. Throws ERR_COORDINATES_DISABLED. */
+  /** Returns a member's network coordinate, or undefined if it is unknown. Throws ERR_COORDINATES_DISABLED. */
   coordinate(name: string): Coordinate | undefined {
     return this.#parts.coordinates.get(name);
   }
 
-  /** Stops at once. Held events come out, running operations are aborted, later inputs are ignored. */
+  /** Stops immediately: emits held events, aborts running operations and ignores later inputs. */
   shutdown(now: Millis): void {
     if (this.#context.state === 'shutdown') return;
     if (this.#context.state !== 'left') {

@@ -35,12 +35,12 @@ export function serfLoads({ swim }: SerfContext, parts: SerfParts): QueueUsage[]
 
 /** What this node knows about its peers' health before it declares any of them failed. */
 export interface PeerHealth {
-  /** When anything was last heard from another node; undefined before that. */
+  /** When the last message from any peer arrived; undefined if none has. */
   readonly heardAt: Millis | undefined;
   /** Members that have neither failed nor left, this node included. */
   readonly live: number;
   readonly suspects: ReadonlySet<string>;
-  /** Members that do not answer our pings, and live: others reach them, or only TCP does. */
+  /** Live members that do not answer direct UDP pings but are reachable through relays or over TCP. */
   readonly detours: ReadonlyMap<string, Detour>;
   /** Flapping members. Their last event reported a failure, regardless of their current status. */
   readonly flapping: ReadonlySet<string>;

@@ -21,7 +21,7 @@ export class Awareness {
     this.#score = Math.min(this.#limit, Math.max(0, this.#score + delta));
   }
 
-  /** `ms` stretched by the score: at score 0 unchanged, at the limit eight times as long by default. */
+  /** Multiplies `ms` by the score plus one, which by default is at most 8. */
   scale(ms: Millis): Millis {
     return ms * (this.#score + 1);
   }

@@ -8,9 +8,9 @@ export type ProfileName = 'lan' | 'wan' | 'local';
 
 /** Timings and fan-outs of a profile. Durations are milliseconds. */
 export interface SwimProfile {
-  /** Dial, and each half of a stream exchange. */
+  /** The timeout for connecting, and for each direction of a stream exchange. */
   readonly tcpTimeoutMs: number;
-  /** Relays asked when a direct ping is late. */
+  /** The number of relays asked when a direct ping times out. */
   readonly indirectChecks: number;
   readonly retransmitMult: number;
   readonly suspicionMult: number;
@@ -79,13 +79,13 @@ export const PROFILES = {
  */
 export interface LifeguardParts {
   /**
-   * Local Health Aware Probe: the health score stretches our probe interval, and relays answer with nacks. Off: the score
-   * stays 0 and no nacks are asked for.
+   * Local Health Aware Probe: the health score stretches the probe interval, and relays send nacks. If off, the score
+   * stays 0 and no nacks are requested.
    */
   readonly localHealth: boolean;
   /**
-   * Local Health Aware Suspicion: a suspicion begins with the longest timeout and independent confirmations, which are
-   * gossiped on, shorten it. Off: the timeout is the shortest one from the start, and confirmations are ignored.
+   * Local Health Aware Suspicion: a suspicion starts with the maximum timeout, and gossiped confirmations shorten it.
+   * If off, the minimum timeout always applies and confirmations are ignored.
    */
   readonly dynamicSuspicion: boolean;
   /** Buddy System: a probe of a suspected member carries the suspicion. Off: the member learns of it only by gossip. */
@@ -98,13 +98,13 @@ export interface LifeguardParts {
  */
 export interface DeathParts {
   /**
-   * A suspected member is pinged before it is declared dead, and claims from a node that was partitioned, including
-   * this one, are verified (memberlist.md 4.10).
+   * Pings a suspected member before declaring it dead, and verifies claims from recently partitioned nodes, including
+   * this node (memberlist.md 4.10).
    */
   readonly asksBack: boolean;
   /**
-   * Fast failure checks: neighbours hold connections that close when a process exits, and relays probe a silent member,
-   * so that a failure is detected before its suspicion times out (memberlist.md 4.11).
+   * Fast failure checks, which detect a failure before its suspicion times out (memberlist.md 4.11). Neighbours hold
+   * connections that close when a process exits, and relays probe a silent member.
    */
   readonly inquests: boolean;
 }
@@ -120,13 +120,13 @@ export interface SwimConfig extends SwimProfile {
   readonly name: string;
   /** The advertised address: 4 or 16 raw bytes, in a form that never changes (memberlist.md 9 #4). */
   readonly addr: Uint8Array;
-  /** The port we announce. */
+  /** The advertised port. */
   readonly port: number;
-  /** The port we listen on; stands in for port 0 from the wire. */
+  /** The listening port. It also replaces port 0 in received messages. */
   readonly bindPort: number;
   /** memberlist protocol spoken, 1..5; 1 means encryption version 0. */
   readonly protocolVersion: number;
-  /** Versions of the layer above: min, max, current. */
+  /** The Serf protocol versions. */
   readonly delegateVersion: readonly [min: number, max: number, current: number];
   /**
    * The advertised release, which also marks this node as a reeve agent. Without it, the node looks like a Serf agent.
@@ -134,9 +134,9 @@ export interface SwimConfig extends SwimProfile {
   readonly release: Release | undefined;
   readonly disableTcpPings: boolean;
   readonly enableCompression: boolean;
-  /** Bytes a datagram with broadcasts is packed to. */
+  /** The maximum size of a datagram with broadcasts. */
   readonly udpBufferSize: number;
-  /** Absent: encryption cannot be turned on later. Empty: off until a key is installed. */
+  /** If undefined, encryption cannot be enabled later. If empty, encryption is off until a key is installed. */
   readonly keyring: Keyring | undefined;
   readonly gossipVerifyIncoming: boolean;
   readonly gossipVerifyOutgoing: boolean;
@@ -185,8 +185,8 @@ export const SWIM_DEFAULTS = {
 } as const satisfies Partial<SwimConfig>;
 
 /**
- * The same configuration as a plain object. V8 gives objects made by spreading a layout of their own, and reads fields
- * faster where all nodes of a process have the same layout.
+ * Copies the configuration into an object literal. V8 gives each spread object its own hidden class, and field access
+ * is faster if all nodes in a process share one.
  */
 export function plainConfig(config: SwimConfig): SwimConfig {
   return {
@@ -231,7 +231,7 @@ export function usesEagerPush({ newsAtOnce, gossipIntervalMs, gossipNodes }: Swi
   return newsAtOnce && gossipIntervalMs > 0 && gossipNodes > 0;
 }
 
-/** The part of the configuration the codec needs. The keyring is shared, so key changes count at once. */
+/** The settings that the codec needs. The keyring is shared, so key changes take effect immediately. */
 export function envelopeOf(config: SwimConfig): EnvelopeConfig {
   return {
     label: config.label,

@@ -13,7 +13,7 @@ import { Rings } from './members/rings.ts';
 import { MemberTable } from './members/table.ts';
 import { isReeve } from './members/versions.ts';
 
-/** What most parts of the gossip layer work with. A part is given this and the few other parts it calls. */
+/** The state that the parts of the gossip layer share. */
 export interface SwimContext {
   readonly config: SwimConfig;
   readonly envelope: EnvelopeConfig;

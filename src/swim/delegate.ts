@@ -18,9 +18,9 @@ export interface MemberFacts {
   readonly port: number;
   /** Opaque to SWIM; Serf keeps its tags here. */
   readonly meta: Uint8Array;
-  /** Six bytes: protocol min, max, current, delegate min, max, current; then three of the release, where known (versions.ts). */
+  /** Six version bytes, followed by three bytes for the reeve release if it is known (see versions.ts). */
   readonly vsn: Uint8Array;
-  /** Where to send: `addr` as text, with `port`. */
+  /** `addr` as a string, together with `port`. */
   readonly address: Address;
 }
 
@@ -54,7 +54,7 @@ export interface JoinFailure {
   readonly text: string;
 }
 
-/** One address to push/pull with. `label` is what the operator wrote, for messages. */
+/** An address to join. `label` is the address as the operator typed it, for use in messages. */
 export interface JoinTarget {
   readonly address: Address;
   readonly label: string;
@@ -69,7 +69,7 @@ export type SwimOutcome =
   /** A leave or update broadcast completed all its retransmissions, or there was no peer to send it to. */
   | { readonly type: 'sent' }
   | { readonly type: 'timeout' }
-  /** A message over a stream that could not be written; `text` is a whole sentence. */
+  /** A stream message could not be written. `text` is a complete sentence. */
   | { readonly type: 'undelivered'; readonly code: string; readonly text: string };
 
 export interface StateSource {
@@ -83,13 +83,13 @@ export interface SwimDelegate {
   /** Our metadata, at most `limit` bytes. */
   meta(limit: number): Uint8Array;
   /**
-   * Handles a user message; `payload` is borrowed. If further copies of these bytes would be mere echoes, returns the
-   * broadcast that counts them.
+   * Handles a user message; `payload` is borrowed. If further copies only need to be counted, returns the broadcast
+   * that counts them.
    */
   receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined;
   /** Reports that the messages for which `receive` returned these broadcasts have arrived again. */
   echoed(broadcasts: readonly Broadcast[]): void;
-  /** False when `contribute` would add nothing to a datagram of any size. */
+  /** False if no user messages are queued. */
   hasBroadcasts(): boolean;
   /** True while a queued broadcast has a deadline or an operation waits for it. No gossip round is skipped then. */
   hasUrgentBroadcasts(): boolean;
@@ -110,9 +110,9 @@ export interface SwimDelegate {
     from: StateSource,
     left?: readonly string[],
   ): void;
-  /** Carried by acks of direct pings; undefined for none. The caller borrows it until its next call. */
+  /** The payload for acks of direct pings, if any. It is valid only until the next call. */
   ackPayload(): Uint8Array | undefined;
-  /** A reason refuses: the whole merge when `merging`, else one alive message. */
+  /** Returns a reason to refuse the whole merge (if `merging`) or one alive message, or undefined to accept it. */
   admit(members: readonly MemberFacts[], merging: boolean): string | undefined;
   notice(now: Millis, notice: SwimNotice): void;
   /** Ends a join, leave or update exactly once. */

@@ -2,18 +2,18 @@ import type { Millis } from '../base/machine.ts';
 
 /** Observations about the health of members, recorded so that `reeve why` can explain failures. */
 
-/** What was tried when a member did not answer. */
+/** The details of a failed probe. */
 export interface Unanswered {
   /** False when this host could not send the ping. */
   readonly sent: boolean;
   /** The number of relays that were asked to ping the member, and how many of them sent a nack. */
   readonly asked: number;
   readonly unreached: number;
-  /** What came of a TCP connection to the same port, if one was tried: a host that refuses it is up. */
+  /** The result of a TCP connection to the same port, if tried. A refusal means that the host is up. */
   readonly tcp: 'refused' | 'silent' | undefined;
 }
 
-/** How it became known that a member is gone. */
+/** How a member's failure was detected. */
 export interface Death {
   /**
    * `timeout`: the member did not refute a suspicion in time. `process-gone`: its host refuses connections. `told`:

@@ -18,7 +18,7 @@ export class Gossiper {
   readonly #sender: Sender;
   readonly #eagerPush: EagerPush;
   readonly #wake: DeadlineSlot;
-  /** When the last round was, or would have been; undefined while gossip is off. */
+  /** The time of the last round, even if it was skipped; undefined while gossip is off. */
   #lastRoundAt: Millis | undefined;
   #awake = false;
   /** The share of an interval between two rounds. */
@@ -44,7 +44,7 @@ export class Gossiper {
     this.afterInput(now);
   }
 
-  /** Call this after anything that may have queued a broadcast: it schedules the next round if one waits. */
+  /** Call this after anything that may have queued a broadcast. It schedules the next round if needed. */
   afterInput(now: Millis): void {
     if (this.#awake || this.#lastRoundAt === undefined || !this.#sender.hasBroadcasts) return;
     const { gossipIntervalMs } = this.#context.config;
@@ -59,7 +59,7 @@ export class Gossiper {
     this.#wakeAt(now + this.#intervalShare * this.#context.config.gossipIntervalMs);
   }
 
-  /** One round: each target gets a datagram packed for it alone. */
+  /** Runs one gossip round, packing a separate datagram for each target. */
   #round(now: Millis): void {
     const { metrics } = this.#context.counters;
     if (metrics === undefined) this.#gossip(now);

@@ -25,7 +25,7 @@ import type { Prober } from './probe/prober.ts';
 import type { SuspectPings } from './probe/suspect-pings.ts';
 import type { Sender } from './sender.ts';
 
-/** Messages of one datagram that each of its two queues holds, as in memberlist. */
+/** The limit on deferred messages per datagram in each of the two queues, as in memberlist. */
 export const MAX_HANDOFF_DEPTH = 1_024;
 
 export interface ReceiverParts {
@@ -38,7 +38,7 @@ export interface ReceiverParts {
   readonly sender: Sender;
 }
 
-/** Opens datagrams and hands each message in them to the part it concerns (memberlist.md 1.10, 4.9). */
+/** Unpacks datagrams and dispatches their messages (memberlist.md 1.10, 4.9). */
 export class Receiver {
   readonly #context: SwimContext;
   readonly #parts: ReceiverParts;
@@ -124,7 +124,7 @@ export class Receiver {
     else this.#context.counters.add('drop:handoff-full');
   }
 
-  /** Senders put the newest message first, and memberlist handles the last one first: so events arrive in order. */
+  /** Handles the last message first, as memberlist does. Senders put the newest first, so events arrive in order. */
   #takeBackwards(now: Millis, from: Address, parts: Uint8Array[]): void {
     for (let i = parts.length - 1; i >= 0; i -= 1) this.#part(now, from, parts[i] as Uint8Array);
     parts.length = 0;

@@ -4,7 +4,7 @@ import { type SwimConfig, usesEagerPush } from './config.ts';
 /** Transmissions that are reserved for periodic gossip. */
 const KEPT_FOR_ROUNDS = 2;
 
-/** Times and limits as functions of the cluster's size N, which counts self, dead and left entries. */
+/** Timeouts and limits that scale with the cluster size N, which includes this node and dead and left members. */
 
 /** How often a broadcast is sent by one node: mult · ⌈log10(N+1)⌉ (memberlist.md 4.6). */
 export function retransmitLimit(mult: number, n: number): number {
@@ -12,8 +12,8 @@ export function retransmitLimit(mult: number, n: number): number {
 }
 
 /**
- * How often this node sends a broadcast, including the `eagerFanout` immediate copies. It is one less than in
- * memberlist if that leaves some for periodic gossip, which has fewer members left to reach.
+ * The number of times this node sends a broadcast, including the `eagerFanout` immediate copies. Eager push leaves
+ * fewer members to reach, so the limit is one less than memberlist's, provided that periodic gossip keeps its share.
  */
 export function transmitLimit(config: SwimConfig, n: number): number {
   const limit = retransmitLimit(config.retransmitMult, n);

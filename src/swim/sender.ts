@@ -31,8 +31,8 @@ export class Sender {
   }
 
   /**
-   * Sends one message alone; its memory is given away. `peerMax` is the highest protocol that the peer understands, and
-   * decides whether a checksum is added (memberlist.md 1.7).
+   * Sends a single message and takes ownership of its buffer. `peerMax`, the peer's highest protocol version,
+   * determines whether a checksum is added (memberlist.md 1.7).
    */
   send(to: Address, message: Uint8Array, peerMax: number = this.#maxOf(to)): void {
     const { envelope, random } = this.#context;
@@ -41,7 +41,7 @@ export class Sender {
     this.#emit(to, bytes);
   }
 
-  /** Sends a message and as many waiting broadcasts as fit beside it. The message's memory is given away. */
+  /** Sends a message with as many queued broadcasts as fit. Takes ownership of the message's buffer. */
   sendWithBroadcasts(to: Address, message: Uint8Array): void {
     if (!this.hasBroadcasts) {
       this.send(to, message);
@@ -54,7 +54,7 @@ export class Sender {
     this.send(to, parts.length === 0 ? message : encodeCompound([message, ...parts]));
   }
 
-  /** Sends messages together, nothing else with them. */
+  /** Sends the messages in one datagram, without broadcasts. */
   sendTogether(to: Address, messages: readonly Uint8Array[], peerMax?: number): void {
     this.send(to, encodeCompound(messages), peerMax);
   }
@@ -67,7 +67,7 @@ export class Sender {
     return packer.parts;
   }
 
-  /** Sends the messages in as many datagrams as they need. One that fits none is left out. */
+  /** Sends the messages in as many datagrams as needed, skipping any message that is too large. */
   sendAll(to: Address, messages: readonly Uint8Array[]): void {
     for (let rest = messages; rest.length > 0; ) {
       const sent = new Set(this.sendWhatFits(to, rest));
@@ -114,7 +114,7 @@ export class Sender {
     }
   }
 
-  /** One gossip datagram for one target; false when nothing waits. */
+  /** Sends one gossip datagram to a target. Returns false if nothing is queued. */
   gossip(now: Millis, target: MemberRecord): boolean {
     const { envelope, random } = this.#context;
     const parts = this.#pack(this.#budget, MAX_COMPOUND_PARTS);
@@ -157,7 +157,7 @@ export class Sender {
     return packer.parts;
   }
 
-  /** As in memberlist, a destination is only known if a member has its address as a name. */
+  /** The destination's highest protocol version. As in memberlist, it is 0 unless a member is named after that IP. */
   #maxOf(to: Address): number {
     const { members } = this.#context;
     if (!members.hasAddressNames) return 0;

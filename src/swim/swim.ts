@@ -35,14 +35,14 @@ import { SuspicionRepeater } from './probe/suspicion-repeats.ts';
 import { Receiver } from './receiver.ts';
 import { Sender } from './sender.ts';
 
-/** Most bytes of metadata a node may announce (memberlist.md 1.11). */
+/** The maximum size of a node's metadata (memberlist.md 1.11). */
 export const MAX_META_BYTES = 512;
 
 export type { SwimOptions };
 
 /**
- * The gossip layer: memberlist's protocol as a synchronous machine. This facade builds the parts and routes inputs
- * to them; it holds no rule of the protocol.
+ * The gossip layer: memberlist's protocol as a synchronous state machine. This facade only builds the parts and routes
+ * inputs to them.
  */
 export class Swim implements Machine {
   readonly #context: SwimContext;
@@ -160,7 +160,7 @@ export class Swim implements Machine {
     this.#antiEntropy.restart(now);
   }
 
-  /** Announces ourselves and begins to probe, gossip and exchange state. */
+  /** Announces this node and starts probing, gossip and push/pulls. */
   start(now: Millis): void {
     assert(!this.#running, 'start is called once');
     this.#running = true;
@@ -204,7 +204,7 @@ export class Swim implements Machine {
     return this.#running ? this.#context.deadlines.next() : Number.POSITIVE_INFINITY;
   }
 
-  /** Call this after every input: it sends what was queued for gossip. `source` sent the datagram that was the input. */
+  /** Call this after every input to send queued broadcasts. If the input was a datagram, `source` is its sender. */
   afterInput(now: Millis, source?: Address): void {
     if (!this.#running) return;
     this.#eagerPush.afterInput(now, source);
@@ -217,7 +217,7 @@ export class Swim implements Machine {
     if (this.#running) this.#gossiper.expedite(now);
   }
 
-  /** The host woke us `lateMs` after our deadline. If that is more than a probe interval, this node is the slow one. */
+  /** Reports that a timer fired `lateMs` late. A delay of more than a probe interval worsens the health score. */
   lagged(_now: Millis, lateMs: Millis): void {
     if (this.#running) this.#prober.lagged(lateMs);
   }

@@ -21,7 +21,7 @@ interface Stretch<T> {
 export class DedupWindow<T extends Timed> {
   readonly #size: number;
   readonly #dropped: (slot: T) => void;
-  /** The one used last comes first. */
+  /** Ordered by last use, most recent first. */
   #stretches: Stretch<T>[] = [];
 
   /**

@@ -18,10 +18,10 @@ const LAST_FOLLOWED: LamportTime = 1n << 63n;
 const CLOCK_HEADROOM: bigint = 1n << 62n;
 
 /**
- * Guards against out-of-range Lamport times. One such message would make all clocks jump, and the messages of every
- * member that missed it would be ignored; at the maximum value, those of all members. The message is therefore dropped
- * and logged. Serf agents do accept it and then ignore lower times, so a member that forwards it is asked for its
- * clocks, and this node follows the answer.
+ * Guards against out-of-range Lamport times. One such message would make clocks jump, and members that missed it would
+ * have their messages ignored as old. At the maximum time, all messages would be ignored. This node therefore drops and
+ * logs the message. Serf agents accept it and then ignore lower times, so this node requests the clocks of the
+ * forwarding member and follows them.
  */
 export class ClockJumpGuard {
   readonly #context: SerfContext;
@@ -89,7 +89,7 @@ export class ClockJumpGuard {
     );
   }
 
-  /** Exchanges states with a member, to learn where its clock is. */
+  /** Starts a push/pull with a member to learn its clocks. */
   #ask(now: Millis, target: SwimMember | undefined): void {
     const { swim, operations, isStaying } = this.#context;
     if (target === undefined || now < this.#askFrom || !isStaying) return;

@@ -1,8 +1,8 @@
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 
 /**
- * How far a received time may be ahead of the local clock. A partitioned node lags by thousands; one that lags by more
- * catches up in a push/pull.
+ * How far a received time may be ahead of the local clock. A partition causes a lag of only thousands. A node with a
+ * larger lag catches up in a push/pull.
  */
 export const CLOCK_REACH = 2 ** 20;
 
@@ -11,7 +11,7 @@ export function isNear(a: LamportTime, b: LamportTime): boolean {
   return a <= movedBy(b, CLOCK_REACH) && b <= movedBy(a, CLOCK_REACH);
 }
 
-/** A Lamport clock (serf.md 5). Its time is the one the next message of ours will carry. */
+/** A Lamport clock (serf.md 5). Its value is the time of this node's next message. */
 export class LamportClock {
   #time: LamportTime = 0;
 
@@ -35,7 +35,7 @@ export class LamportClock {
   }
 }
 
-/** A node has three independent clocks; `member` is that of join and leave intents. */
+/** A node has three independent clocks. Join and leave intents use the `member` clock. */
 export type ClockName = 'member' | 'event' | 'query';
 
 export const CLOCK_NAMES = ['member', 'event', 'query'] as const satisfies readonly ClockName[];

@@ -28,12 +28,12 @@ export class Coordinates {
     return this.#client?.resets;
   }
 
-  /** What acks of ours carry; borrowed until the next ack is made or read. */
+  /** The payload for this node's acks. It is valid only until the next ack is encoded or decoded. */
   ackPayload(): Uint8Array | undefined {
     return this.#client === undefined ? undefined : encodePingPayload(this.#client.current);
   }
 
-  /** A member answered a direct ping after `rttMs`; its ack carried `payload`, empty for none. */
+  /** Records the round-trip time of a direct ping. `payload` is the ack's payload and may be empty. */
   observeRtt(name: string, rttMs: Millis, payload: Uint8Array): void {
     if (this.#client === undefined || payload.length === 0 || this.#members.get(name) === undefined) return;
     const other = this.#read(name, payload);
@@ -58,7 +58,7 @@ export class Coordinates {
     for (const { name } of event.members) this.#client?.forget(name);
   }
 
-  /** Where a member is, ourselves included; undefined while unknown. Throws ERR_COORDINATES_DISABLED. */
+  /** Returns a member's coordinate, or undefined if it is unknown. Throws ERR_COORDINATES_DISABLED. */
   get(name: string): Coordinate | undefined {
     if (this.#client === undefined) {
       throw new CodedError('ERR_COORDINATES_DISABLED', 'Coordinates are disabled');

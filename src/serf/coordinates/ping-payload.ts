@@ -2,7 +2,7 @@ import { WireError } from '../../base/errors.ts';
 import type { Coordinate } from '../../coordinates/coordinate.ts';
 import { arrayOf, decode, encode, f64, struct } from '../../wire/msgpack.ts';
 
-/** The first byte of an ack's payload: the one layout there has ever been (serf.md 17.2). */
+/** The format version in the first byte of an ack's payload. No other version exists (serf.md 17.2). */
 const PING_VERSION = 1;
 
 const coordinate = struct<Coordinate>({
@@ -45,7 +45,7 @@ const fixed = template.reduce<number[]>((places, _byte, at) => {
   return places;
 }, []);
 
-/** What an ack of ours carries; borrowed until the next call of a function here. */
+/** Encodes an ack's payload. The result is valid only until the next call into this module. */
 export function encodePingPayload(own: Coordinate): Uint8Array {
   if (own.vec.length !== DIMENSIONS) return encode(coordinate, own, PING_VERSION);
   workView.setFloat64(AT.adjustment, own.adjustment);
@@ -56,8 +56,8 @@ export function encodePingPayload(own: Coordinate): Uint8Array {
 }
 
 /**
- * The coordinate in a payload that is not empty; of any dimension, its numbers perhaps not finite. Throws WireError:
- * `ping-version` for another layout, and the codec's own.
+ * Decodes a non-empty payload. The coordinate may have any dimension and non-finite numbers. Throws WireError, with
+ * code `ping-version` for an unknown format.
  */
 export function decodePingPayload(payload: Uint8Array): Coordinate {
   if (isUsual(payload)) {

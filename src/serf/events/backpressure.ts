@@ -6,9 +6,9 @@ import type { SerfContext } from '../context.ts';
 /** A receipt is requested after this many events, or this many bytes. */
 const BATCH_EVENTS = 64;
 const BATCH_BYTES = 8 * 1024;
-/** Unacknowledged batches: about one socket buffer, and half of the late events that a member still accepts. */
+/** The limit on unacknowledged batches: about one socket buffer, and half of a member's window for late events. */
 const OPEN_BATCHES = 16;
-/** A receipt that has not come by then was lost. */
+/** After this time, a receipt is considered lost. */
 const RECEIPT_MS = 5_000;
 
 /** A pending receipt: the member that was pinged, and when. */

@@ -5,14 +5,14 @@ import type { SerfContext } from '../context.ts';
 
 /** If more than this share of all members flap, the problem is the network or this node, and no event is held. */
 const FEW_SHARE = 0.2;
-/** Members watched at one time; more fail together only in a partition. */
+/** The limit on tracked members. Only a partition makes more members fail at once. */
 const MAX_WATCHED = 1_024;
 /** A node that has received nothing for this many probe intervals is isolated itself. */
 const SILENT_PROBES = 2;
 
 /** A member that failed or came back a short time ago. */
 interface Watched {
-  /** As in its last event. */
+  /** The member as reported in its last event. */
   member: MemberInfo;
   isUp: boolean;
   /** The member was up while its events were held, so a member listing may have shown it alive. */
@@ -35,7 +35,7 @@ export class FlappingMembers {
     this.#sink = sink;
   }
 
-  /** Members that stay failed in events for now, whatever they do. */
+  /** Members whose events are held, so that subscribers still see them as failed. */
   get held(): ReadonlySet<string> {
     return this.#held;
   }

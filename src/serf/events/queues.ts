@@ -13,12 +13,11 @@ import { RecentBroadcasts } from './recent-broadcasts.ts';
 /** Serf's names of its queues in log lines and statistics. */
 export type QueueName = 'Intent' | 'Event' | 'Query';
 
-/** What a message is about. */
 type QueueKey = 'intents' | 'queries' | 'events';
 
 type DepthConfig = Pick<SerfConfig, 'maxQueueDepth' | 'minQueueDepth'>;
 
-/** How many times its limit a queue may hold between two checks, which are half a minute apart. */
+/** Between two checks (30 seconds apart), a queue may grow to this multiple of its limit. */
 const FLOOD_FACTOR = 2;
 
 /** Depth above which a queue is pruned (serf.md 19.1). */
@@ -53,7 +52,7 @@ export class SerfQueues {
     return this.urgent || this.events.size > 0;
   }
 
-  /** True when something else than user events waits. */
+  /** True if an intent or a query is queued. */
   get urgent(): boolean {
     return this.intents.size > 0 || this.queries.size > 0;
   }
@@ -75,7 +74,7 @@ export class SerfQueues {
     this.events.fill(packer, limit, 'user');
   }
 
-  /** What new messages would take of datagrams, in bytes. */
+  /** The datagram bytes that the new messages need. */
   get newBytes(): number {
     return this.intents.newBytes + this.queries.newBytes + this.events.newBytes;
   }
@@ -95,10 +94,7 @@ export class SerfQueues {
     this.events.settleEager();
   }
 
-  /**
-   * Queues a peer's message exactly as it came, so that fields we do not know survive. One that fills a datagram alone
-   * could never be sent and is dropped.
-   */
+  /** Queues a peer's message unchanged, to preserve unknown fields. Drops it if it is too large for a datagram. */
   pass(queue: QueueKey, payload: Uint8Array): Broadcast | undefined {
     const { config, counters } = this.#context;
     if (payload.length >= config.swim.udpBufferSize) {
@@ -108,10 +104,7 @@ export class SerfQueues {
     return this.#enqueue(queue, copyBytes(payload));
   }
 
-  /**
-   * Queues a message; `finished` is called when it has left the queue. A queue that a flood fills between two checks is
-   * cut at once.
-   */
+  /** Queues a message, and calls `finished` when it leaves the queue. A flooded queue is pruned immediately. */
   add(queue: QueueKey, payload: Uint8Array, finished?: () => void): void {
     this.#enqueue(queue, payload, finished);
   }
@@ -123,7 +116,7 @@ export class SerfQueues {
     return broadcast;
   }
 
-  /** Warns of long queues and cuts those above the limit. */
+  /** Warns about long queues and prunes those above the limit. */
   check(): void {
     const { config, counters } = this.#context;
     const limit = this.#limit;

@@ -9,7 +9,7 @@ const EVENTS = 512;
  * identical bytes, so a cached event need not be decoded.
  */
 export class RecentBroadcasts {
-  /** By their bytes, the oldest first. */
+  /** Keyed by the message bytes, oldest first. */
   readonly #events = new Map<string, Broadcast>();
 
   /** Returns the broadcast with exactly these bytes, or undefined on a cache miss. */
@@ -23,10 +23,10 @@ export class RecentBroadcasts {
   }
 }
 
-/** As large as any datagram. To copy bytes here costs less than to make a Buffer of them. */
+/** Fits any datagram. Copying bytes into it is cheaper than wrapping them in a new Buffer. */
 const scratch = Buffer.allocUnsafeSlow(65_536);
 
-/** One character for each byte; empty for more than a datagram holds, which nobody broadcasts. */
+/** Converts a payload to a map key with one character per byte. Returns '' if the payload exceeds a datagram. */
 function keyOf(payload: Uint8Array): string {
   if (payload.length > scratch.length) return '';
   scratch.set(payload);

@@ -24,10 +24,10 @@ const KEPT_SHARE = 0.75;
  * Serf's buffer covers one second, and a host may stall for longer. Push/pulls carry no more than Serf's do.
  */
 const LATE_FACTOR = 4;
-/** Only where at least this share of `eventBuffer` is remembered: after a clock has leapt, an event is old as soon as for Serf. */
+/** `LATE_FACTOR` applies only once this share of `eventBuffer` is filled. Until then, events expire as in Serf. */
 const STREAM_SHARE = 0.25;
 
-/** Events of one Lamport time that are remembered; every new one is compared with all of them. */
+/** The limit on remembered events per Lamport time, because each new event is compared with all of them. */
 export const EVENTS_PER_TIME = 4096;
 
 /** What one remembered event costs beyond its name and payload. */
@@ -41,7 +41,7 @@ interface Slot {
   isClosed: boolean;
 }
 
-/** User events: the recent ones for dedup and replay, and the limits on our own (serf.md 3, 9). */
+/** Sends user events within their limits, and keeps recent events for deduplication and replay (serf.md 3, 9). */
 export class UserEvents {
   readonly backpressure: EventBackpressure;
   readonly #context: SerfContext;
@@ -49,7 +49,7 @@ export class UserEvents {
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
   readonly #recent: DedupWindow<Slot>;
   #bytes = 0;
-  /** Lamport times at which something came and is remembered. */
+  /** The number of Lamport times that have remembered events. */
   #times = 0;
   #minTime: LamportTime;
 
@@ -69,7 +69,7 @@ export class UserEvents {
     this.#minTime = context.config.eventMinTime;
   }
 
-  /** Ignores events before `ltime` from now on: a join that does not want the past (serf.md 7.2 step 5). */
+  /** Ignores events before `ltime` from now on, for a join without replay (serf.md 7.2 step 5). */
   ignoreBefore(ltime: LamportTime): void {
     this.#minTime = laterOf(this.#minTime, ltime);
   }
@@ -79,7 +79,7 @@ export class UserEvents {
     this.#recent.beforeJump(this.#context.clocks.event.time);
   }
 
-  /** Takes an event in; true when it is new and should be passed on (serf.md 9.1). */
+  /** Handles a user event. Returns true if it is new and should be rebroadcast (serf.md 9.1). */
   receive(now: Millis, message: UserEventMessage): boolean {
     const { counters, clocks } = this.#context;
     const clock = clocks.event;
@@ -108,7 +108,7 @@ export class UserEvents {
     return true;
   }
 
-  /** Broadcasts an event of ours, delivering it here first. Throws a CodedError when it is too big, or one too many. */
+  /** Delivers an event locally, then broadcasts it. Throws a CodedError if it is too large or the backlog is full. */
   send(now: Millis, name: string, payload: Uint8Array | null, coalesce: boolean): void {
     const clock = this.#context.clocks.event;
     const limit = this.#context.config.userEventSizeLimit;
@@ -131,12 +131,12 @@ export class UserEvents {
     this.#queues.add('events', encoded);
   }
 
-  /** The last events, the earliest first, for a push/pull: agents of Serf complain of older ones. */
+  /** Returns the events for a push/pull, oldest first. Old events are omitted, because Serf agents warn about them. */
   slots(): EventSlot[] {
     return this.#recent.slots(this.#context.config.eventBuffer).filter(({ events }) => events.length > 0);
   }
 
-  /** Records an event at its time; false when it is known. */
+  /** Records an event. Returns false for a duplicate. */
   #remember(ltime: LamportTime, name: string, payload: Uint8Array | null): boolean {
     const { counters } = this.#context;
     let slot = this.#recent.get(ltime);
@@ -149,7 +149,7 @@ export class UserEvents {
       return false;
     }
     if (slot === undefined) {
-      // Most times have one event, and an empty array would grow to take seventeen.
+      // Most slots hold one event, and pushing to an empty array would allocate space for 17.
       slot = { ltime, events: [{ name, payload }], bytes: 0, isClosed: false };
       this.#recent.add(slot);
       this.#times += 1;
@@ -198,7 +198,7 @@ function tooBig(text: string): never {
   throw new CodedError('ERR_EVENT_SIZE', text);
 }
 
-/** Name and payload bytes decide; nil equals empty and the coalesce flag does not count. */
+/** Compares names and payloads. A nil payload equals an empty payload, and the coalesce flag is ignored. */
 function isSameEvent(event: EventBody, name: string, payload: Uint8Array | null): boolean {
   return event.name === name && equalBytes(event.payload ?? NO_BYTES, payload ?? NO_BYTES);
 }

@@ -53,8 +53,8 @@ export class Joins {
   }
 
   /**
-   * Whether events from before an exchange of states are unwanted now; undefined while no join of ours runs. The operator's
-   * join decides if there is one.
+   * Whether a push/pull should ignore older events; undefined if no join is running. An operator's join takes
+   * precedence.
    */
   get ignoresOld(): boolean | undefined {
     if (this.#running.size === 0) return undefined;
@@ -98,13 +98,13 @@ export class Joins {
     });
   }
 
-  /** A configured address at which a member has failed may have passed to its replacement, or to another cluster. */
+  /** Adds the name of the member that failed at this address, because another agent may have the address by now. */
   #withExpectedName(now: Millis, target: JoinTarget): JoinTarget {
     const name = this.#wanted.nameAt(now, target.address);
     return name === undefined ? target : { ...target, name, allowsReplacement: true };
   }
 
-  /** Gives up on every join: the node stops. */
+  /** Aborts all joins when the node stops. */
   abort(): void {
     const joins = [
       ...this.#running,

@@ -15,11 +15,11 @@ export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 export interface ReconnectTarget extends PreviousNode {
   readonly why: ReconnectReason;
   readonly since: Millis;
-  /** When it is tried next. */
+  /** The time of the next attempt. */
   tryAt: Millis;
 }
 
-/** How often failed and lost members are tried: four times a minute, so that three tries may get lost on the way. */
+/** Failed and lost members are pinged four times a minute, so that three pings a minute may be lost. */
 export const RECONNECT_PING_INTERVAL_MS = 15_000;
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -29,7 +29,7 @@ interface RetrySchedule {
   readonly limit: number;
   readonly keepMs: Millis;
   readonly everyMs: Millis;
-  /** How many nodes of the cluster try the same member in that time, on average. */
+  /** The average number of nodes that try the same member per interval. */
   readonly reconnectingNodes: number;
 }
 
@@ -47,14 +47,14 @@ export const RETRY_SCHEDULES = {
     everyMs: RECONNECT_PING_INTERVAL_MS,
     reconnectingNodes: 256,
   },
-  // A claim that still holds is repeated with every push/pull. The first node that takes it tells the others.
+  // A valid claim is repeated with every push/pull. The first node that accepts it gossips it to the others.
   claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, reconnectingNodes: 4 },
 } as const satisfies Record<ReconnectReason, RetrySchedule>;
 
 /** The missing members that this node tries to reconnect to, with the reason, address and next attempt of each. */
 export class ReconnectTargets {
   readonly #random: Random;
-  /** By name; the one wanted for longest first. */
+  /** Keyed by name, oldest target first. */
   readonly #lists: Readonly<Record<ReconnectReason, Map<string, ReconnectTarget>>> = {
     failed: new Map(),
     lost: new Map(),
@@ -112,7 +112,7 @@ export class ReconnectTargets {
     return this.#lists[why].has(name);
   }
 
-  /** Takes a member off the list of one reason; true when it was there. */
+  /** Removes a member from the list for `why`. Returns true if it was listed. */
   drop(why: ReconnectReason, name: string): boolean {
     return this.#lists[why].delete(name);
   }

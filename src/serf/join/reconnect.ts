@@ -101,7 +101,7 @@ export class Reconnector {
     return known.status === 'dead' && reclaimMs > 0 && now - known.since > reclaimMs;
   }
 
-  /** Serf's own rule: one failed member in each interval, over TCP. Lost members have their turn in the same way. */
+  /** Tries one failed member per interval over TCP, as Serf does. Lost members are tried in the same way. */
   #reconnect(now: Millis): void {
     if (!this.#context.isStaying) return;
     const failed = [...this.#members.failed]
@@ -149,13 +149,13 @@ export class Reconnector {
     swim.join(now, operations.begin(ended), [{ address, name, label: `${name}/${hostPort(address)}` }]);
   }
 
-  /** Members that are there: neither failed nor left. */
+  /** The number of members that have neither failed nor left. */
   get #present(): number {
     const { size, failed, left } = this.#members;
     return Math.max(1, size - failed.size - left.size);
   }
 
-  /** Each address once, without our own: we may have had another name, and would answer ourselves. */
+  /** Removes duplicate addresses and this node's own address, which may be listed under a former name. */
   #others(nodes: readonly PreviousNode[]): PreviousNode[] {
     const { name: self, addr, port } = this.#context.config.swim;
     const places = new Set([hostPort({ ip: ipText(addr) ?? '', port })]);
@@ -173,8 +173,8 @@ export class Reconnector {
 }
 
 /**
- * Picks the member to try again (serf.md 8.5). The chance of trying grows with their share, so that a big cluster as a
- * whole tries each about once an interval. `throttled` says that chance decided against it.
+ * Picks a failed member to reconnect to (serf.md 8.5). The chance of an attempt grows with the share of failed members,
+ * so a large cluster tries each about once per interval. `throttled` means that the random draw skipped the attempt.
  */
 export function chooseReconnect<T>(
   gone: readonly T[],

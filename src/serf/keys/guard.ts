@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../../events/event.ts';
 import type { KeyResponseMessage } from '../messages.ts';
 
-/** Names shown of those a removal would lock out. */
+/** The maximum number of locked-out members that an error names. */
 const SHOWN_NAMES = 10;
 
 /** The input for deciding whether a key removal is safe. Keys are in base64. */
@@ -9,16 +9,16 @@ export interface RemovalFacts {
   /** The key to be removed everywhere. */
   readonly removed: string;
   readonly primary: string;
-  /** Members and their status, ourselves included. */
+  /** All members, including this node. */
   readonly members: Iterable<{ readonly name: string; readonly status: MemberStatus }>;
-  /** What each listed. */
+  /** Each member's response to the key listing. */
   readonly listings: ReadonlyMap<string, KeyResponseMessage>;
 }
 
 /**
- * Returns the members that removing a key could lock out, with the reason: those that have not shown that they hold the
- * primary key and do not encrypt with the removed key. Members that left need no key; a failed member may return with
- * its old keys. If the removed key is every member's primary key, there is no risk, because all will refuse.
+ * Returns the members that a key removal could lock out, with the reason. A member is safe only if it has shown that it
+ * holds the primary key and does not encrypt with the removed key. Left members need no key, but a failed member may
+ * return with its old keys. Removing every member's primary key is harmless, because all members refuse it.
  */
 export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   const { members, listings } = facts;

@@ -13,7 +13,7 @@ import { InternalQuery, LISTABLE_KEYS } from '../queries/params.ts';
 import { lockedOutBy, lockOutText } from './guard.ts';
 import { KeyTally, unsentReport } from './report.ts';
 
-/** Key operations that may wait at once; each lasts as long as a query, so more would wait for minutes. */
+/** The limit on queued key operations. Each takes as long as a query, so a longer queue would take minutes. */
 export const WAITING_KEY_OPERATIONS = 64;
 
 type Action = KeyRequest['action'];
@@ -36,9 +36,8 @@ const QUERIES = {
 type KeyContext = Pick<SerfContext, 'config' | 'effects' | 'swim' | 'log'>;
 
 /**
- * Changes the keyrings of the whole cluster by query and reports what each member said (serf.md 12). A change runs
- * alone, listings may run together, and everything else waits its turn. A removal first makes sure by a listing that
- * nobody is locked out.
+ * Changes the keyrings of all members by query and reports their responses (serf.md 12). Listings may run concurrently,
+ * but a change runs alone. A removal first lists the keys to check that no member would be locked out.
  */
 export class KeyManager {
   readonly #context: KeyContext;
@@ -57,10 +56,7 @@ export class KeyManager {
     this.#members = members;
   }
 
-  /**
-   * Starts an operation; settles as `keys`, also when it failed. Throws CodedError `ERR_KEYS_BUSY` when too many
-   * operations wait.
-   */
+  /** Starts an operation, which settles as `keys` even if it fails. Throws `ERR_KEYS_BUSY` if the queue is full. */
   start(now: Millis, operation: OperationId, request: KeyRequest): void {
     const { action, force = false, relayFactor = 0 } = request;
     let key: Uint8Array = NO_BYTES;
@@ -82,7 +78,7 @@ export class KeyManager {
     return { what: 'waiting key operations', size: this.#waiting.length, limit: WAITING_KEY_OPERATIONS };
   }
 
-  /** Ends every operation: the node stops. */
+  /** Aborts all operations when the node stops. */
   abort(): void {
     const jobs = [...this.#running, ...this.#waiting];
     this.#running.clear();
@@ -111,7 +107,7 @@ export class KeyManager {
     this.#removeGuarded(now, job, encodeBase64(primary));
   }
 
-  /** Without keys of our own there is no primary one to confirm, so only a keyring guards removals. */
+  /** The lockout check needs this node's primary key, so it is skipped if this node has no keys. */
   #removeGuarded(now: Millis, job: Job, primary: string): void {
     const held = this.#context.config.swim.keyring?.size ?? 0;
     if (held > LISTABLE_KEYS) {
@@ -135,7 +131,7 @@ export class KeyManager {
     });
   }
 
-  /** Asks every member; ends at the deadline or as soon as all have answered. */
+  /** Queries all members. Ends when all have responded or at the deadline. */
   #ask(
     now: Millis,
     job: Job,

@@ -53,7 +53,7 @@ export class KeyTally {
     countUp(this.#primaryKeys, answer.primaryKey);
   }
 
-  /** The outcome for a cluster of `numNodes`; without `error`, Serf's own verdict is given. */
+  /** Builds the report for a cluster of `numNodes`. `error` defaults to the error that Serf would report. */
   report(numNodes: number, error = this.#verdict(numNodes)): KeyReport {
     const report = {
       numNodes,

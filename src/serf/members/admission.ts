@@ -4,8 +4,8 @@ import { memberInfo } from './table.ts';
 import { decodeTags } from './tags.ts';
 
 /**
- * Why the host's merge hook, or the checks that run before it, refuse these members; undefined lets them in. Without
- * a hook nothing is checked (serf.md 14).
+ * Returns the reason why the merge hook or its preliminary checks refuse these members, or undefined to admit them.
+ * Without a hook, nothing is checked (serf.md 14).
  */
 export function admissionError(
   config: Pick<SerfConfig, 'admit' | 'validateNodeNames'>,

@@ -7,9 +7,9 @@ import type { MemberFacts } from '../../swim/delegate.ts';
 export class GoneMembers<T extends { readonly facts: MemberFacts }> {
   readonly failed = new Set<T>();
   readonly left = new Set<T>();
-  /** The failed by their address, which each join asks for: there may be thousands of both. */
+  /** Failed members indexed by address, because every join looks up its address here. */
   readonly #failedAt = new Map<string, Set<T>>();
-  /** The address of each when it failed. */
+  /** Each member's address at the time of its failure. */
   readonly #addresses = new Map<T, string>();
 
   /** The member that left first, or if none has left, the member that failed first. */

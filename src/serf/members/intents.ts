@@ -2,9 +2,9 @@ import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { MemberStatus } from '../../events/event.ts';
 
-/** Names remembered at once: nodes that spoke of themselves before SWIM showed them; overflow forgets the oldest. */
+/** The limit on buffered intents for nodes that SWIM has not reported yet. The oldest are evicted. */
 export const MAX_RECENT_INTENTS = 8192;
-/** Characters of those names together; a datagram can bring a name of sixty thousand. */
+/** The limit on the total length of their names, because one name can have 60,000 characters. */
 export const MAX_RECENT_INTENTS_CHARS = 1024 * 1024;
 /**
  * An overflow evicts down to this share, because finding the oldest is slow and a peer's state can name a million
@@ -14,7 +14,7 @@ const KEPT_SHARE = 7 / 8;
 
 export type IntentType = 'join' | 'leave';
 
-/** An intent about a node SWIM has not shown us yet. */
+/** An intent about a node that SWIM has not reported yet. */
 export interface RecentIntent {
   readonly type: IntentType;
   readonly ltime: LamportTime;
@@ -30,7 +30,7 @@ export class RecentIntents {
     return this.#byName.size;
   }
 
-  /** Remembers an intent; false when an equal or later one is known, which also means: do not rebroadcast. */
+  /** Stores an intent. Returns false if one with an equal or later time is known; it must then not be rebroadcast. */
   upsert(now: Millis, name: string, type: IntentType, ltime: LamportTime): boolean {
     const known = this.#byName.get(name);
     if (known !== undefined && ltime <= known.ltime) return false;
@@ -73,27 +73,26 @@ export class RecentIntents {
 export interface IntentSubject {
   readonly status: MemberStatus;
   readonly statusLTime: LamportTime;
-  /** It is unknown whether that time belongs to a join or a leave, so a leave with the same time may be valid. */
+  /** The time came from a push/pull and may belong to a join or a leave, so a leave with the same time may be valid. */
   readonly isSecondHand: boolean;
 }
 
 /**
- * What a leave intent means (serf.md 6.3): `buffer` an unknown node, drop a `stale` one, `refute` a claim about
- * ourselves, mark the member as `leaving`, note only the time of a `repeated` one, turn failed into left when
- * `forced`, and `ignore` a member without a status.
+ * How to handle a leave intent (serf.md 6.3). `buffer`: the node is unknown. `stale`: drop the intent. `refute`: it is
+ * about this node. `leaving`: mark the member as leaving. `repeated`: only record the time. `forced`: change failed to
+ * left. `ignore`: the member has no status.
  */
 export type LeaveVerdict = 'buffer' | 'stale' | 'refute' | 'leaving' | 'repeated' | 'forced' | 'ignore';
 
-/** Whether a leave intent is about ourselves while we stay, and whether it came with an exchange of states. */
+/** Whether a leave intent is about this node while it is not leaving, and whether it came from a push/pull. */
 export interface LeaveContext {
   readonly refutable: boolean;
   readonly isSecondHand: boolean;
 }
 
 /**
- * Decides on a leave intent. One rule differs from Serf's: where a member's time is known only from an exchange of states,
- * a leave of the same time is not stale. A leaving member may exchange states with us before its intent arrives; it would
- * otherwise end as failed.
+ * Evaluates a leave intent. Unlike in Serf, a leave is not stale if it has the same time as one learned only from a
+ * push/pull. A leaving member's push/pull may arrive before its intent, and the member would otherwise end as failed.
  */
 export function evaluateLeave(
   member: IntentSubject | undefined,
@@ -117,7 +116,7 @@ export function evaluateLeave(
   }
 }
 
-/** What a join intent means (serf.md 6.4); `accept` notes its time and turns leaving into alive. */
+/** How to handle a join intent (serf.md 6.4). `accept` records its time and changes leaving to alive. */
 export type JoinVerdict = 'buffer' | 'stale' | 'accept';
 
 export function evaluateJoin(member: IntentSubject | undefined, ltime: LamportTime): JoinVerdict {

@@ -7,10 +7,10 @@ import { type LeaveIntent, leaveCodec } from '../messages.ts';
 import type { MemberStatuses } from './statuses.ts';
 import { hasAlivePeer } from './table.ts';
 
-/** Forced leaves that may wait for their broadcast at once. */
+/** The limit on force-leaves that are waiting for their broadcast. */
 const MAX_PENDING_REMOVALS = 1024;
 
-/** Due at once, but not before SWIM has handled the present input. */
+/** A deadline that fires as soon as SWIM has handled the current input. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 /**
@@ -21,12 +21,12 @@ const HEAD_START_ROUNDS = 3;
 
 type LeaveStep = 'intent' | 'head-start' | 'swim' | 'propagate';
 
-/** Our own leave (serf.md 8.2) and leaves we declare for others (8.3). Nothing here sleeps: every wait is a deadline. */
+/** Handles this node's graceful leave (serf.md 8.2) and force-leaves of other members (8.3). */
 export class Leaving {
   readonly #context: SerfContext;
   readonly #statuses: MemberStatuses;
   readonly #queues: Pick<SerfQueues, 'add'>;
-  /** Forced leaves under way; true once their broadcast is out. */
+  /** Pending force-leaves. The value is true once the broadcast has been sent. */
   readonly #removals = new Map<OperationId, boolean>();
   #leave: { readonly operation: OperationId; step: LeaveStep; sent: boolean } | undefined;
 
@@ -36,7 +36,7 @@ export class Leaving {
     this.#queues = queues;
   }
 
-  /** Starts our leave. The caller has made sure that we are alive and marked us as leaving. */
+  /** Starts the leave. The caller must have changed this node's state from alive to leaving. */
   leave(now: Millis, operation: OperationId): void {
     const { self, config } = this.#context;
     const leave = { operation, step: 'intent' as LeaveStep, sent: false };
@@ -55,7 +55,7 @@ export class Leaving {
     this.#context.swim.expedite(now);
   }
 
-  /** The deadline of the present step has come, or what it waited for has happened. */
+  /** Advances the leave when its current step completes or times out. */
   #leaveDue(now: Millis): void {
     const leave = this.#leave;
     if (leave === undefined) return;
@@ -75,7 +75,7 @@ export class Leaving {
     this.#leaveSwim(now);
   }
 
-  /** Declares that `name` has left. It need not be known. Throws when too many such leaves are under way. */
+  /** Force-leaves `name`, which need not be a known member. Throws if too many force-leaves are pending. */
   remove(now: Millis, operation: OperationId, name: string, prune: boolean): void {
     const { self, deadlines, config, effects } = this.#context;
     if (this.#removals.size >= MAX_PENDING_REMOVALS) {
@@ -102,7 +102,7 @@ export class Leaving {
     });
   }
 
-  /** A forced leave was sent, or its time is over. */
+  /** Settles a force-leave whose broadcast was sent or timed out. */
   #removalDue(operation: OperationId): void {
     const sent = this.#removals.get(operation);
     if (sent === undefined) return;
@@ -110,7 +110,7 @@ export class Leaving {
     this.#context.effects.settle(operation, { type: sent ? 'done' : 'timeout' });
   }
 
-  /** Gives up on everything: the node stops. */
+  /** Aborts all leaves when the node stops. */
   abort(): void {
     const pending = [...this.#removals.keys()];
     if (this.#leave !== undefined) pending.push(this.#leave.operation);
@@ -119,7 +119,7 @@ export class Leaving {
     for (const operation of pending) this.#context.effects.settle(operation, { type: 'aborted' });
   }
 
-  /** Makes a leave intent, takes it in here, and returns it encoded. */
+  /** Creates a leave intent, applies it locally, and returns it encoded. */
   #declare(now: Millis, node: string, prune: boolean): Uint8Array {
     const clock = this.#context.clocks.member;
     const intent: LeaveIntent = { ltime: clock.time, node, prune };

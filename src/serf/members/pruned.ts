@@ -14,8 +14,8 @@ interface Prune {
 }
 
 /**
- * Members that were pruned. Nothing older than the prune may bring one back: join intents are refused here by their Lamport
- * time, alive claims by SWIM, which is told the incarnation. A member may be pruned long after it was reaped, so the last
+ * Keeps old messages from bringing back a pruned member. This class refuses old join intents by their Lamport time, and
+ * SWIM refuses old alive claims by their incarnation. A member may be pruned long after it was reaped, so the last
  * incarnation of reaped members is kept.
  */
 export class PrunedMembers {
@@ -31,7 +31,7 @@ export class PrunedMembers {
     keepNewest(this.#reaped, name, { facts, incarnation }, MAX_PRUNED_MEMBERS);
   }
 
-  /** A member was pruned by a leave intent of this Lamport time, whether it was known or not. */
+  /** Records that a leave intent with this Lamport time pruned a member, which may be unknown. */
   add(now: Millis, name: string, ltime: LamportTime): void {
     const { swim, config } = this.#context;
     const keepMs = config.tombstoneTimeoutMs;

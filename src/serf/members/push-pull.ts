@@ -9,7 +9,7 @@ import { type EventSlot, encodeState, type PushPullState, pushPullCodec, SerfTyp
 import type { MemberStatuses } from './statuses.ts';
 import type { SerfMemberView } from './table.ts';
 
-/** Our whole state for a stream exchange (serf.md 7.1); unused slots of the event ring are left out. */
+/** Encodes this node's state for a push/pull, omitting unused event slots (serf.md 7.1). */
 export function encodePushPull(
   clocks: SerfClocks,
   members: SerfMemberView,
@@ -47,7 +47,6 @@ export function decodePushPull(
   }
 }
 
-/** What a peer's state is merged into. */
 export interface MergeTargets {
   readonly clocks: SerfClocks;
   readonly farTimes: ClockJumpGuard;
@@ -55,18 +54,18 @@ export interface MergeTargets {
   readonly userEvents: UserEvents;
   /** Drop the events that happened before this exchange. */
   readonly ignoreOld: boolean;
-  /** No other member was met before. */
+  /** True if this is the first member that this node has met. */
   readonly isNew: boolean;
   /** True for another member that SWIM considers live after merging the peer's view of it. */
   readonly isUp: (name: string) => boolean;
 }
 
 /**
- * Merges a peer's state (serf.md 7.2). Left members are merged first, with their time plus one, because a join intent
- * of the same time would hide the leave. Nothing learned this way is rebroadcast. One rule differs from Serf's: a
- * member that SWIM considers live has not left. A peer that missed its return still lists it as left, with the time of
- * the join intent that announced the return. That time plus one would leave the member `leaving` here indefinitely,
- * because the member never learns of it and cannot refute it.
+ * Merges a peer's state (serf.md 7.2) without rebroadcasting it. Left members are merged first, with their time plus
+ * one, because a join intent of the same time would hide the leave. Unlike in Serf, a member that SWIM considers live
+ * is not marked as left. A peer that missed the member's return still lists it as left, with the time of its new join
+ * intent. Accepting that entry would keep the member `leaving` here indefinitely, because the member never learns of
+ * the entry and cannot refute it.
  */
 export function mergePushPull(
   now: Millis,

@@ -76,7 +76,7 @@ export class RememberedFailures {
     isOwnJoin: boolean,
   ): void {
     const { table, leaveIntent, recorder, wanted } = this.#parts;
-    // An exchange with ourselves confirms nothing.
+    // A push/pull with this node itself confirms nothing.
     if (this.#context.swim.members.size <= 1) return;
     for (const [name, failure] of this.#dormant) {
       if (!statusLTimes.has(name)) {
@@ -113,7 +113,7 @@ export class RememberedFailures {
       return false;
     }
     table.add(facts, 'failed').leaveTime = failedAt;
-    // The reaper would start a search for the member.
+    // Unlist a dormant member here, because the reaper would start reconnect attempts.
     if (isDormant) deadlines.set(`dormant:${name}`, reapAt, () => this.#unlist(name));
     return true;
   }

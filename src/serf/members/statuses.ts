@@ -27,7 +27,7 @@ export const REFUTE_AGAIN_MS = 15_000;
 
 /** A leave intent may arrive this long before its member's return. */
 const REORDER_WINDOW_MS = 2_000;
-/** A member that is still present after this multiple of the longest leave is not leaving (serf.md 8.2). */
+/** A member that is still present after this multiple of the maximum leave duration is not leaving (serf.md 8.2). */
 const OVERDUE = 3;
 
 export interface StatusParts {
@@ -38,14 +38,14 @@ export interface StatusParts {
   readonly unknownMemberLeft: (name: string) => void;
 }
 
-/** Carries out what SWIM notices and intents mean for the member table (serf.md 6). */
+/** Applies SWIM notifications and Serf intents to the member table (serf.md 6). */
 export class MemberStatuses {
   readonly #context: SerfContext;
   readonly #parts: StatusParts;
   readonly #table: SerfMembers;
   readonly #intents = new RecentIntents();
   readonly #pruned: PrunedMembers;
-  /** Our clock at the start. Intents about us with an earlier time concern an earlier run. */
+  /** The member clock at startup. Older intents about this node belong to a previous run. */
   readonly #startLTime: LamportTime;
 
   constructor(context: SerfContext, parts: StatusParts) {
@@ -78,7 +78,7 @@ export class MemberStatuses {
     this.#emit(now, 'member-join', record);
   }
 
-  /** SWIM saw a member go: `left` if it had said so, else `failed`. SWIM's own view of why does not count. */
+  /** Handles a member's death in SWIM. It becomes `left` if it announced a leave, and `failed` otherwise. */
   gone(now: Millis, name: string, incarnation = 0, death?: Death): void {
     const record = this.#table.get(name);
     if (record === undefined) return;
@@ -112,8 +112,8 @@ export class MemberStatuses {
   }
 
   /**
-   * A leave intent; true when it should be passed on (serf.md 6.3). With `isSecondHand` it comes from an exchange of states,
-   * and is not kept for a member that we do not know yet.
+   * Handles a leave intent. Returns true if it should be rebroadcast (serf.md 6.3). With `isSecondHand` it comes from a
+   * push/pull and is not buffered for an unknown member.
    */
   leaveIntent(now: Millis, intent: LeaveIntent, isSecondHand = false): boolean {
     const { clocks, self, counters, isStaying } = this.#context;
@@ -135,7 +135,7 @@ export class MemberStatuses {
     }
     record.statusLTime = intent.ltime;
     if (verdict === 'ignore') return false;
-    // It may have come back and leave again, and its messages overtake each other.
+    // The member may have rejoined and be leaving again, with its messages arriving out of order.
     if (record.status === 'left' && !isSecondHand)
       this.#intents.upsert(now, record.name, 'leave', intent.ltime);
     if (verdict === 'leaving') this.#setLeaving(now, record);
@@ -214,7 +214,7 @@ export class MemberStatuses {
     }
   }
 
-  /** A failed member whose address now belongs to another name will not come back to it: it is forgotten. */
+  /** Removes failed members whose address now belongs to another name, because they will not return there. */
   #retirePredecessors(now: Millis, { name, address }: MemberFacts): void {
     for (const record of this.#table.gone.failedAt(address)) {
       if (record.name === name) continue;
@@ -262,7 +262,7 @@ export class MemberStatuses {
     reportUnreadableTags(facts, this.#context);
   }
 
-  /** A failed member is said to have left. Its tombstone still counts from the failure. */
+  /** Changes a failed member to left. The reap timeout still counts from the failure. */
   #forceOut(now: Millis, record: MemberRecord, isLate: boolean): void {
     this.#table.setStatus(record, 'left');
     const text = `EventMemberLeave (forced): ${record.name} ${addressOf(record)}`;

@@ -8,7 +8,7 @@ import { protocolInUse } from '../../swim/members/versions.ts';
 import { GoneMembers } from './failed-and-left.ts';
 import { decodeTags } from './tags.ts';
 
-/** What Serf keeps of a member (serf.md 6.1). */
+/** The Serf layer's record of a member (serf.md 6.1). */
 export interface SerfMember {
   readonly name: string;
   readonly facts: MemberFacts;
@@ -20,30 +20,30 @@ export interface SerfMember {
   readonly leaveTime: Millis | undefined;
 }
 
-/** A record as its owner sees it; of use until it is erased. */
+/** A mutable member record, valid until the member is erased. */
 export interface MemberRecord extends SerfMember {
   readonly row: number;
   facts: MemberFacts;
   /** Setting this clears `isSecondHand`. */
   statusLTime: LamportTime;
-  /** True when the time is known from an exchange of states alone, which does not say whether the member joined or left. */
+  /** True if the time is known only from a push/pull, which does not show whether the member joined or left. */
   isSecondHand: boolean;
   leaveTime: Millis | undefined;
-  /** Of SWIM, when the member failed or left; 0 before that. */
+  /** The member's SWIM incarnation when it failed or left; 0 until then. */
   incarnation: number;
 }
 
 export interface SerfMemberView {
-  /** Members of every status. */
+  /** The number of members, regardless of status. */
   readonly size: number;
   get(name: string): SerfMember | undefined;
   values(): Iterable<SerfMember>;
-  /** A member at random. Now and then none is found, where some were forgotten. */
+  /** Picks a random member. May return undefined if members have been erased. */
   any(random: Random): SerfMember | undefined;
   /**
-   * Visits each member's intent time and name for a push/pull. Peers read each time as a join, so a leave's time would
-   * hide the leave; a leaving member is therefore reported with the preceding time. A lingering member is reported with
-   * its real time, because it may be alive and must learn of a false leave to refute it.
+   * Visits each member's intent time and name for a push/pull. Peers treat each time as a join, which would hide a
+   * leave with the same time, so a leaving member is reported with its time minus one. A lingering member is reported
+   * with its real time, because it may be alive and must learn of a false leave to refute it.
    */
   eachLTime(visit: (statusLTime: LamportTime, name: string) => void): void;
   /** Failed members, in the order they failed. */
@@ -55,17 +55,17 @@ export interface SerfMemberView {
 const STATUSES = ['none', 'alive', 'leaving', 'left', 'failed'] as const satisfies readonly MemberStatus[];
 
 const LEAVING = STATUSES.indexOf('leaving');
-/** Leaving for longer than a leave takes. */
+/** The internal status of a member that has been leaving for longer than a leave takes. */
 const LINGERING = STATUSES.length;
 
-/** What every member has, row by row; replaced by longer columns as the table grows. */
+/** One array per member field, indexed by row. The arrays are replaced as the table grows. */
 interface Columns {
   readonly rows: NamedRows<MemberFacts>;
   /** Indices of STATUSES, or LINGERING. */
   status: Uint8Array;
   /** Negative for a second-hand time; infinite if the value is in `largeTimes`. */
   statusLTime: Float64Array;
-  /** By row, times that a double does not hold exactly. */
+  /** Times too large for a double to hold exactly, keyed by row. */
   readonly largeTimes: Map<number, bigint>;
 }
 
@@ -140,7 +140,7 @@ export class SerfMembers implements SerfMemberView {
   readonly #gone = new Map<number, MemberRecord>();
   readonly #lists = new GoneMembers<MemberRecord>();
 
-  /** @param seed any integer, best a random one; see `NamedRows` */
+  /** @param seed any integer, preferably random; see `NamedRows` */
   constructor(seed: number) {
     this.#columns = {
       rows: new NamedRows(seed),
@@ -163,7 +163,7 @@ export class SerfMembers implements SerfMemberView {
     return this.#lists.left;
   }
 
-  /** Those who failed or left, to be found in other ways. */
+  /** Lookups among the failed and left members. */
   get gone(): Pick<GoneMembers<MemberRecord>, 'oldest' | 'failedAt'> {
     return this.#lists;
   }
@@ -218,7 +218,7 @@ export class SerfMembers implements SerfMemberView {
     else this.#gone.delete(record.row);
   }
 
-  /** A leave that takes too long: true when the member lingers from now on. One that lingered already is alive. */
+  /** Handles an overdue leave: a leaving member becomes lingering (returns true), and a lingering one becomes alive. */
   overdue(name: string): boolean {
     const record = this.get(name);
     if (record?.status !== 'leaving') return false;
@@ -240,7 +240,7 @@ export class SerfMembers implements SerfMemberView {
     return this.#gone.get(row) ?? new Row(this.#columns, row);
   }
 
-  /** Makes the columns as long as the rows have grown. */
+  /** Grows the columns to fit all rows. */
   #widen(): void {
     const columns = this.#columns;
     const { capacity } = columns.rows;
@@ -277,7 +277,7 @@ export function hasAlivePeer(members: SerfMemberView, self: string): boolean {
   return false;
 }
 
-/** Serf counts a leave under its status text (serf.md 21). */
+/** The counter name for each event. As in Serf, a leave is counted as `left` (serf.md 21). */
 export const EVENT_COUNTERS = {
   'member-join': 'serf.member.join',
   'member-leave': 'serf.member.left',

@@ -14,7 +14,7 @@ const FIRST_PROTOCOL_WITH_TAGS = 3;
 
 const tagMap = mapOf(text);
 
-/** Tags as SWIM metadata (serf.md 4.2). Throws a CodedError with Serf's text above 512 bytes. */
+/** Encodes tags as SWIM metadata (serf.md 4.2). Throws a CodedError if they exceed 512 bytes. */
 export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: number): Uint8Array {
   // Every tag takes at least two bytes, so a larger set is rejected without encoding all of it.
   const bounded = tags.size > MAX_TAGS_BYTES ? new Map([...tags].slice(0, MAX_TAGS_BYTES)) : tags;
@@ -28,18 +28,18 @@ export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: n
   return meta;
 }
 
-/** What metadata says, and why not all of it could be read. */
+/** Decoded tags, and the error if decoding stopped early. */
 interface Reading {
   readonly tags: ReadonlyMap<string, string>;
   readonly error: string | undefined;
 }
 
-/** Metadata is never changed in place, so what was read of it once holds; members of a process share both. */
+/** Caches decoded tags for all nodes in the process. This is safe because metadata is immutable. */
 const readings = new WeakMap<Uint8Array, Reading>();
 
 /**
- * Tags from a peer's metadata; without the magic byte the whole of it is the role. `failed` is told why a map could
- * not be read; such a member has the tags before the damage.
+ * Decodes a peer's tags. Metadata without the magic byte is the value of the `role` tag. If the map is corrupt, calls
+ * `failed` and returns the tags decoded so far.
  */
 export function decodeTags(meta: Uint8Array, failed?: (why: string) => void): ReadonlyMap<string, string> {
   let reading = readings.get(meta);

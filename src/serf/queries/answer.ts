@@ -12,9 +12,9 @@ import { filterCrashesSerf, QueryFilter } from './filter.ts';
 import { InternalQuery } from './params.ts';
 import { QueryReplies } from './replies.ts';
 
-/** Queries that may wait for an answer at once; overflow gives up on the oldest. */
+/** The limit on queries that await a response. The oldest is evicted. */
 export const MAX_OPEN_QUERIES = 1024;
-/** Query ids remembered of one Lamport time; more of the same time are refused. */
+/** The limit on remembered query IDs per Lamport time. Further queries with that time are refused. */
 export const IDS_PER_SLOT = 1024;
 
 const NANOS_PER_MILLI = 1_000_000;
@@ -30,7 +30,7 @@ interface OpenQuery {
   answered: boolean;
 }
 
-/** Queries asked of us: dedup, filters, acks, and one answer each before the deadline (serf.md 10.4, 10.5). */
+/** Deduplicates, filters and acknowledges incoming queries, and allows one response to each (serf.md 10.4, 10.5). */
 export class IncomingQueries {
   readonly #context: SerfContext;
   readonly #filter: QueryFilter;
@@ -57,7 +57,7 @@ export class IncomingQueries {
     this.#recent.beforeJump(this.#context.clocks.query.time);
   }
 
-  /** Takes a query in; true when it should be passed on, which does not depend on its filters. */
+  /** Handles a query. Returns true if it should be rebroadcast, regardless of whether its filters match. */
   receive(now: Millis, message: QueryMessage): boolean {
     const { counters, config, tags } = this.#context;
     const clock = this.#context.clocks.query;
@@ -81,13 +81,15 @@ export class IncomingQueries {
     return (message.flags & QueryFlag.noBroadcast) === 0;
   }
 
-  /** True when an answer of this payload would not be too big for query `id`. */
+  /** True if a response with this payload is within the size limit for query `id`. */
   fits(id: number, payload: Uint8Array): boolean {
     const open = this.#open.get(id);
     return open !== undefined && this.#replies.fits(open.message, payload);
   }
 
-  /** Answers query `id`. Throws a CodedError with Serf's texts, in Serf's order: size, repetition, deadline. */
+  /**
+   * Responds to query `id`. Throws a CodedError if the response is too large, repeated or late, checked in that order.
+   */
   respond(now: Millis, id: number, payload: Uint8Array): void {
     const open = this.#open.get(id);
     const limit = this.#context.config.queryResponseSizeLimit;
@@ -130,7 +132,7 @@ export class IncomingQueries {
     this.#nextId += 1;
     const timeoutMs = message.timeoutNs / NANOS_PER_MILLI;
     const deadline = now + timeoutMs;
-    // Only what an answer needs: a payload can fill a datagram of 64 KiB.
+    // Drop the payload, which can take 64 KiB and is not needed for the response.
     const kept = { ...message, payload: null, filters: [] };
     this.#open.set(id, { message: kept, deadline, answered: false });
     this.#context.deadlines.set(`query-expired:${id}`, deadline, () => this.#open.delete(id));
@@ -193,14 +195,14 @@ export function crashesSerf({ filters, name, payload }: QueryMessage): boolean {
   return KEY_QUERIES.includes(name) && (payload === null || payload.length === 0);
 }
 
-/** Serf puts these words before every failure to answer, key query or not (serf.md 10.5). RPC clients and programs get them too. */
+/** Serf's prefix for every response error, even for non-key queries (serf.md 10.5). RPC and library clients see it. */
 const REFUSAL_PREFIX = 'failed to respond to key query: ';
 
 function refuse(code: string, why: string): never {
   throw new CodedError(code, REFUSAL_PREFIX + why);
 }
 
-/** An error of `respond` for the log, without the words that call every query a key query. */
+/** Formats a `respond` error for the log, without the misleading "key query" prefix. */
 export function withoutRefusalPrefix(error: unknown): unknown {
   if (!(error instanceof CodedError) || !error.message.startsWith(REFUSAL_PREFIX)) return error;
   return new CodedError(error.code, error.message.slice(REFUSAL_PREFIX.length), { cause: error });

@@ -13,17 +13,16 @@ import { encodeFilters } from './filter.ts';
 import { queryTargetsOf } from './params.ts';
 import { type AnswerSink, ResponseCollector } from './responses.ts';
 
-/** Queries of ours that may run at once; the one with the latest deadline makes room for a new one. */
+/** The limit on concurrent local queries. The query with the latest deadline is evicted. */
 export const MAX_RUNNING_QUERIES = 1024;
-/** Protocols below this one know no queries. */
 const FIRST_PROTOCOL_WITH_QUERIES = 4;
-/** Ids are 31 random bits, as real Serf's. */
+/** Query IDs are 31 random bits, as in Serf. */
 const ID_BOUND = 0x8000_0000;
 const MAX_RELAY_FACTOR = 255;
 const NANOS_PER_MILLI = 1_000_000;
 
 export interface RunningQuery {
-  /** Names it among our running queries. */
+  /** Identifies the query among this node's running queries. */
   readonly ltime: LamportTime;
   readonly timeoutMs: number;
 }
@@ -36,11 +35,11 @@ export function defaultQueryTimeoutMs(gossipIntervalMs: number, mult: number, li
 export interface OutgoingParts {
   readonly members: SerfMemberView;
   readonly queues: Pick<SerfQueues, 'add'>;
-  /** Our own queries are handled here too, as if received. */
+  /** A local query is also handled as an incoming query. */
   readonly incoming: Pick<IncomingQueries, 'receive'>;
 }
 
-/** Queries of ours: starting them and collecting what comes back (serf.md 10.1, 10.7). */
+/** Starts local queries and collects their acks and responses (serf.md 10.1, 10.7). */
 export class OutgoingQueries {
   readonly #context: SerfContext;
   readonly #parts: OutgoingParts;
@@ -64,7 +63,7 @@ export class OutgoingQueries {
     );
   }
 
-  /** Starts a query. Throws a CodedError with Serf's text when it cannot. */
+  /** Starts a query, or throws a CodedError with Serf's error message. */
   ask(now: Millis, params: QueryParams, sink: AnswerSink): RunningQuery {
     const { config, clocks, random, swim, deadlines } = this.#context;
     const { queues, incoming } = this.#parts;
@@ -94,10 +93,10 @@ export class OutgoingQueries {
     return { ltime, timeoutMs };
   }
 
-  /** An ack or answer that arrived. */
+  /** Handles an incoming ack or response. */
   response(now: Millis, message: QueryResponseMessage): void {
     const { ltime, id, from } = message;
-    // After a stall what waited in the sockets comes first, and the deadline may have passed meanwhile.
+    // After a stall, datagrams are handled before timers, so the deadline may already have passed.
     if (now > (this.#running.get(ltime)?.endsAt ?? now)) this.over(now, ltime);
     const collector = this.#running.get(ltime);
     if (collector === undefined) {
@@ -131,7 +130,7 @@ export class OutgoingQueries {
     }
   }
 
-  /** Ends the query of Lamport time `ltime`, at its deadline or because the asker has heard enough. */
+  /** Ends the query with Lamport time `ltime`, at its deadline or early if the caller has enough responses. */
   over(now: Millis, ltime: LamportTime): void {
     const collector = this.#running.get(ltime);
     if (collector === undefined) return;
@@ -140,7 +139,7 @@ export class OutgoingQueries {
     collector.close(now);
   }
 
-  /** A member is alive no longer: no early end waits for it. */
+  /** Stops waiting for a member that is no longer alive, so that queries can still end early. */
   memberDown(now: Millis, name: string): void {
     for (const [ltime, collector] of [...this.#running]) {
       collector.memberDown(name);

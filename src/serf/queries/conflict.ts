@@ -21,7 +21,7 @@ export interface ConflictParts {
 
 type ConflictContext = Pick<SerfContext, 'config' | 'self' | 'swim' | 'log' | 'onFinding'>;
 
-/** Two addresses claim one name: the others vote on who keeps it (serf.md 13). One vote runs at a time. */
+/** Resolves a name conflict by a vote of the other members (serf.md 13). One vote runs at a time. */
 export class NameConflict {
   readonly #context: ConflictContext;
   readonly #parts: ConflictParts;
@@ -42,7 +42,7 @@ export class NameConflict {
     this.#conflicting = undefined;
   }
 
-  /** SWIM kept `existing` and saw `other` claim its name. */
+  /** Called when `other` claims the name of `existing`, which SWIM has kept. */
   noticed(now: Millis, existing: MemberFacts, other: MemberFacts): void {
     const resolve = this.#context.config.enableNameConflictResolution;
     const claimant = hostPort(other.address);

@@ -9,21 +9,21 @@ import type { SerfContext } from '../context.ts';
 const FILTER_NODE = 0;
 const FILTER_TAG = 1;
 
-/** A longer expression never matches: time and memory are in proportion to it. By default no query can hold a longer one. */
+/** Longer expressions never match, to bound time and memory. The default query size limit already excludes them. */
 export const MAX_PATTERN_LENGTH = 1024;
-/** Characters of all expressions of one query. */
+/** The limit on the total length of a query's expressions. */
 const MAX_QUERY_PATTERNS_LENGTH = 2 * MAX_PATTERN_LENGTH;
-/** Counted repetitions (`{2,30}` counts 30) in one expression; each is a copy of what it repeats. */
+/** The limit on counted repetitions per expression (`{2,30}` counts 30), because the compiler expands each one. */
 const MAX_PATTERN_REPEATS = 128;
-/** Characters a warning shows of an expression that is too long. */
+/** A warning truncates an overlong expression to this many characters. */
 const SHOWN_PATTERN = 64;
-/** Compiled expressions kept; the one unused for longest goes first. */
+/** The size of the LRU cache of compiled expressions. */
 export const MAX_CACHED_PATTERNS = 64;
 
 const nodeFilter = arrayOf(text, 'array');
 const tagFilter = structOf({ tag: ['Tag', text], expr: ['Expr', text] });
 
-/** Filters of a query of ours: the node filter first, then one per tag (serf.md 10.3). */
+/** Encodes a query's filters: the node filter first, then one filter per tag (serf.md 10.3). */
 export function encodeFilters(nodes: readonly string[], tags: ReadonlyMap<string, string>): Uint8Array[] {
   const filters: Uint8Array[] = [];
   if (nodes.length > 0) filters.push(encode(nodeFilter, nodes, FILTER_NODE));
@@ -31,10 +31,10 @@ export function encodeFilters(nodes: readonly string[], tags: ReadonlyMap<string
   return filters;
 }
 
-/** Lists and maps whose length has 32 bits: Serf's decoder reserves room for all that they announce before it reads on. */
+/** msgpack markers of lists and maps with a 32-bit length. Serf's decoder preallocates the declared length. */
 const LONG_LIST = 0xdd;
 const LONG_MAP = 0xdf;
-/** The kind, the head of the list and its length. */
+/** The bytes of the filter kind, the list marker and the 32-bit length. */
 const LONG_HEAD_BYTES = 6;
 
 /** True for a filter that crashes Serf agents: an empty one, or one that announces more names than it has bytes. */
@@ -46,12 +46,12 @@ export function filterCrashesSerf(filter: Uint8Array): boolean {
   return new DataView(buffer, byteOffset, length).getUint32(2) > length - LONG_HEAD_BYTES;
 }
 
-/** What is used of a compiled expression. The engine's own type stays inside: the published types name no other package. */
+/** A compiled expression. This interface keeps the regex engine's type out of the published types. */
 interface Pattern {
   matcher(text: string): { find(): boolean };
 }
 
-/** An expression of a tag filter, or why it matches nothing; `shown` is what a warning may show of it. */
+/** A compiled tag filter, or the reason why it matches nothing. `shown` is the text to quote in a warning. */
 export type CompiledPattern = { readonly regex: Pattern } | { readonly shown: string; readonly why: string };
 
 /** Compiles the expression of a tag filter within our limits; never throws. */
@@ -78,8 +78,8 @@ export function compilePattern(expr: string): CompiledPattern {
 type FilterContext = Pick<SerfContext, 'self' | 'counters' | 'log'>;
 
 /**
- * Decides whether queries are meant for us. Peers' expressions run in a linear-time engine of Go's own dialect;
- * whatever cannot be understood does not match.
+ * Decides whether a query's filters match this node. Expressions use Go's syntax and run in linear time. An invalid
+ * filter does not match.
  */
 export class QueryFilter {
   readonly #context: FilterContext;
@@ -95,7 +95,7 @@ export class QueryFilter {
     this.#context = context;
   }
 
-  /** True when every filter lets us through. */
+  /** True if all filters match this node. */
   matches(filters: readonly Uint8Array[], tags: ReadonlyMap<string, string>): boolean {
     this.#length = 0;
     this.#costly = 0;
@@ -150,7 +150,7 @@ export class QueryFilter {
     );
   }
 
-  /** The compiled expression, or undefined for one that is not valid; both are remembered. */
+  /** Compiles an expression, or returns undefined if it is invalid. Both results are cached. */
   #compile(expr: string): Pattern | undefined {
     const known = this.#compiled.get(expr);
     const found = known !== undefined || this.#compiled.has(expr);
@@ -179,7 +179,7 @@ export class QueryFilter {
   }
 }
 
-/** The sum of all upper bounds of counted repetitions, read without an expression of our own. */
+/** Sums the upper bounds of all counted repetitions, without using a regular expression. */
 function countRepeats(expr: string): number {
   let total = 0;
   for (let at = expr.indexOf('{'); at >= 0; at = expr.indexOf('{', at + 1)) {

@@ -16,10 +16,10 @@ import type { IncomingQueries } from './answer.ts';
 import { withoutRefusalPrefix } from './answer.ts';
 import { INTERNAL_PREFIX, InternalQuery, LISTABLE_KEYS } from './params.ts';
 
-/** Bytes of an answer one listed key takes at least; bounds how many a listing may hold. */
+/** The minimum size of one key in a response, which bounds the number of keys in a listing. */
 const MIN_ENCODED_KEY_BYTES = 25;
 
-/** One change of the keyring and the words Serf logs about it. */
+/** A keyring change and Serf's log messages for it. */
 interface KeyChange {
   readonly received: string;
   readonly failed: string;
@@ -147,7 +147,7 @@ export class InternalQueries {
     return text;
   }
 
-  /** Without a keyring file a restart brings back the keys of the configuration, which the others may have dropped by then. */
+  /** Warns that without a keyring file a restart restores the configured keys, which peers may have removed. */
   #memoryWarning({ name }: QueryEvent, key: Uint8Array): string {
     const isConfigured = this.#configured.has(base64(key));
     if (
@@ -181,7 +181,7 @@ export class InternalQueries {
     this.#respond(now, query, listing, 'key');
   }
 
-  /** The listing with as many keys as the answer has room for, or undefined when not even none fit. */
+  /** Truncates the key listing to fit the response. Returns undefined if even an empty listing is too large. */
   #fittingListing(id: number, whole: KeyResponseMessage): Uint8Array | undefined {
     const total = whole.keys.length;
     const atMost = Math.floor(this.#context.config.queryResponseSizeLimit / MIN_ENCODED_KEY_BYTES);

@@ -2,7 +2,7 @@ import type { QueryParams } from '../../base/requests.ts';
 import type { SerfMember, SerfMemberView } from '../members/table.ts';
 import { compilePattern } from './filter.ts';
 
-/** Queries whose name starts so are answered here and never reach an application (serf.md 11). */
+/** Queries with this prefix are answered internally and never reach an application (serf.md 11). */
 export const INTERNAL_PREFIX = '_serf_';
 
 /** Names of the internal queries, prefix included. */
@@ -15,11 +15,11 @@ export const InternalQuery = {
   listKeys: '_serf_list-keys',
 } as const satisfies Readonly<Record<string, string>>;
 
-/** Keys of 32 bytes that surely fit one listing. Serf 0.9.4 agents panic when theirs do not fit (serf.md 11.2). */
+/** The number of 32-byte keys that always fit in a listing. Serf 0.9.4 panics if its keys do not fit (serf.md 11.2). */
 export const LISTABLE_KEYS = 17;
 
 export interface QueryTargets {
-  /** Alive members that every filter lets through. */
+  /** Alive members that match all filters. */
   readonly alive: ReadonlySet<string>;
   /** Nodes asked by name that are not alive or not known. */
   readonly absent: readonly string[];

@@ -11,7 +11,7 @@ import {
   queryResponseCodec,
 } from '../messages.ts';
 
-/** memberlist's highest protocol from which on a member understands relay messages (serf.md 4.3). */
+/** A member supports relay messages if its maximum memberlist protocol is at least this (serf.md 4.3). */
 const RELAY_PROTOCOL = 5;
 /** Random draws per member before settling for fewer relays than asked for. */
 const DRAWS_PER_MEMBER = 3;
@@ -42,22 +42,22 @@ export class QueryReplies {
     );
   }
 
-  /** Says that the query arrived. Throws a CodedError when its address is unusable or the relay copy too big. */
+  /** Acknowledges the query. Throws a CodedError if its address is unusable or the relayed copy is too large. */
   ack(query: QueryMessage): void {
     const response = { ...this.#answer(query, null), flags: QueryFlag.ack };
     this.#send(query, queryResponseCodec.encode(response));
   }
 
   /**
-   * Answers the query. Throws a CodedError with Serf's text: too big, nowhere to send, or relay copy too big, when the
-   * direct answer is on its way all the same.
+   * Responds to the query. Throws a CodedError if the response is too large or the address is unusable. It also throws
+   * if only the relayed copy is too large, but the direct response has then been sent.
    */
   answer(query: QueryMessage, payload: Uint8Array): void {
     this.#send(query, queryResponseCodec.encode(this.#answer(query, payload)));
   }
 
   #answer(query: QueryMessage, payload: Uint8Array | null): QueryResponseMessage {
-    // Empty is nil on the wire, as agents that cannot tell them apart send it.
+    // An empty payload is sent as nil, like agents that do not distinguish the two.
     const content = payload === null || payload.length === 0 ? null : payload;
     return { ltime: query.ltime, id: query.id, from: this.#context.self, flags: 0, payload: content };
   }

@@ -5,16 +5,16 @@ import type { QueryAnswer, QueryTally } from '../effects.ts';
 import { QueryFlag, type QueryResponseMessage } from '../messages.ts';
 import type { QueryTargets } from './params.ts';
 
-/** Answers accepted beyond the members known when the query started, for those that join meanwhile. */
+/** Extra capacity for responses from members that join while the query runs. */
 const CAPACITY_SLACK = 256;
 
-/** Takes the answers to one query; `undefined` says that nothing more follows, and comes with the tally. */
+/** Receives a query's acks and responses. The last call passes `undefined` and the tally. */
 export type AnswerSink = (now: Millis, answer: QueryAnswer | undefined, tally?: QueryTally) => void;
 
-/** What became of one message of type 5. */
+/** The result of handling one query response message. */
 export type ResponseVerdict = 'delivered' | 'duplicate-ack' | 'duplicate-response' | 'unwanted-ack' | 'full';
 
-/** Collects the acks and answers to one query of ours, each node once (serf.md 10.7). */
+/** Collects the acks and responses to a local query, dropping duplicates (serf.md 10.7). */
 export class ResponseCollector {
   readonly id: number;
   /** Later responses are dropped. */
@@ -26,7 +26,7 @@ export class ResponseCollector {
   readonly #responses = new Set<string>();
   readonly #until: QueryUntil;
   readonly #targets: QueryTargets | undefined;
-  /** Those an early end still waits for; undefined when only the deadline ends the query. */
+  /** The targets that must still respond for the query to end early; undefined if only the deadline ends it. */
   readonly #missing: Set<string> | undefined;
 
   /** @param members the number of live members when the query started */
@@ -58,7 +58,7 @@ export class ResponseCollector {
     return this.#missing?.size === 0;
   }
 
-  /** A member is alive no longer: an early end does not wait for it, though its answer still counts. */
+  /** Stops waiting for a member that is no longer alive. A response from it is still accepted. */
   memberDown(name: string): void {
     this.#missing?.delete(name);
   }

@@ -39,7 +39,7 @@ interface FailedNode {
 
 /** Each function returns undefined for a name that would break its line. */
 export const failedLine = {
-  /** Without its time, which `stamped` adds: the protocol core has no calendar. */
+  /** `stamped` appends the time later, because the protocol core has no wall clock. */
   failed: (name: string, address: Address) => whole(`${FAILED}${name} ${hostPort(address)}`),
   failedDetails: (name: string, { vsn, meta }: Details) =>
     whole(`${DETAILS}${encodeBase64(vsn)} ${encodeBase64(meta)} ${name}`),
@@ -97,7 +97,7 @@ export class FailedMembers {
     }
   }
 
-  /** Forgets failures before a time in unix seconds, except those of members that are known to be listed still. */
+  /** Forgets failures before a time in unix seconds, unless the member is known to be still listed. */
   forgetBefore(seconds: number): void {
     for (const [name, { since, state, details }] of this.#nodes)
       if (since < seconds && (state !== 'listed' || details === undefined)) this.#nodes.delete(name);
@@ -114,7 +114,7 @@ export class FailedMembers {
     });
   }
 
-  /** NAME ADDRESS SECONDS */
+  /** Parses `NAME ADDRESS SECONDS`. */
   #applyFailed(text: string, alive: ReadonlyMap<string, unknown>): boolean {
     const space = text.lastIndexOf(' ');
     const node = nodeOf(text.slice(0, Math.max(space, 0)));
@@ -128,7 +128,7 @@ export class FailedMembers {
     return true;
   }
 
-  /** VERSIONS TAGS NAME, the first two in base64 */
+  /** Parses `VERSIONS TAGS NAME`. The first two fields are base64. */
   #applyDetails(text: string): void {
     const [vsn = '', meta = '', ...name] = text.split(' ');
     const node = this.#nodes.get(name.join(' '));
@@ -139,7 +139,7 @@ export class FailedMembers {
     }
   }
 
-  /** STATE NAME */
+  /** Parses `STATE NAME`. */
   #applyState(text: string): void {
     const [word, ...name] = text.split(' ');
     const node = this.#nodes.get(name.join(' '));

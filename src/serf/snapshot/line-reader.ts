@@ -3,8 +3,8 @@ import { copyBytes, textOfBytes } from '../../base/bytes.ts';
 const NEWLINE = 0x0a;
 
 /**
- * Cuts a file into lines, whatever the file holds. NUL bytes are ignored, since a crash of the host can leave blocks of
- * them; lines that are too long are left out; what follows the last newline is a line that was never finished.
+ * Splits a possibly corrupt file into lines. It ignores NUL bytes, which a host crash can leave behind. It also skips
+ * overlong lines and an unterminated last line.
  */
 export class LineReader {
   readonly #maxBytes: number;
@@ -29,7 +29,7 @@ export class LineReader {
     return this.#tooLong;
   }
 
-  /** Takes the next bytes; they are borrowed. */
+  /** Reads the next chunk. The caller may reuse the buffer afterwards. */
   push(chunk: Uint8Array): void {
     let start = 0;
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {

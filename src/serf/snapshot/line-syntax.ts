@@ -1,7 +1,7 @@
 import { parseHostPort } from '../../base/address.ts';
 import type { PreviousNode } from '../config.ts';
 
-/** No line is longer, its newline included: longer ones are neither written nor read. */
+/** The maximum line length, including the newline. Longer lines are neither written nor read. */
 export const MAX_SNAPSHOT_LINE_BYTES = 4_096;
 
 /** Parses `NAME ADDRESS`. A name may contain spaces, so the address follows the last one. */

@@ -8,10 +8,10 @@ import type { SerfMemberView } from '../members/table.ts';
 import type { FailedState } from './failed-members.ts';
 import { snapshotLine } from './snapshot.ts';
 
-/** The member clock moves without an event too, and is written this often at most. */
+/** The minimum interval between writes of the member clock, which can advance without an event. */
 const CLOCK_CHECK_MS = 500;
 
-/** Turns what happens into snapshot lines (serf.md 16.2). */
+/** Converts events and clock changes to snapshot lines (serf.md 16.2). */
 export class Recorder {
   readonly #context: SerfContext;
   readonly #members: Pick<SerfMemberView, 'get'>;
@@ -77,14 +77,14 @@ export class Recorder {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.failedState(name, state));
   }
 
-  /** We leave: from here on only the member clock is recorded. */
+  /** Records this node's leave. Afterwards only the member clock is recorded. */
   leave(): void {
     if (!this.#isRecording) return;
     this.#context.effects.record(snapshotLine.leave());
     this.#hasLeft = true;
   }
 
-  /** The node stops: the last time is recorded. */
+  /** Records the final clock value when the node stops. */
   stop(): void {
     if (this.#isRecording) this.#checkClock();
   }
@@ -93,7 +93,7 @@ export class Recorder {
     return this.#context.config.recordSnapshot;
   }
 
-  /** The clock shows the time of the next message; the one before it is the last one seen. */
+  /** The clock holds the time of the next message, so the last time seen is one less. */
   #checkClock(): void {
     this.#time('member', movedBy(this.#context.clocks.member.time, -1));
   }

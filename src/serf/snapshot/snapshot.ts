@@ -11,11 +11,11 @@ export { MAX_SNAPSHOT_FAILED, stamped } from './failed-members.ts';
 export { MAX_SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
 
 /**
- * The snapshot: lines that are only ever appended, and what they add up to (serf.md 16). Serf reads what we write and
- * the reverse; failed members, which Serf forgets, are kept in comments.
+ * The snapshot is an append-only file of lines (serf.md 16), compatible with Serf in both directions. Failed members,
+ * which Serf does not record, are stored as comments.
  */
 
-/** Live members remembered; lines about more are ignored. */
+/** The limit on remembered live members. Further members are ignored. */
 export const MAX_SNAPSHOT_NODES = 65_536;
 /** How long reaped members are remembered, counted in seconds from their failure. */
 export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
@@ -26,7 +26,7 @@ export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
  */
 const MAX_PLAUSIBLE_TIME = 2 ** 48;
 
-/** A file up to this size is never compacted, nor one that holds two lines of usual length for each live member. */
+/** A file is compacted only if it exceeds both this size and two typical lines per live member. */
 const COMPACT_FLOOR_BYTES = 128 * 1024;
 const COMPACT_BYTES_PER_NODE = 128 * 2;
 
@@ -34,7 +34,7 @@ const ALIVE = 'alive: ';
 const NOT_ALIVE = 'not-alive: ';
 const LEAVE = 'leave';
 const COMMENT = '#';
-/** Written by versions long gone. */
+/** Only obsolete versions write this line. */
 const COORDINATE = 'coordinate: ';
 
 const CLOCKS = {
@@ -50,7 +50,7 @@ export interface LineWarning {
   readonly text: string;
 }
 
-/** The lines there are; a name that would break its line gives undefined. */
+/** Formats each kind of line. Returns undefined for a name that would corrupt the line. */
 export const snapshotLine = {
   alive: (name: string, address: Address) => whole(`${ALIVE}${name} ${hostPort(address)}`),
   notAlive: (name: string) => whole(`${NOT_ALIVE}${name}`),
@@ -59,7 +59,7 @@ export const snapshotLine = {
   leave: () => LEAVE,
 } as const;
 
-/** True for the line after which nothing more happens in a run: it must not be lost. */
+/** True for the `leave` line, which ends a run and must not be lost. */
 export function isLeaveLine(line: string): boolean {
   return line === LEAVE;
 }
@@ -82,15 +82,15 @@ export class Snapshot {
   readonly #times: Record<ClockName, LamportTime> = { member: 0, event: 0, query: 0 };
   /** False once a line was skipped that records which events were handled. */
   #knowsEvents = true;
-  /** No member was heard of since we left. */
+  /** True if this node has left and has seen no member since. */
   #hasLeft = false;
 
-  /** With `rejoinAfterLeave` a leave forgets nothing. */
+  /** With `rejoinAfterLeave`, a leave does not clear the state. */
   constructor(rejoinAfterLeave: boolean) {
     this.#rejoinAfterLeave = rejoinAfterLeave;
   }
 
-  /** Members believed alive, ourselves included. */
+  /** Members believed to be alive, including this node. */
   get alive(): readonly PreviousNode[] {
     return [...this.#alive].map(([name, address]) => ({ name, address }));
   }
@@ -99,7 +99,7 @@ export class Snapshot {
     return this.#alive.size;
   }
 
-  /** Members that failed, the last one first. */
+  /** Failed members, most recent first. */
   get failed(): readonly PreviousNode[] {
     return this.#failed.wanted;
   }
@@ -113,7 +113,7 @@ export class Snapshot {
       .filter(({ address, vsn }) => vsn.length > 0 || !taken.has(hostPort(address)));
   }
 
-  /** Others were there when the last run ended, and events since its last one are known to be new. */
+  /** True if the previous run ended with peers, and the snapshot records which events it had handled. */
   get isReturning(): boolean {
     return this.#knowsEvents && this.#alive.size + this.failed.length > 1;
   }
@@ -122,7 +122,7 @@ export class Snapshot {
     return { ...this.#times };
   }
 
-  /** Takes in one line without its newline (serf.md 16.1). */
+  /** Applies one line, given without its newline (serf.md 16.1). */
   apply(line: string): LineWarning | undefined {
     if (line.startsWith(ALIVE)) return this.#applyAlive(line);
     if (line.startsWith(NOT_ALIVE)) {
@@ -206,7 +206,7 @@ function add(lines: string[], line: string | undefined): void {
   if (line !== undefined) lines.push(line);
 }
 
-/** What an earlier run tells the machine at its start. */
+/** The settings that are restored from a snapshot at startup. */
 export type StartSettings = Pick<
   SerfConfig,
   | 'lastTimes'
@@ -218,7 +218,7 @@ export type StartSettings = Pick<
   | 'recordSnapshot'
 >;
 
-/** Events of the earlier run are over: only later ones are wanted (serf.md 16.4). `seconds` is the current unix time. */
+/** Builds the start settings, so that the previous run's events are ignored (serf.md 16.4). `seconds` is unix time. */
 export function startSettingsOf(snapshot: Snapshot, seconds: number): StartSettings {
   const { lastTimes, isReturning, alive, failed } = snapshot;
   return {

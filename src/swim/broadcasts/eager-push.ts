@@ -10,7 +10,7 @@ import { SendBudget } from './send-budget.ts';
 
 /** A datagram that is this full is sent without waiting for more messages. */
 const FULL_SHARE = 0.9;
-/** Full datagrams sent to each successor with one input. */
+/** The maximum number of full datagrams sent to each successor per input. */
 const MAX_AT_ONCE = 4;
 
 /**
@@ -31,7 +31,7 @@ export class EagerPush {
     this.#context = context;
     this.#sender = sender;
     this.#budget = new SendBudget(context.config);
-    // Waking is enough: `afterInput` sends the waiting broadcasts.
+    // The timer needs no action, because `afterInput` then sends the waiting broadcasts.
     this.#wake = context.deadlines.slot(() => undefined);
   }
 

@@ -15,7 +15,7 @@ export class Flushes {
     this.#delegate = delegate;
   }
 
-  /** The broadcast of an operation has left the queue. */
+  /** Records that an operation's broadcast has left the queue. */
   flushed(operation: OperationId): void {
     this.#flushed.push(operation);
     this.#count += 1;
@@ -34,7 +34,7 @@ export class Flushes {
     this.settle(now);
   }
 
-  /** Settles what was flushed since the last call; false when nothing was. */
+  /** Settles the operations flushed since the last call. Returns false if there were none. */
   settle(now: Millis): boolean {
     if (this.#count === 0) return false;
     this.#count = 0;

@@ -5,15 +5,18 @@ import { MessageType } from '../../wire/message-type.ts';
 const USER_OVERHEAD = 1;
 
 /**
- * Collects the messages of one datagram up to a byte budget. Membership broadcasts are added as they are; user
- * messages get their type byte here. Budgets follow memberlist.md 4.8.
+ * Collects the messages of one datagram up to a byte budget (memberlist.md 4.8). It adds the type byte to user
+ * messages, and packs membership broadcasts unchanged.
  */
 export class Packer {
   readonly #parts: Uint8Array[] = [];
   #free: number;
   #capacity: number;
 
-  /** @param budget bytes left for broadcasts @param maxParts parts one compound may still take */
+  /**
+   * @param budget the bytes available for broadcasts
+   * @param maxParts the number of messages that the compound message can still hold
+   */
   constructor(budget: number, maxParts: number) {
     this.#free = budget;
     this.#capacity = maxParts;

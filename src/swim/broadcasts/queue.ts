@@ -49,12 +49,12 @@ export class BroadcastQueue {
   #gone = 0;
   #nextId = 1;
 
-  /** @param holdsEager new messages wait for `fillEager` or `settleEager`, and `fill` leaves them alone until then */
+  /** @param holdsEager if true, `fill` skips new messages until `fillEager` or `settleEager` has handled them */
   constructor(holdsEager = false) {
     this.#holdsEager = holdsEager;
   }
 
-  /** Live entries. */
+  /** The number of entries, excluding superseded ones. */
   get size(): number {
     return this.#size;
   }
@@ -106,8 +106,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Moves new messages into `packer`, those that waited longest, each counted as sent to `copies` members; an entry sent
-   * `limit` times leaves. Receivers read a datagram backwards, so the oldest is packed last.
+   * Packs the oldest new messages and counts each as `copies` transmissions. An entry is removed after `limit`
+   * transmissions. Receivers read a datagram backwards, so the oldest message is packed last.
    */
   fillEager(packer: Packer, copies: number, limit: number, kind: 'message' | 'user'): void {
     if (this.#newBytes === 0) return;
@@ -131,8 +131,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Moves messages into `packer` while they fit, each counted as sent once; an entry sent `limit` times leaves.
-   * `kind` says which framing the packer adds.
+   * Packs as many messages as fit and counts one transmission for each. An entry is removed after `limit`
+   * transmissions. `kind` selects the framing.
    */
   fill(packer: Packer, limit: number, kind: 'message' | 'user'): void {
     if (this.#size === 0) return;
@@ -229,7 +229,7 @@ export class BroadcastQueue {
     this.#newBytes -= entry.length + FRAME_BYTES;
   }
 
-  /** Puts entries back that are to be sent again. */
+  /** Requeues the entries that need more transmissions. */
   #keep(sent: readonly Broadcast[], limit: number): void {
     for (const entry of sent) {
       if (entry.transmits >= limit) this.#finish(entry);

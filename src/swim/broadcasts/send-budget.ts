@@ -4,14 +4,11 @@ import { phaseOf } from '../members/rings.ts';
 
 /** The number of eager datagrams that may be sent back to back. */
 const BURST = 5;
-/**
- * A stream uses this share of the datagrams that periodic gossip would; the rest covers its first burst and last
- * repair.
- */
+/** An event stream uses this share of periodic gossip's datagrams. The rest covers its first burst and last repair. */
 const STREAM_SHARE = 0.9;
-/** The longest pause in a stream, in gossip intervals, however many agents of Serf are among the successors. */
+/** The maximum pause in a stream, in gossip intervals, regardless of how many successors are Serf agents. */
 const MAX_PAUSE_INTERVALS = 2;
-/** This many datagrams after a member last batched messages, it only forwards, and the stream's source sets the pace. */
+/** After this many datagrams without batching, a member only forwards, at the pace of the stream's source. */
 const GATHERING = 5;
 
 type SendBudgetConfig = Pick<SwimConfig, 'name' | 'gossipIntervalMs' | 'gossipNodes'>;
@@ -26,7 +23,7 @@ type SendBudgetConfig = Pick<SwimConfig, 'name' | 'gossipIntervalMs' | 'gossipNo
 export class SendBudget {
   readonly #config: SendBudgetConfig;
   readonly #phase: number;
-  /** When the bucket is, or was, full again. */
+  /** The time at which the bucket is full again, which may be in the past. */
   #fullAt: Millis = Number.NEGATIVE_INFINITY;
   #sinceGathered = GATHERING;
 
@@ -53,9 +50,9 @@ export class SendBudget {
   }
 
   /**
-   * Charges for one datagram. Until the budget runs low, a datagram costs at most one gossip round. A full datagram
-   * needs no budget: it replaces the next one if that is due soon. Otherwise it is free, so that the member keeps its
-   * phase or the pace of the source.
+   * Charges for one datagram: at most one gossip interval, unless the budget is low. A full datagram is charged only if
+   * this node is batching and its next datagram is due soon. Otherwise it is free, so that this node keeps its phase or
+   * the pace of the source.
    */
   spend(now: Millis, copies: number, isFull: boolean): void {
     const { gossipIntervalMs } = this.#config;

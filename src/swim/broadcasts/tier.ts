@@ -5,15 +5,15 @@ export interface Ranked {
   readonly id: number;
 }
 
-/** Runs kept at least; beyond this number the empty ones are removed. */
+/** Empty runs are removed only when there are more runs than this. */
 const IDLE_RUNS = 32;
 
 /**
- * Broadcasts that were sent equally often. Adding and taking are cheap however many wait, because a cluster that forms has
- * thousands in each tier. Most have the same length as many others, and arrive in the order of their ids.
+ * Broadcasts with the same transmit count. A forming cluster has thousands per tier, so adding and taking must be
+ * cheap. The structure relies on most entries sharing a few lengths and arriving in ID order.
  */
 export class BroadcastTier<T extends Ranked> {
-  /** One for each length, shortest first; some may be empty. */
+  /** One run per message length, shortest first. Runs may be empty. */
   #runs: Run<T>[] = [];
   /** `takeNext` has not yet searched the runs below this index. */
   #cursor = 0;
@@ -36,7 +36,7 @@ export class BroadcastTier<T extends Ranked> {
     this.#cursor = this.#runs.length;
   }
 
-  /** Takes the best of the entries up to `available` bytes that rank behind the one taken before; undefined when there is none. */
+  /** Takes the next entry in priority order that fits in `available` bytes; undefined if there is none. */
   takeNext(available: number): T | undefined {
     const runs = this.#runs;
     let at = this.#size === 0 ? -1 : this.#cursor - 1;
@@ -52,7 +52,7 @@ export class BroadcastTier<T extends Ranked> {
     return (runs[at] as Run<T>).takeNewest();
   }
 
-  /** Takes entries, the worst first, while `shouldContinue` returns true. */
+  /** Takes entries, lowest priority first, while `shouldContinue` returns true. */
   takeWorst(shouldContinue: () => boolean, take: (entry: T) => void): void {
     for (const run of this.#runs) {
       while (!run.isEmpty && shouldContinue()) {
@@ -76,7 +76,7 @@ export class BroadcastTier<T extends Ranked> {
   }
 }
 
-/** Index of the first run whose entries are longer than `length`, or how many runs there are. */
+/** The index of the first run with entries longer than `length`, or `runs.length` if there is none. */
 function firstLonger(runs: readonly Run<Ranked>[], length: number): number {
   let low = 0;
   let high = runs.length;
@@ -91,9 +91,9 @@ function firstLonger(runs: readonly Run<Ranked>[], length: number): number {
 /** Entries of one length, ordered by age. Two stacks that meet in the middle make both ends cheap to change. */
 class Run<T extends Ranked> {
   readonly length: number;
-  /** The older ones, the oldest last. */
+  /** The older entries, oldest last. */
   #older: T[] = [];
-  /** The newer ones, the newest last. */
+  /** The newer entries, newest last. */
   #newer: T[] = [];
 
   constructor(length: number) {
@@ -140,7 +140,7 @@ class Run<T extends Ranked> {
   }
 }
 
-/** Inserts an entry into a stack whose ids rise (1) or fall (-1). Nearly always that is at its end. */
+/** Inserts an entry into a stack sorted by ascending (1) or descending (-1) ID. It nearly always goes at the end. */
 function insert<T extends Ranked>(stack: T[], entry: T, direction: 1 | -1): void {
   const isBefore = (at: number): boolean => direction * ((stack[at] as T).id - entry.id) < 0;
   if (stack.length === 0 || isBefore(stack.length - 1)) {

@@ -10,7 +10,7 @@ export interface ExchangeFailure {
   readonly text: string;
 }
 
-/** Starts a push/pull with a peer; how it ended comes back as `exchanged`. */
+/** Starts a push/pull with a peer. The result is reported to `exchanged`. */
 export type OpenExchange = (now: Millis, target: JoinTarget) => StreamId;
 
 interface Join {
@@ -21,7 +21,7 @@ interface Join {
   contacted: number;
 }
 
-/** Joins: one target after another gets a push/pull, whether or not the one before failed (memberlist.md 6.2). */
+/** Runs a push/pull with each join target in turn, even if an earlier target failed (memberlist.md 6.2). */
 export class Joins {
   readonly #delegate: SwimDelegate;
   readonly #openExchange: OpenExchange;
@@ -36,7 +36,7 @@ export class Joins {
     this.#advance(now, { operation, targets, failures: [], next: 0, contacted: 0 });
   }
 
-  /** The exchange on a stream ended; nothing happens when it was not part of a join. */
+  /** Called when an exchange ends. Ignores exchanges that are not part of a join. */
   exchanged(now: Millis, stream: StreamId, failure: ExchangeFailure | undefined): void {
     const join = this.#byStream.get(stream);
     if (join === undefined) return;
@@ -47,7 +47,7 @@ export class Joins {
     this.#advance(now, join);
   }
 
-  /** The node stops: every join settles with the targets contacted so far. */
+  /** Settles every join with the targets contacted so far, when the node stops. */
   abort(now: Millis): void {
     const joins = [...this.#byStream.values()];
     this.#byStream.clear();
@@ -73,7 +73,7 @@ export class Joins {
 const PEER_ALONE = 'the peer has an encrypt key and this node has none';
 const WE_ALONE = 'this node has an encrypt key and the peer has none';
 
-/** Error texts of either side and their likely cause. Lower case, because versions differ in upper and lower case. */
+/** Local and remote error texts with their likely causes. They are lowercase, because case varies between versions. */
 const CAUSES: readonly (readonly [text: string, cause: string])[] = [
   ['no installed keys could decrypt', 'the two nodes have different encrypt keys'],
   ['remote error: remote state is encrypted and encryption is not configured', WE_ALONE],
@@ -83,10 +83,7 @@ const CAUSES: readonly (readonly [text: string, cause: string])[] = [
   ['is incompatible: [', 'a member of one side speaks a protocol version that the other side does not'],
 ];
 
-/**
- * Why a stream gave no whole answer, in the words of Go's network errors, which operators know. The likely cause is added
- * where there is one.
- */
+/** Describes a stream failure in the familiar wording of Go's network errors, and adds the likely cause if known. */
 export function explainStreamError(address: Address, error: StreamError): ExchangeFailure {
   const peer = hostPort(address);
   const during = error.opened ? `read tcp ${peer}` : `dial tcp ${peer}`;

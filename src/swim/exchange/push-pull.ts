@@ -10,7 +10,7 @@ import { pushPullScale } from '../scaling.ts';
 import type { ExchangeFailure, OpenExchange } from './joins.ts';
 import { encodeState, type RemoteMember, type RemoteState, STATE_NUMBERS } from './state-codec.ts';
 
-/** Counts exchanges that listed other members. An application that acts on the whole view waits for the first. */
+/** Counts push/pulls that listed other members. Applications that need the full member list wait for the first. */
 export const EXCHANGES = 'push-pull-completed';
 
 /** A joining node contacts its other seeds at the same time, and knows their members after this delay. */
@@ -109,7 +109,7 @@ export class AntiEntropy {
   }
 }
 
-/** The content of a push/pull: our state, and the merging of a peer's (memberlist.md 2.2, 3.6, 3.7). */
+/** Encodes the local state for a push/pull and merges a peer's state (memberlist.md 2.2, 3.6, 3.7). */
 export class StateExchange {
   readonly #context: SwimContext;
   readonly #membership: Membership;
@@ -119,7 +119,7 @@ export class StateExchange {
     this.#membership = membership;
   }
 
-  /** Our whole state, encoded. Taken before a request is merged, so that a joiner does not find itself in it. */
+  /** Encodes the local state. Call this before merging a request, so a joiner does not find itself in the reply. */
   localState(joining: boolean): Uint8Array {
     const { members, delegate, counters } = this.#context;
     const state = encodeState(joining, members, delegate.localState(joining));
@@ -127,7 +127,7 @@ export class StateExchange {
     return state;
   }
 
-  /** Merges a peer's state. Returns why nothing was merged, if so. */
+  /** Merges a peer's state, or returns the reason for refusing it. */
   merge(now: Millis, remote: RemoteState, joining: boolean, from: StateSource): string | undefined {
     const { config, members, queue, delegate, counters } = this.#context;
     const membership = this.#membership;
@@ -158,7 +158,7 @@ export class StateExchange {
     return undefined;
   }
 
-  /** A member that the peer calls dead is only suspected here; a leave is believed (memberlist.md 3.6). */
+  /** A member that the peer lists as dead is only suspected here, but a leave is accepted (memberlist.md 3.6). */
   #mergeMember(now: Millis, { facts, incarnation, state }: RemoteMember): void {
     const { config, counters } = this.#context;
     const membership = this.#membership;
@@ -180,7 +180,7 @@ export class StateExchange {
   }
 }
 
-/** What all alive members understand, and what members of every state speak. */
+/** `low` to `high`: the versions that all alive members understand. `lowest` to `highest`: the versions in use. */
 interface Range {
   low: number;
   high: number;
@@ -198,7 +198,7 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
   let last: Uint8Array | undefined;
   let lastNarrows = false;
   const intersectVersions = (vsn: Uint8Array, narrows: boolean): void => {
-    // The same versions again change nothing, and most members share the very array.
+    // Most members share one version array, and repeating it cannot change the result.
     if (vsn === last && narrows === lastNarrows) return;
     last = vsn;
     lastNarrows = narrows;

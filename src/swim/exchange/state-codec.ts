@@ -4,7 +4,7 @@ import { factsOf } from '../members/claims.ts';
 import type { MemberView } from '../members/table.ts';
 import { decodePushPull, encodePushPull, type PushPullNode } from '../messages/messages.ts';
 
-/** A node's whole state to and from a push/pull (memberlist.md 2.2). */
+/** Encodes and decodes a node's state for a push/pull (memberlist.md 2.2). */
 
 /** Numbers of the states on the wire (memberlist.md 1.2). */
 export const STATE_NUMBERS = { alive: 0, suspect: 1, dead: 2, left: 3 } as const satisfies Record<
@@ -35,7 +35,7 @@ export function encodeState(join: boolean, members: MemberView, userState: Uint8
   return encodePushPull({ join, nodes, userState });
 }
 
-/** A whole push/pull. Throws WireError as `decodePushPull`. */
+/** Decodes a push/pull. Throws the same WireErrors as `decodePushPull`. */
 export function decodeState(
   body: Uint8Array,
   config: Pick<SwimConfig, 'bindPort' | 'protocolVersion'>,

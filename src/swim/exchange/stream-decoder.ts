@@ -15,12 +15,12 @@ import { findLabel } from '../../wire/label.ts';
 import { ValueScan } from '../../wire/scan.ts';
 import { decodePushPullHeader, MessageType, userStreamExtent } from '../messages/messages.ts';
 
-/** Which side of a connection reads: requests come to the accepting side, replies to the dialling one. */
+/** The side of a connection that is reading. The accepting side reads requests, and the dialling side reads replies. */
 export type StreamSide = 'accepting' | 'dialling';
 
-/** Bytes of an encrypted block; memberlist's own limit (memberlist.md 1.8). */
+/** The maximum size of an encrypted block, as in memberlist (memberlist.md 1.8). */
 export const MAX_STREAM_BLOCK_BYTES = 20 * 1024 * 1024;
-/** Bytes of a ping, ack or error reply, of which real ones have a few hundred. */
+/** The maximum size of a ping, ack or error reply. Real ones take a few hundred bytes. */
 export const MAX_SMALL_STREAM_BYTES = 65_536;
 
 /** The messages each side understands (memberlist.md 1.1, 2.1, 2.2). */
@@ -33,13 +33,12 @@ const EXPECTED: Readonly<Record<StreamSide, readonly number[]>> = {
 export type StreamPhase = 'label' | 'type' | 'encrypted' | 'compressed' | 'message' | 'done';
 
 /**
- * Finds the one message of a stream in chunks of any size (memberlist.md 1.9, 1.10, 2): label on the accepting side,
- * at most one encryption outside at most one compression, then the message, whose end follows from its structure. The
- * work is proportional to the bytes; whatever follows the message is ignored.
- *
- * `push` throws WireErrors: `label-…`, `stream-encrypted` and `stream-not-encrypted` (against our configuration),
- * `stream-too-large`, `stream-type`, `cipher-…`, `compress-…`, `message-empty`, `msgpack-…`, and for a plain push/pull or
- * user message also `push-pull-…` and `user-…`. The stream is of no use afterwards.
+ * Reassembles a stream's single message from chunks of any size, in linear time (memberlist.md 1.9, 1.10, 2). The
+ * layers are the label (accepting side only), optional encryption, optional compression, and the message. The message's
+ * structure determines its end, and later bytes are ignored. `push` throws these WireErrors, after which the stream is
+ * unusable: `label-…`, `stream-encrypted` and `stream-not-encrypted` (a mismatch with the local configuration),
+ * `stream-too-large`, `stream-type`, `cipher-…`, `compress-…`, `message-empty`, `msgpack-…`, and for a plain push/pull
+ * or user message also `push-pull-…` and `user-…`.
  */
 export class StreamDecoder {
   readonly #config: EnvelopeConfig;
@@ -62,20 +61,19 @@ export class StreamDecoder {
     this.#phase = side === 'accepting' ? 'label' : 'type';
   }
 
-  /** What is still missing. */
   get phase(): StreamPhase {
     return this.#phase;
   }
 
   /**
-   * True when the error `push` threw calls for an error reply to the peer: it came from the layers around the message.
-   * Everything else closes the stream silently (memberlist.md 2.1).
+   * True if the error from `push` came from the layers around the message, so the peer must get an error reply. Other
+   * errors close the stream silently (memberlist.md 2.1).
    */
   get answersError(): boolean {
     return this.#phase === 'type' || this.#phase === 'encrypted' || this.#phase === 'compressed';
   }
 
-  /** Takes the next bytes of the stream; they are borrowed. */
+  /** Reads the next chunk. The caller may reuse the buffer afterwards. */
   push(bytes: Uint8Array): void {
     if (this.#phase === 'done') return;
     this.#append(bytes);
@@ -226,7 +224,7 @@ export class StreamDecoder {
   }
 }
 
-/** Finds the end of a plain message: one map, the nodes of a push/pull, and then as many bytes as the map announced. */
+/** Finds the end of a plain message: a header map, a push/pull's nodes, and the payload that the header declares. */
 class MessageExtent {
   readonly #type: number;
   readonly #start: number;

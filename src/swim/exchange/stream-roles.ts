@@ -22,7 +22,7 @@ import { type ExchangeFailure, explainStreamError, withCause } from './joins.ts'
 import { EXCHANGES, type StateExchange } from './push-pull.ts';
 import { decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
-/** What the streams of a node are used for, seen from either end. */
+/** The handlers for each kind of inbound and outbound stream. */
 
 export interface Inbound {
   joined(now: Millis): void;
@@ -171,7 +171,7 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
   };
 }
 
-/** Sends a user message over a stream. It is not acknowledged, so success only means written (memberlist.md 2.4). */
+/** Sends a user message over a stream. There is no ack, so success only means it was written (memberlist.md 2.4). */
 export function messageRole(
   context: SwimContext,
   payload: Uint8Array,
@@ -207,7 +207,7 @@ export function tcpProbeRole(
   };
 }
 
-/** The first message of a stream that we opened: the cluster label goes before it. */
+/** Encodes the first message of an outbound stream, prefixed with the cluster label. */
 function request({ envelope, random }: SwimContext, stream: StreamHandle, message: Uint8Array): void {
   if (envelope.label.length > 0) stream.write(labelHeader(envelope));
   stream.write(sealStream(message, envelope, random));

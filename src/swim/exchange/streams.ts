@@ -5,23 +5,23 @@ import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { SwimContext } from '../context.ts';
 import { StreamDecoder } from './stream-decoder.ts';
 
-/** One more inbound stream evicts the oldest. */
+/** Beyond this limit, the oldest inbound stream is evicted. */
 const MAX_INBOUND = 256;
 /** Requests that are being received at one time; memberlist silently closes the 128th push/pull. */
 const MAX_UNFINISHED_REQUESTS = 127;
 /** An unfinished request this old is evicted by a new one, so that stalled peers cannot block others. */
 const STALLED_MS = 1_000;
-/** Bytes all unfinished messages may hold together; two whole states of the largest allowed size and their overhead. */
+/** The total buffer limit for unfinished messages: two states of the maximum size, plus overhead. */
 const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 
-/** Why a stream gave no whole message. */
+/** Why a stream ended without a complete message. */
 export interface StreamError {
   readonly type: StreamFailure | 'timeout' | 'ended' | 'garbage' | 'overload';
   /** The connection had been made. */
   readonly opened: boolean;
-  /** For garbage: what was wrong with the bytes. */
+  /** For invalid data: the decoding error. */
   readonly error?: WireError;
-  /** For garbage on the accepting side: the peer should receive an error reply. */
+  /** For invalid data on an inbound stream: true if the peer should receive an error reply. */
   readonly answer?: boolean;
 }
 
@@ -29,9 +29,9 @@ export interface StreamHandle {
   readonly id: StreamId;
   readonly peer: Address;
   write(bytes: Uint8Array): void;
-  /** Sends what was written, closes, forgets; nothing about this stream follows. */
+  /** Flushes and closes the stream. Its role receives no further calls. */
   close(): void;
-  /** Replaces the instant at which the stream is given up. */
+  /** Replaces the stream's deadline. */
   expectBy(at: Millis): void;
   /**
    * Keeps the connection open after the exchange, only to detect that the peer closes it. `ended` is also called if the
@@ -40,7 +40,7 @@ export interface StreamHandle {
   hold(ended: (now: Millis) => void): void;
 }
 
-/** What a stream is for. After `broken` the stream is already closed unless the trouble is garbage. */
+/** Handles a stream's events. When `broken` is called, the stream is already closed unless its data was invalid. */
 export interface StreamRole {
   opened?(now: Millis, stream: StreamHandle): void;
   message(now: Millis, stream: StreamHandle, message: Uint8Array): void;
@@ -58,13 +58,13 @@ interface Entry {
   buffered: number;
 }
 
-/** Bookkeeping of streams: who they belong to, when they are given up, what they may cost (memberlist.md 2). */
+/** Tracks open streams and enforces their deadlines and resource limits (memberlist.md 2). */
 export class Streams {
   readonly #context: SwimContext;
   readonly #accepting: StreamRole;
   readonly #entries = new Map<StreamId, Entry>();
   #inbound = 0;
-  /** Inbound streams whose message has begun but not ended, and when it began; the oldest first. */
+  /** Inbound streams with a partly received message, mapped to its start time, oldest first. */
   readonly #unfinished = new Map<Entry, Millis>();
   #buffered = 0;
 

@@ -6,12 +6,12 @@ import type { SwimMember } from '../delegate.ts';
 import type { AliveClaim } from './claims.ts';
 import { isInvalidVersion, VERSION_BYTES } from './versions.ts';
 
-/** Longest name taken from a peer; a longer one could not be pinged, as its messages outgrow a datagram. */
+/** The longest name accepted from a peer. With a longer name, a ping would not fit in a datagram. */
 export const MAX_NAME_LENGTH = 1024;
 
 /**
- * Returns the counter name for rejecting an alive claim before evaluation: rows 2–5 and 7a of memberlist.md 3.2, and
- * unusable names and addresses. Versions shorter than six bytes are always refused, because they crash older peers.
+ * Returns a drop counter's name if an alive claim must be rejected before evaluation (memberlist.md 3.2 rows 2–5 and
+ * 7a, and unusable names and addresses). Version fields under six bytes are refused, because they crash older peers.
  */
 export function refusalOf(claim: AliveClaim, context: SwimContext): string | undefined {
   const { members, delegate, config } = context;
@@ -28,7 +28,7 @@ export function refusalOf(claim: AliveClaim, context: SwimContext): string | und
   return newAddress && !isAllowed(facts.addr, config.cidrsAllowed) ? 'alive-outside-cidr' : undefined;
 }
 
-/** True for a raw address that lies in one of the ranges; no ranges allow everything (memberlist.md 5, CIDR semantics). */
+/** True if the address lies in one of the ranges, or if no ranges are given (memberlist.md 5, CIDR semantics). */
 export function isAllowed(addr: Uint8Array, ranges: readonly Cidr[]): boolean {
   if (ranges.length === 0) return true;
   const plain = isMappedV4(addr) ? addr.subarray(12) : addr;

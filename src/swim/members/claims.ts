@@ -11,7 +11,7 @@ import { knownVersions, ownVersions } from './versions.ts';
 export interface AliveClaim {
   readonly facts: MemberFacts;
   readonly incarnation: number;
-  /** Our own announcement at start or after a metadata change: believed even about ourselves. */
+  /** True for this node's own announcement at startup or after a metadata change, which is accepted, not refuted. */
   readonly bootstrap: boolean;
 }
 
@@ -27,7 +27,7 @@ export interface FailureClaim {
 
 /** The fields an alive message and a push/pull node share. */
 type FactFields = Pick<MemberFacts, 'addr' | 'port' | 'meta' | 'vsn'>;
-/** What decides which port a member's message means. */
+/** The settings that determine how a port in a message is interpreted. */
 type PortConfig = Pick<SwimConfig, 'bindPort' | 'protocolVersion'>;
 
 /**
@@ -36,13 +36,13 @@ type PortConfig = Pick<SwimConfig, 'bindPort' | 'protocolVersion'>;
  */
 const lastFacts = new Map<string, MemberFacts>();
 const MAX_SHARED = 65_536;
-/** No ordinary member has more; a hostile peer could otherwise fill the memory. */
+/** Larger names and metadata are not cached, so that a hostile peer cannot fill the memory. */
 const MAX_SHARED_NAME = 255;
 const MAX_SHARED_META = 512;
 
 /**
- * Facts from the fields of a message. An address that is no IP is left empty and refused later. Port 0, and any port
- * where we speak protocol 1, means our own (memberlist.md 2.2, 3.2 row 0b).
+ * Builds a member's facts from a message. An invalid IP is left empty and refused later. This node's own port replaces
+ * port 0, and replaces every port under protocol 1 (memberlist.md 2.2, 3.2 row 0b).
  */
 export function factsOf(message: FactFields, name: string, config: PortConfig): MemberFacts {
   const { addr, meta } = message;
@@ -93,11 +93,11 @@ function slotOf(body: Uint8Array): number {
   return (hash ^ (hash >>> 15)) & (decoded.length - 1);
 }
 
-/** What an alive message says; `body` is what follows its type byte. Throws WireError. */
+/** Decodes an alive message; `body` excludes the type byte. Throws WireError. */
 export function readAlive(body: Uint8Array, config: PortConfig): AliveClaim {
   const place = slotOf(body);
   const known = decoded[place];
-  // In protocol 1 the port on the wire does not count.
+  // Protocol 1 ignores the port in the message.
   if (known !== undefined && config.protocolVersion >= 2 && equalBytes(known.body, body)) return known.claim;
   const alive = decodeAlive(body);
   const facts = factsOf(alive, alive.node, config);

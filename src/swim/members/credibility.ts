@@ -19,7 +19,7 @@ const MAX_RETURNED_MEMBERS = 1_024;
  */
 export class Credibility {
   readonly #context: SwimContext;
-  /** When members were missed last, the earliest first. */
+  /** When each member was last suspect or dead, earliest first. */
   readonly #missedAt = new Map<string, Millis>();
 
   constructor(context: SwimContext) {

@@ -5,14 +5,14 @@ import type { AliveClaim, FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
 import { isSameVersion } from './versions.ts';
 
-/** What a claim means given what we know. The decision tables of memberlist.md 3.2–3.4, and nothing else. */
+/** How to handle a claim, according to the decision tables of memberlist.md 3.2–3.4. */
 export type Verdict =
   | { readonly type: 'ignore'; readonly why: 'stale' | 'unknown' | 'already-known' | 'leaving' | 'echo' }
   /** Two addresses claim one name; the first keeps it. */
   | { readonly type: 'conflict' }
   /** Another node confirms an existing suspicion. */
   | { readonly type: 'confirm' }
-  /** A false claim about ourselves: answer with an incarnation above `above`. */
+  /** The claim is about this node and false. Refute it with an incarnation higher than `above`. */
   | { readonly type: 'refute'; readonly above: number }
   | { readonly type: 'adopt'; readonly status: SwimStatus };
 
@@ -31,8 +31,8 @@ const LEAVING = { type: 'ignore', why: 'leaving' } as const;
 const ECHO = { type: 'ignore', why: 'echo' } as const;
 
 /**
- * Judges an alive claim whose versions, admission and address rules have passed (memberlist.md 3.2 rows 1 and 6–13).
- * `known` undefined stands for the fresh dead record at incarnation 0 that row 6 creates.
+ * Evaluates an alive claim that passed the version, admission and address checks (memberlist.md 3.2 rows 1, 6–13). An
+ * unknown member is treated as dead at incarnation 0 (row 6).
  */
 export function evaluateAlive(
   claim: AliveClaim,
@@ -54,7 +54,7 @@ export function evaluateAlive(
   return { type: 'refute', above: incarnation };
 }
 
-/** Judges a suspect claim (memberlist.md 3.3). `suspected`: a suspicion timer runs for the member. */
+/** Evaluates a suspect claim (memberlist.md 3.3). `suspected` is true if the member's suspicion timer is running. */
 export function evaluateSuspect(
   claim: FailureClaim,
   known: SwimMember | undefined,

@@ -7,9 +7,9 @@ import { isLater } from './incarnation.ts';
 const MAX_CONFIRMED = 4_096;
 
 /**
- * Replies to a node whose suspicion is out of date because gossip missed it. If the member has refuted the suspicion,
- * the reply is the refutation. If the member is dead here, the reply is a confirmation, which shortens a suspicion that
- * no other node would confirm.
+ * Replies to suspicions from nodes that missed later gossip about the member. If the member has already refuted the
+ * suspicion, the reply is its alive message. If this node knows that the member is dead, the reply confirms the
+ * suspicion. That shortens the sender's timeout, since nodes that know of the death no longer gossip confirmations.
  */
 export class LateSuspicionReplies {
   readonly #context: SwimContext;
@@ -19,7 +19,7 @@ export class LateSuspicionReplies {
     this.#context = context;
   }
 
-  /** Returns the reply for `sender`, which may only be forwarding another node's claim. */
+  /** Returns the reply to send, if any. `sender` may have forwarded the suspicion rather than raised it. */
   to(sender: Address, { name, incarnation, from }: FailureClaim): Uint8Array | undefined {
     const { config, members } = this.#context;
     const known = members.get(name);

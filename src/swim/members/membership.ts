@@ -59,7 +59,7 @@ export class Membership {
     return this.#leaving;
   }
 
-  /** Our own record; exists from `announce` on. */
+  /** This node's own record; undefined before `announce`. */
   get self(): MemberRecord | undefined {
     return this.#context.members.get(this.#context.config.name);
   }
@@ -71,7 +71,7 @@ export class Membership {
     return this.#context.members.liveCount > own;
   }
 
-  /** Announces ourselves, or our new metadata, under a fresh incarnation (memberlist.md 6.1, 6.5). */
+  /** Announces this node or its new metadata with a new incarnation (memberlist.md 6.1, 6.5). */
   announce(now: Millis, facts: MemberFacts, finished?: () => void): void {
     const incarnation = this.#raiseAbove(this.#incarnation);
     this.alive(now, { facts, incarnation, bootstrap: true }, finished);
@@ -83,7 +83,7 @@ export class Membership {
     if (self !== undefined && isLive(self)) this.#broadcastAlive(self.facts, self.incarnation);
   }
 
-  /** Declares that we leave; peers read a death declared by its own subject as left (memberlist.md 6.3). */
+  /** Broadcasts this node's leave, as a dead message about itself (memberlist.md 6.3). */
   leave(now: Millis, finished: () => void): void {
     this.#leaving = true;
     const self = this.self;
@@ -267,8 +267,8 @@ export class Membership {
   }
 
   /**
-   * Queues a message about a member in place of any older one. A message that fits no datagram would never leave the
-   * queue.
+   * Queues a message about a member, replacing any older one. A message too large for a datagram is not queued, because
+   * it could never be sent.
    */
   #broadcast(message: Uint8Array, name: string, finished?: () => void): void {
     const { config, counters, queue } = this.#context;
@@ -281,7 +281,9 @@ export class Membership {
     if (queue.size > MAX_BROADCASTS) counters.add('drop:broadcast-overflow', queue.prune(MAX_BROADCASTS));
   }
 
-  /** Answers a false claim about ourselves with a higher incarnation; it costs health (memberlist.md 3.5). */
+  /**
+   * Refutes a false claim about this node with a higher incarnation, and worsens the health score (memberlist.md 3.5).
+   */
   #refute(now: Millis, above: number, kind: string, from: string): void {
     const { awareness, counters, trace, onFinding } = this.#context;
     const self = this.self;
@@ -301,7 +303,7 @@ export class Membership {
     });
   }
 
-  /** Our next incarnation: one more than our own and than `above`. */
+  /** Advances this node's incarnation past both its current value and `above`. */
   #raiseAbove(above: number): number {
     this.#incarnation = nextIncarnation(laterOf(above, this.#incarnation));
     return this.#incarnation;

@@ -2,7 +2,7 @@ import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 
 /** The number of rings. With three, a broadcast reaches 1,000 members in about seven hops. */
 export const RINGS = 3;
-/** Gaps remembered of one ring; more than any transmit limit lets us fill. */
+/** The limit on gaps (Serf agents) tracked per ring. It exceeds every transmit limit. */
 const MAX_GAPS = 16;
 
 /** Added to a name's hash before it is mixed again, so that each ring has a different order. */
@@ -15,7 +15,7 @@ export type EachLive = (visit: (name: string, passesOn: boolean) => void) => voi
 /** The segment of one ring from this node to the first member that supports eager push. */
 interface Arc {
   readonly own: number;
-  /** That member and its distance. Without such a member, the distance exceeds the ring's length. */
+  /** The member that ends the arc, and its distance. If there is none, the distance exceeds the ring's length. */
   end: string;
   length: number;
 }
@@ -98,13 +98,13 @@ export class Rings {
     }
   }
 
-  /** True for a member before the end of an arc. Where two stand at one place, their names decide. */
+  /** True if a member lies before the end of the arc. Names break ties between equal positions. */
   #isWithin(arc: Arc, name: string, place = 0): boolean {
     const far = this.#distance(arc, name, place);
     return far < arc.length || (far === arc.length && name < arc.end);
   }
 
-  /** How far a member is from us, forwards. */
+  /** The forward distance from this node to a member on the ring. */
   #distance({ own }: Arc, name: string, place = 0): number {
     return place === own && name < this.#self ? RING_SIZE : (place - own) >>> 0;
   }

@@ -9,11 +9,11 @@ export interface MemberRecord extends SwimMember {
   incarnation: number;
 }
 
-/** The live ones first. */
+/** The live statuses come first. */
 export const STATUSES = ['alive', 'suspect', 'dead', 'left'] as const satisfies readonly SwimStatus[];
 export const LAST_LIVE_STATUS = 1;
 
-/** What is known of each member besides its facts, one array per field. Longer arrays replace them as the table grows. */
+/** One array per member field, indexed by row. The arrays are replaced as the table grows. */
 export interface Columns {
   readonly rows: NamedRows<MemberFacts>;
   incarnation: Uint32Array;
@@ -22,7 +22,7 @@ export interface Columns {
   since: Float64Array;
 }
 
-/** Access to one row. Made on demand, so that a table of ten thousand members needs no object for each. */
+/** An accessor for one row, created on demand so that a large table needs no object per member. */
 export class Row implements MemberRecord {
   readonly row: number;
   readonly #columns: Columns;

@@ -7,7 +7,7 @@ const MAX_NAMED_CONFIRMERS = 8;
 export interface SuspicionBounds {
   readonly minMs: number;
   readonly maxMs: number;
-  /** Independent confirmations that shorten it all the way to the minimum. */
+  /** The number of independent confirmations that reduce the timeout to the minimum. */
   readonly wanted: number;
 }
 
@@ -19,12 +19,12 @@ export function suspicionBounds(config: SwimProfile, n: number): SuspicionBounds
   return { minMs, maxMs: config.suspicionMaxTimeoutMult * minMs, wanted: n - 2 < wanted ? 0 : wanted };
 }
 
-/** The same suspicion without Lifeguard: the shortest timeout from the start, whoever confirms it (SWIM 4.2). */
+/** The bounds without Lifeguard: always the minimum timeout, regardless of confirmations (SWIM 4.2). */
 export function fixedSuspicion({ minMs }: SuspicionBounds): SuspicionBounds {
   return { minMs, maxMs: minMs, wanted: 0 };
 }
 
-/** A suspicion's whole length after `confirmations` (Lifeguard's logarithmic decay). */
+/** The total suspicion timeout after `confirmations` (Lifeguard's logarithmic decay). */
 export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: number): number {
   if (bounds.wanted < 1) return bounds.minMs;
   const fraction = log(confirmations + 1) / log(bounds.wanted + 1);
@@ -65,14 +65,14 @@ export class Suspicion {
     return Math.max(this.#confirmations, this.#confirmers.size - 1);
   }
 
-  /** True once for each of the first suspecting nodes, whether or not they shorten the timeout. */
+  /** True the first time that `from` suspects the member, up to a limit, even if the timeout no longer shrinks. */
   isNewConfirmer(from: string): boolean {
     if (this.#confirmers.size > MAX_NAMED_CONFIRMERS || this.#confirmers.has(from)) return false;
     this.#confirmers.add(from);
     return true;
   }
 
-  /** True when too few members confirmed it for the shortest timeout: we may be the one with a bad connection. */
+  /** True if there are too few confirmations for the minimum timeout, so this node's own link may be at fault. */
   get isUnderconfirmed(): boolean {
     return this.#confirmations < this.#bounds.wanted;
   }

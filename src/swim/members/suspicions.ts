@@ -31,7 +31,7 @@ export class Suspicions {
     return this.#byName.has(name);
   }
 
-  /** Starts the clock of a member that is suspected from now on. */
+  /** Starts the suspicion timer for a member. */
   begin(now: Millis, { name, from }: FailureClaim): void {
     const { config, members } = this.#context;
     const bounds = suspicionBounds(config, members.size);
@@ -59,7 +59,7 @@ export class Suspicions {
     return { confirmations: suspicion.confirmers, tookMs: now - suspicion.startedAt };
   }
 
-  /** True once for each of the first nodes that suspect a member. */
+  /** True the first time that a node suspects this member, up to a limit on the number of nodes. */
   isNewConfirmer({ name, from }: FailureClaim): boolean {
     return this.#byName.get(name)?.isNewConfirmer(from) === true;
   }
@@ -100,7 +100,7 @@ export class Suspicions {
     if (!this.pingSuspect(now, known, claim)) this.#expired(now, name);
   }
 
-  /** A suspicion's time is over (memberlist.md 4.5, fire). */
+  /** Handles an expired suspicion timer (memberlist.md 4.5, fire). */
   #expired(now: Millis, name: string): void {
     const { config, members, counters, trace } = this.#context;
     const suspicion = this.#byName.get(name);

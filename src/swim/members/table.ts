@@ -12,25 +12,25 @@ import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from
 export type { MemberRecord };
 
 export interface MemberView {
-  /** All records: self, dead and left included. The N of every formula. */
+  /** The number of records, including this node and dead and left members. This is N in the scaling formulas. */
   readonly size: number;
   /** Alive and suspect records, self included. */
   readonly liveCount: number;
   /** Records of each status, self included. */
   readonly counts: Readonly<Record<SwimStatus, number>>;
-  /** When anything was last heard from any other node; undefined before that. */
+  /** When the last message from any peer arrived; undefined if none has. */
   readonly heardAt: Millis | undefined;
   get(name: string): SwimMember | undefined;
   values(): Iterable<SwimMember>;
-  /** As `values`, without an object per record. */
+  /** Like `values`, but allocates no object per record. */
   each(visit: (facts: MemberFacts, incarnation: number, status: SwimStatus) => void): void;
-  /** Up to `count` of those that are wanted, at random. */
+  /** Picks up to `count` random members for which `isWanted` is true. */
   pick(count: number, isWanted: (member: SwimMember) => boolean): readonly SwimMember[];
 }
 
-/** Random draws per wanted member before a table is searched whole; a smaller one is searched at once (memberlist.md 4.1). */
+/** Random draws per requested member before a full scan. Small tables are always scanned (memberlist.md 4.1). */
 const DRAWS_PER_MEMBER = 3;
-/** Tombstones kept; one more removes the oldest. */
+/** Beyond this limit, the oldest tombstone is evicted. */
 export const MAX_TOMBSTONES = 128;
 
 export function isLive(member: SwimMember): boolean {
@@ -50,7 +50,7 @@ export function receivesGossip(member: SwimMember, config: SwimConfig, now: Mill
  */
 export class MemberTable implements MemberView {
   readonly #columns: Columns;
-  /** Rows in probe order; as many as there are records count. */
+  /** Rows in probe order. Only the first `size` entries are valid. */
   #order = new Uint32Array(0);
   /** Names whose record is a tombstone, the oldest first, and how long each is kept. */
   readonly #tombstones = new Map<string, Millis>();
@@ -87,12 +87,12 @@ export class MemberTable implements MemberView {
     return Number.isNaN(this.#lastReceivedAt) ? undefined : this.#lastReceivedAt;
   }
 
-  /** A valid message from another node has come. */
+  /** Records that a valid message arrived from a peer. */
   markReceived(now: Millis): void {
     this.#lastReceivedAt = now;
   }
 
-  /** False when no record's name can be the text of an IP address. */
+  /** False if no member's name could be an IP address. */
   get hasAddressNames(): boolean {
     return this.#addressNames > 0;
   }
@@ -120,7 +120,7 @@ export class MemberTable implements MemberView {
     }
   }
 
-  /** True when a live record holds these very facts, at this incarnation or a later one. */
+  /** True if a live record holds this same facts object, at this incarnation or a later one. */
   hasFacts(facts: MemberFacts, incarnation: number): boolean {
     const { rows, incarnation: incarnations, status } = this.#columns;
     const row = rows.find(facts.name);
@@ -156,7 +156,7 @@ export class MemberTable implements MemberView {
     return new Row(columns, row);
   }
 
-  /** Moves a record to another status; the same status again changes nothing. */
+  /** Changes a record's status. Does nothing if the status is the same. */
   setStatus(record: MemberRecord, status: SwimStatus, now: Millis): void {
     if (record.status === status) return;
     const lived = isLive(record);
@@ -186,8 +186,8 @@ export class MemberTable implements MemberView {
   }
 
   /**
-   * The next record to probe, or undefined when nobody is eligible. The wrap to a new cycle counts as one skipped
-   * record, as memberlist counts it, so a lone peer is probed every one or two intervals.
+   * Returns the next member to probe, or undefined if none is eligible. As in memberlist, starting a new cycle counts
+   * as one skipped record, so a single peer is probed every one or two intervals.
    */
   nextProbe(self: string, now: Millis, keepDeadMs: Millis): MemberRecord | undefined {
     let skipped = 0;
@@ -207,8 +207,8 @@ export class MemberTable implements MemberView {
   }
 
   /**
-   * Up to `count` distinct records that `accepts` lets through, at random. A few draws find them in a large table of
-   * mostly eligible records; where they do not, the whole table is searched, so that nobody eligible is missed.
+   * Picks up to `count` distinct random records for which `accepts` is true. It tries a few random draws first, then
+   * scans the whole table so that no eligible record is missed.
    */
   pick(count: number, accepts: (record: MemberRecord) => boolean): MemberRecord[] {
     const picked: MemberRecord[] = [];
@@ -251,7 +251,7 @@ export class MemberTable implements MemberView {
     for (let left = kept; left > 1; left -= 1) takeAny(this.#order, left, this.#random);
   }
 
-  /** Makes the columns as long as the rows have grown. */
+  /** Grows the columns to fit all rows. */
   #widen(): void {
     const columns = this.#columns;
     const { capacity } = columns.rows;
@@ -263,7 +263,7 @@ export class MemberTable implements MemberView {
   }
 }
 
-/** Any of the first `left` items, which is moved to the end of them (a step of Fisher and Yates' shuffle). */
+/** Picks one of the first `left` items at random and swaps it to the end of that range (a Fisher–Yates step). */
 function takeAny(items: Uint32Array, left: number, random: Random): number {
   const at = random.below(left);
   const taken = items[at] as number;

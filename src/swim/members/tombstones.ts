@@ -13,11 +13,10 @@ export interface LastKnown {
 }
 
 /**
- * Members that are gone, and must not come back only because some peer still believes that they are alive.
- *
- * An alive claim about such a member is refused unless its incarnation is higher than the last known one. The answer is a
- * broadcast suspicion. From it the peer learns that the member is gone. A member that really started again refutes it with
- * a higher incarnation, and is accepted. Where the last incarnation was forgotten, the first claim supplies it.
+ * Keeps outdated peers from bringing back members that are gone. An alive claim about such a member is refused unless
+ * its incarnation is higher than the last known one. This node then broadcasts a suspicion, from which the peer learns
+ * that the member is gone. A member that really restarted refutes the suspicion with a higher incarnation and is
+ * accepted. If the last incarnation is unknown, the first claim supplies it.
  */
 export class Tombstones {
   readonly #context: SwimContext;
@@ -30,7 +29,7 @@ export class Tombstones {
     this.#context = context;
   }
 
-  /** A live member is not touched; but once it dies and its record is forgotten, the tombstone counts. */
+  /** Adds a tombstone. For a live member, it takes effect only after the member has died and its record is purged. */
   addTombstone(now: Millis, name: string, lastKnown: LastKnown | undefined, keepMs: Millis): void {
     const { members } = this.#context;
     if (lastKnown !== undefined) members.addTombstone(now, lastKnown.facts, lastKnown.incarnation, keepMs);

@@ -21,7 +21,7 @@ const MAX_PROTOCOL = 5;
  */
 const OUR_PROTOCOL = 1;
 
-/** Features a peer has from this protocol maximum on. */
+/** The lowest protocol maximum at which a peer supports each feature. */
 export const FEATURE = { tcpPing: 3, nack: 4, crc: 5 } as const;
 
 export function ownVersions({ release, protocolVersion, delegateVersion }: SwimConfig): Uint8Array {
@@ -29,7 +29,7 @@ export function ownVersions({ release, protocolVersion, delegateVersion }: SwimC
   return Uint8Array.of(MIN_PROTOCOL, MAX_PROTOCOL, current, ...delegateVersion, ...(release ?? []));
 }
 
-/** What is kept of a peer's version bytes. */
+/** Returns the part of a peer's version bytes that is stored. */
 export function knownVersions(vsn: Uint8Array): Uint8Array {
   const full = VERSION_BYTES + RELEASE_BYTES;
   const length = vsn.length < full ? VERSION_BYTES : full;
@@ -66,7 +66,7 @@ export function isSameVersion(claimed: Uint8Array, vsn: Uint8Array): boolean {
   return equalBytes(claimed, claimed.length === VERSION_BYTES ? vsn.subarray(0, VERSION_BYTES) : vsn);
 }
 
-/** True for versions no node can have: a zero bound, or a minimum above the maximum (3.2 row 2). */
+/** True for impossible versions: a zero bound, or a minimum above the maximum (memberlist.md 3.2 row 2). */
 export function isInvalidVersion(vsn: Uint8Array): boolean {
   if (vsn.length < 3) return false;
   const [min = 0, max = 0] = vsn;

@@ -18,13 +18,13 @@ import {
 } from '../../wire/msgpack.ts';
 import { Reader } from '../../wire/msgpack-reader.ts';
 
-/** memberlist's messages: type bytes, fields, and both directions of their codec (memberlist.md 1.1, 1.2). */
+/** The types, encoders and decoders of memberlist's messages (memberlist.md 1.1, 1.2). */
 
 export { MessageType };
 
-/** Push/pulls of more nodes than this must bring at least MIN_NODE_BYTES for each: tiny nodes become big objects. */
+/** A push/pull with more nodes must average MIN_NODE_BYTES per node, because tiny nodes decode into large objects. */
 const FREE_NODES = 1024;
-/** Far below the fifty bytes and more of a real node. */
+/** A real node takes at least 50 bytes. */
 const MIN_NODE_BYTES = 8;
 
 /** Nodes one push/pull may announce (memberlist.md 1.11). */
@@ -32,7 +32,7 @@ export const MAX_PUSH_PULL_NODES = 1_048_576;
 /** Bytes of user state in a push/pull, and of a user message on a stream (memberlist.md 1.11). */
 export const MAX_USER_BYTES = 20 * 1024 * 1024;
 
-/** "Are you there?" The sender's address is where the ack goes; empty and zero when the peer left it out. */
+/** A direct ping. The ack goes to the source address, which is empty (port 0) if the peer omitted it. */
 export interface Ping {
   readonly seqNo: number;
   /** The target's name; empty matches any node. */
@@ -42,7 +42,7 @@ export interface Ping {
   readonly sourceNode: string;
 }
 
-/** "Ping this node for me." */
+/** A request to ping a node on the sender's behalf. */
 export interface IndirectPing {
   readonly seqNo: number;
   readonly target: Uint8Array;
@@ -60,12 +60,12 @@ export interface Ack {
   readonly payload: Uint8Array | null;
 }
 
-/** A relay's "no answer yet". */
+/** A relay's report that the target has not answered yet. */
 export interface Nack {
   readonly seqNo: number;
 }
 
-/** Why an acceptor could not read a stream. */
+/** Why the accepting side could not read a stream. */
 export interface ErrorReply {
   readonly error: string;
 }
@@ -77,7 +77,7 @@ export interface Suspect {
   readonly from: string;
 }
 
-/** `from` declares `node` dead; when both are the same, it left. */
+/** `from` declares `node` dead. If they are the same node, it has left. */
 export interface Dead {
   readonly incarnation: number;
   readonly node: string;
@@ -91,7 +91,7 @@ export interface Alive {
   /** Raw IP as the node announced it, kept byte by byte. */
   readonly addr: Uint8Array;
   readonly port: number;
-  /** Nil and empty are the same to every peer; both read as empty, empty is written as nil. */
+  /** Peers treat nil and empty alike. Both are decoded as empty, and empty is encoded as nil. */
   readonly meta: Uint8Array;
   /** Protocol min, max, current, delegate min, max, current; possibly shorter from a hostile peer. */
   readonly vsn: Uint8Array;
@@ -177,12 +177,12 @@ const nodeKind = struct<PushPullNode>({
 
 const userHeaderKind = struct<{ readonly userMsgLen: number }>({ userMsgLen: ['UserMsgLen', i64] });
 
-/** A message's encoder: the whole message in fresh memory, type byte first. */
+/** Creates an encoder that returns a newly allocated message, type byte first. */
 function encoder<T>(kind: Kind<T>, type: number): (message: T) => Uint8Array {
   return (message) => encode(kind, message, type);
 }
 
-/** A message's decoder: takes the body after the type byte, keeps nothing of it, throws WireError. */
+/** Creates a decoder for the body after the type byte. It keeps no reference to the body, and throws WireError. */
 function decoder<T>(kind: Kind<T>): (body: Uint8Array) => T {
   return (body) => decode(kind, body);
 }
@@ -205,7 +205,7 @@ export const decodeSuspect = decoder(suspectKind);
 export const decodeDead = decoder(deadKind);
 export const decodeAlive = decoder(aliveKind);
 
-/** Header, then each node, then the user state outside msgpack (memberlist.md 2.2). */
+/** Encodes the header, each node, and then the user state as raw bytes (memberlist.md 2.2). */
 export function encodePushPull(message: PushPull): Uint8Array {
   const { join, nodes, userState } = message;
   return encodeWith((to) => {
@@ -216,7 +216,7 @@ export function encodePushPull(message: PushPull): Uint8Array {
   });
 }
 
-/** A user message on a stream; in a datagram it is the type byte and the payload alone. */
+/** Encodes a user message for a stream. Unlike in a datagram, it has a header. */
 export function encodeUserStream(payload: Uint8Array): Uint8Array {
   return encode(userHeaderKind, { userMsgLen: payload.length }, MessageType.user, payload);
 }
@@ -227,13 +227,13 @@ export interface PushPullExtent extends PushPullHeader {
   readonly end: number;
 }
 
-/** Reads and limits a push/pull's header. WireError `push-pull-nodes` or `push-pull-state` outside the limits. */
+/** Decodes a push/pull's header. Throws WireError `push-pull-nodes` or `push-pull-state` if it exceeds the limits. */
 export function decodePushPullHeader(body: Uint8Array): PushPullExtent {
   const reader = new Reader(body);
   return { ...checkedHeader(reader), end: reader.at };
 }
 
-/** A whole push/pull. WireError `push-pull-nodes`, `push-pull-state`, or what a node's fields give. */
+/** Decodes a push/pull. Throws WireError if it exceeds the limits or a node is malformed. */
 export function decodePushPull(body: Uint8Array): PushPull {
   const reader = new Reader(body);
   const header = checkedHeader(reader);
@@ -262,7 +262,7 @@ function checkedHeader(reader: Reader): PushPullHeader {
   return header;
 }
 
-/** Where a stream user message's payload lies in its body. WireError `user-length` outside the limits. */
+/** Locates the payload of a stream user message. Throws WireError `user-length` if its length is out of range. */
 export function userStreamExtent(body: Uint8Array): { readonly start: number; readonly end: number } {
   const reader = new Reader(body);
   const { userMsgLen } = userHeaderKind.read(reader);

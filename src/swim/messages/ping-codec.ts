@@ -21,7 +21,7 @@ const PING = {
 const ACK = { payload: literal('\x82\xa7Payload'), seqNo: literal('\xa5SeqNo') } as const;
 const NIL = 0xc0;
 
-/** A ping, type byte first. Its memory is for a message that is sent at once and not kept. */
+/** Encodes a ping, type byte first. The result must be sent immediately and not retained. */
 export function encodePing(ping: Ping): Uint8Array {
   const { seqNo, node, sourceAddr, sourcePort, sourceNode } = ping;
   if (sourceAddr.length === 0 || sourcePort === 0 || sourceNode === '') return general.encodePing(ping);
@@ -51,15 +51,16 @@ export function encodeAck({ seqNo, payload }: Ack): Uint8Array {
   });
 }
 
-/** What a ping asks for: an ack of this number to this address. */
+/** The sequence number and destination of the ack that a ping requests. */
 export interface AckRequest {
   readonly seqNo: number;
   readonly source: Address;
 }
 
 /**
- * What a ping for `self`, or for anybody, asks for; undefined for every other form, which is for `decodePing`. `message`
- * begins with its type byte. `from` is the datagram's source; where the ping names the same address, it is returned as is.
+ * Decodes a ping that is addressed to `self` or to any node. Returns undefined for other forms, which need
+ * `decodePing`. `message` begins with its type byte. If the ping's reply address equals `from`, the datagram's source,
+ * that object is reused.
  */
 export function ackRequestOf(message: Uint8Array, from: Address, self: string): AckRequest | undefined {
   at = 1;
@@ -96,7 +97,7 @@ export function decodeAck(message: Uint8Array): Ack {
   return seqNo < 0 ? general.decodeAck(message.subarray(1)) : { seqNo, payload };
 }
 
-/** Where the functions below read. */
+/** The read offset shared by the functions below. */
 let at = 0;
 
 /** Skips these bytes if they are next. */
@@ -106,7 +107,7 @@ function take(message: Uint8Array, expected: Uint8Array): boolean {
   return true;
 }
 
-/** Skips short text or bytes and returns where they begin; -1 for other forms, or when they are cut. */
+/** Skips a short string or byte array and returns its start offset; -1 for other types or truncated input. */
 function takeText(message: Uint8Array): number {
   const head = message[at] as number;
   let start = at + 1;
@@ -120,7 +121,7 @@ function takeText(message: Uint8Array): number {
   return start;
 }
 
-/** Reads an unsigned integer of up to 32 bits; -1 for other forms, or when it is cut. */
+/** Reads an unsigned integer of up to 32 bits; -1 for other types or truncated input. */
 function takeInteger(message: Uint8Array): number {
   const head = message[at] as number;
   if (head < 0x80) {

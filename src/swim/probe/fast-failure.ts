@@ -16,12 +16,12 @@ import { type AckTable, pingFor } from './pings.ts';
 const MAX_CONCURRENT_CHECKS = 32;
 /** An agent that returns within this time is not reported as failed. */
 const GRACE_MS = 1_250;
-/** Relays answer after a probe timeout, and a busy host takes its time. */
+/** The minimum grace period in probe timeouts. Relays reply after one timeout, or later on a busy host. */
 const GRACE_TIMEOUTS = 2.5;
 /**
- * A completely silent member is declared dead after this share of the minimum suspicion timeout, less part of a probe
- * interval. Counted from a power loss, that is 0.7 of Serf's time. A shorter timeout would report hosts that are only
- * migrating or waiting for their switch.
+ * A completely silent member is declared dead after this share of the minimum suspicion timeout, minus `LESS_PROBES`
+ * probe intervals. After a power loss, detection then takes 0.7 of Serf's time. A shorter timeout would report hosts
+ * that are only migrating or waiting for their switch.
  */
 const SILENCE_SHARE = 0.7;
 const LESS_PROBES = 0.8;
@@ -31,7 +31,7 @@ const SILENT_TOGETHER = 3;
 const TRIES = 12;
 /** The number of relays asked with each ping, while there is still time for their reply. */
 const RELAYS = 2;
-/** A relay answers after so many probe timeouts at the latest. */
+/** A relay replies within this many probe timeouts. */
 const ANSWER_TIMEOUTS = 1.25;
 /** With fewer nacks than this, the network is too lossy for silence to indicate a failure. */
 const REQUIRED_NACKS = 5;
@@ -75,7 +75,7 @@ export class FastFailureDetector {
     this.#parts = parts;
   }
 
-  /** A connection with the member's process has ended. */
+  /** Starts a check because the member's liveness connection has closed. */
   ended(now: Millis, name: string): void {
     const check = this.#begin(now, name, true);
     if (check === undefined) return;
@@ -85,7 +85,7 @@ export class FastFailureDetector {
     });
   }
 
-  /** The member, suspected since `since`, has not answered our probe. */
+  /** Starts a check because a suspected member has not answered this node's probe. */
   silent(now: Millis, name: string): void {
     const { config, members } = this.#context;
     const suspect = members.get(name);
@@ -219,13 +219,13 @@ export class FastFailureDetector {
     trace?.note({ level: 'INFO', source: 'memberlist', message, text, fields: { node: name } });
     const { membership, sender } = this.#parts;
     const by = config.name;
-    // Silence belongs to a suspicion, which records the duration.
+    // A silent member already has a suspicion, which supplies the duration and the confirmations.
     const death = isGone
       ? ({ proof: 'process-gone', by, confirmations, tookMs: now - startedAt } as const)
       : ({ proof: 'timeout', by } as const);
     membership.dead(now, { name, incarnation, from: config.name, death });
     if (membership.isCutOff) return;
-    // In addition to gossip, each witness notifies its own successors, so that very few members miss the failure.
+    // In addition to gossip, notify this node's successors directly, so that very few members miss the failure.
     for (const successor of rings.successors.slice(0, RINGS)) {
       const peer = members.get(successor)?.facts;
       if (peer !== undefined)

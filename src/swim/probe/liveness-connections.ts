@@ -33,7 +33,7 @@ interface Connection {
 export class LivenessConnections {
   readonly #context: SwimContext;
   readonly #parts: LivenessParts;
-  /** Those that we opened, by the member at the other end. */
+  /** Outbound connections, keyed by member name. */
   readonly #connections = new Map<string, Connection>();
 
   constructor(context: SwimContext, parts: LivenessParts) {

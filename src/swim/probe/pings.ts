@@ -8,7 +8,7 @@ import type { SwimContext } from '../context.ts';
 import { decodePing, encodeNack, type IndirectPing, type Ping } from '../messages/messages.ts';
 import { ackRequestOf, encodeAck, encodePing } from '../messages/ping-codec.ts';
 import type { Sender } from '../sender.ts';
-/** Answers pings, and pings on another's behalf (memberlist.md 4.4). */
+/** Answers pings and relays indirect pings (memberlist.md 4.4). */
 export class PingResponder {
   readonly #context: SwimContext;
   readonly #acks: AckTable;
@@ -22,7 +22,7 @@ export class PingResponder {
     this.#ownIp = ipText(context.config.addr);
   }
 
-  /** A ping, type byte first. Throws WireError. */
+  /** Handles a ping, given with its type byte. Throws WireError. */
   ping(from: Address, message: Uint8Array): void {
     const question = ackRequestOf(message, from, this.#context.config.name);
     if (question === undefined) this.#pingInFull(from, decodePing(message.subarray(1)));
@@ -72,11 +72,11 @@ export class PingResponder {
     };
     if (!acks.relay(seqNo, relayed, now + config.probeTimeoutMs, () => this.#relayOver(seqNo))) return;
     const port = request.port === 0 ? config.bindPort : request.port;
-    // The target has missed a probe, so its address may belong to another cluster by now: no broadcasts go along.
+    // Attach no broadcasts: the target has missed a probe, so its address may belong to another cluster by now.
     this.#sender.send({ ip, port }, encodePing(pingFor(config, request.node, seqNo)));
   }
 
-  /** A relayed ping was acked: tell the asker. False when the number is not a relayed one. */
+  /** Forwards the ack of a relayed ping to the requester. Returns false if `seq` matches no relayed ping. */
   relayedAck(seq: number): boolean {
     const relayed = this.#acks.takeRelayed(seq);
     if (relayed === undefined) return false;
@@ -87,7 +87,7 @@ export class PingResponder {
     return true;
   }
 
-  /** A relayed ping was not acked in time: send a nack if the asker wants one. */
+  /** Handles the timeout of a relayed ping, and sends a nack if one was requested. */
   #relayOver(seq: number): void {
     const relayed = this.#acks.takeRelayed(seq);
     if (relayed === undefined || !relayed.wantsNack) return;
@@ -99,7 +99,7 @@ export function pingFor(config: SwimConfig, node: string, seqNo: number): Ping {
   return { seqNo, node, sourceAddr: config.addr, sourcePort: config.port, sourceNode: config.name };
 }
 
-/** Where an answer goes: the address the message names, else the packet's source. */
+/** Returns the reply address in the message, or the packet's source if there is none. */
 function sourceOf(
   message: { readonly sourceAddr: Uint8Array; readonly sourcePort: number },
   from: Address,
@@ -108,7 +108,7 @@ function sourceOf(
   return ip === undefined ? from : { ip, port: message.sourcePort };
 }
 
-/** A ping sent on another's behalf: where its ack goes, and under which number the asker knows it. */
+/** A relayed ping, with the requester's address and sequence number. */
 export interface Relayed {
   readonly requester: Address;
   readonly requestedSeq: number;
@@ -134,13 +134,13 @@ export class AckTable {
     return { what: 'relayed pings', size: this.#relayed.size, limit: MAX_RELAYED };
   }
 
-  /** The next sequence number; the first is 1, and 32 bits wrap. */
+  /** Returns the next sequence number. Numbers start at 1 and wrap at 32 bits. */
   nextSeq(): number {
     this.#seq = (this.#seq + 1) >>> 0;
     return this.#seq;
   }
 
-  /** Remembers a relayed ping, `over` at `expiresAt`; false when too many are under way. */
+  /** Tracks a relayed ping and calls `over` at `expiresAt`. Returns false if too many are pending. */
   relay(seq: number, relayed: Relayed, expiresAt: Millis, over: Deadline): boolean {
     if (this.#relayed.size >= MAX_RELAYED) {
       this.#counters.add('drop:relay-overflow');
@@ -151,7 +151,7 @@ export class AckTable {
     return true;
   }
 
-  /** Takes a relayed ping out, when its ack came or its time is over. */
+  /** Removes and returns a relayed ping after its ack or timeout. */
   takeRelayed(seq: number): Relayed | undefined {
     const relayed = this.#relayed.get(seq);
     if (relayed === undefined) return undefined;
@@ -161,7 +161,7 @@ export class AckTable {
   }
 }
 
-/** Unanswered pings remembered. One more replaces the oldest, whose answer is then ignored. */
+/** Beyond this limit, the oldest pending ping is evicted and its ack is ignored. */
 export const MAX_CONTACTS = 1_024;
 /** A peer that takes longer to answer is treated as unreachable. */
 const CONTACT_MS = 10_000;
@@ -198,7 +198,7 @@ export class Contacts {
     this.#sender.send(to, encodePing(pingFor(this.#config, name, seq)));
   }
 
-  /** An ack; false when it answers none of these pings. */
+  /** Handles an ack. Returns false if it matches no pending ping. */
   ack(now: Millis, seq: number): boolean {
     const answered = this.#waiting.get(seq);
     if (answered === undefined) return false;

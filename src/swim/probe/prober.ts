@@ -14,26 +14,26 @@ export interface ProberParts {
   readonly membership: Membership;
   readonly acks: AckTable;
   readonly sender: Sender;
-  /** Starts a ping over a stream; the answer comes back as `streamContact`. */
+  /** Starts a TCP ping. Its ack is reported to `streamContact`. */
   readonly openPingStream: (target: MemberFacts, seq: number, until: Millis) => StreamId;
   readonly abandonStream: (id: StreamId) => void;
   readonly onInterval: (now: Millis) => void;
-  /** A member has not answered, and is suspected. */
+  /** Called when a member fails a probe and is suspected. */
   readonly failed: (now: Millis, name: string) => void;
 }
 
 interface Probe {
-  /** In the table for as long as the round lasts: records are forgotten between rounds only. */
+  /** Stays valid for the whole round, because records are purged only between rounds. */
   readonly member: SwimMember;
   readonly target: MemberFacts;
   readonly incarnation: number;
   readonly seq: number;
   readonly startedAt: Millis;
-  /** Start plus the health-scaled interval: when a verdict is due. */
+  /** The round's deadline: its start plus the health-scaled probe interval. */
   readonly endsAt: Millis;
   indirect: boolean;
   sendFailed: boolean;
-  /** Others that were asked to ping it too. */
+  /** The number of relays asked to ping the member. */
   asked: number;
   expectedNacks: number;
   nacks: number;
@@ -49,8 +49,9 @@ export type Detour = 'others' | 'tcp';
 const MAX_FALLBACK_PATHS = 1_024;
 
 /**
- * SWIM's failure detector with Lifeguard's health-aware probing: ping, then indirect pings and a ping over a stream,
- * then suspicion (memberlist.md 4.1–4.3). One probe at a time; at most one missed turn is made up for.
+ * SWIM's failure detector with Lifeguard's health-aware probing (memberlist.md 4.1–4.3). It tries a direct ping, then
+ * indirect pings and a TCP ping, and then suspects the member. One probe runs at a time. If it overruns, at most one
+ * missed probe runs afterwards.
  */
 export class Prober {
   /** Members that ignored the last direct ping but were reached another way. */
@@ -95,7 +96,7 @@ export class Prober {
     else this.#intervalMissed = true;
   }
 
-  /** ProbeTimeout is over without an ack: ask others, and try a stream. */
+  /** Sends indirect pings and a TCP ping after the direct ping has timed out. */
   #ackLate(): void {
     const probe = this.#probe;
     if (probe === undefined || probe.indirect) return;
@@ -128,7 +129,7 @@ export class Prober {
     }
   }
 
-  /** An ack that is not for a relayed ping; false when it belongs to no probe under way. */
+  /** Handles an ack for a probe. Returns false if it does not match the current probe. */
   ack(now: Millis, seq: number, payload: Uint8Array | null): boolean {
     const probe = this.#probe;
     if (probe === undefined || probe.seq !== seq) return false;
@@ -147,7 +148,7 @@ export class Prober {
     if (this.#probe?.seq === seq) this.#probe.nacks += 1;
   }
 
-  /** The target answered over a stream. That counts at the end of the round. */
+  /** Records the ack of a TCP ping, which is evaluated at the end of the round. */
   streamContact(seq: number): void {
     if (this.#probe?.seq === seq) this.#probe.streamContact = true;
   }
@@ -158,8 +159,8 @@ export class Prober {
   }
 
   /**
-   * A datagram could not leave this host. If it was our ping, waiting for an ack is pointless, but others may still reach
-   * the member (memberlist.md 4.2, 8 #20).
+   * Handles a failed send. If it was the probe's ping, no ack will come, but relays may still reach the member
+   * (memberlist.md 4.2, 8 #20).
    */
   undeliverable(to: Address): void {
     const probe = this.#probe;
@@ -170,7 +171,7 @@ export class Prober {
     this.#ackLate();
   }
 
-  /** The round is over without an ack. */
+  /** Ends a round that received no ack. */
   #over(now: Millis): void {
     const probe = this.#probe;
     if (probe === undefined) return;
@@ -210,7 +211,7 @@ export class Prober {
     this.#parts.failed(now, name);
   }
 
-  /** We were late ourselves. By more than a probe interval it counts like a missed nack (memberlist.md 4.3). */
+  /** Handles a late timer. A delay of more than a probe interval counts as a missed nack (memberlist.md 4.3). */
   lagged(lateMs: Millis): void {
     const { config, counters, awareness, onFinding } = this.#context;
     counters.metrics?.sample('reeve.late', lateMs);

@@ -9,7 +9,7 @@ import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
 
 const MAX_QUESTIONS = 1_024;
-/** How often a member is asked before its silence counts. */
+/** The number of unanswered pings after which a member is considered silent. */
 const TRIES = 2;
 
 interface SuspectPing {
@@ -53,7 +53,7 @@ export class SuspectPings {
     return true;
   }
 
-  /** No answer is needed any more. */
+  /** Cancels the pending ping of a member. */
   drop(name: string): void {
     if (this.#open.delete(name)) this.#context.deadlines.cancel(`question:${name}`);
   }

@@ -12,7 +12,7 @@ import type { SuspectPings } from './suspect-pings.ts';
 
 /** The average number of partitioned nodes that notify the same member. */
 const NOTIFIERS = 5;
-/** After so many probe intervals the gossip about a death has run out. */
+/** Gossip about a death stops after this many probe intervals. */
 const SPREAD_PROBES = 2;
 /** With this many deaths, and this share of all members, gossip loses enough messages to miss a live member. */
 const MANY_DEAD = 3;
@@ -24,21 +24,21 @@ const LEAVE_NOTIFIERS = 32;
 
 interface Leave {
   readonly incarnation: number;
-  /** The member is back, and has until then to refute it. */
+  /** The deadline for the returned member to refute this leave. */
   refutedBy: Millis;
 }
 
 /**
- * Repeats that a member is gone if the member itself, or its peers, may have missed that. The repeat is always a
- * suspicion, so that a live member has time to refute it (memberlist.md 4.10).
+ * Repeats the news of a death or leave that the member or its peers may have missed. It is always sent as a suspicion,
+ * so that a live member has time to refute it (memberlist.md 4.10).
  */
 export class SuspicionRepeater {
   readonly #context: SwimContext;
   readonly #suspectPings: SuspectPings;
   readonly #sender: Sender;
-  /** Members that have died suddenly since the last reminder. */
+  /** Members that have died suddenly since the successors were last notified. */
   readonly #sudden = new Set<string>();
-  /** By name. They outlast the records of the table. */
+  /** Leaves by member name. They are kept after the member's record is purged. */
   readonly #leaves = new Map<string, Leave>();
   /** When all dead members were last notified. */
   #notifiedAt = Number.NEGATIVE_INFINITY;
