@@ -16,7 +16,7 @@ import { runSeeds } from './worker-pool.ts';
 const USAGE = `npm run sim -- random                         1,000 seeds from 1, on two processors
 npm run sim -- random --seeds 10000 --from 1  as many, from that one on
                       --seeds forever         until Ctrl-C
-                      --from fresh            seeds nobody has run yet
+                      --from fresh            seeds that have not been run
                       --jobs 2                processes that run seeds
                       --failures FILE         where failing seeds are added (sim-failures.jsonl)
                       --no-shrink             failing scenarios are not made small`;

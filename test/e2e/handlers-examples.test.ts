@@ -177,7 +177,7 @@ describe('hosts', () => {
   ])('leaves a file with broken markers alone and fails: %j', async (broken) => {
     writeFileSync(file, broken);
     const run = await hosts('member-join', line('z', '10.0.0.9'));
-    expect(run).toMatchObject({ status: 1, stderr: expect.stringContaining('mend the file by hand') });
+    expect(run).toMatchObject({ status: 1, stderr: expect.stringContaining('fix the file manually') });
     expect(text()).toBe(broken);
   });
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Keeps the servers of a haproxy configuration in step with the cluster. See README.md.
+// Keeps the servers of a haproxy configuration in sync with the cluster. See README.md.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -46,7 +46,7 @@ function presentServers(text) {
   return servers;
 }
 
-/** Where a member serves; undefined when it is no server of ours. What breaks the grammar is left out, never mended. */
+/** Returns a member's server address, or undefined if it is not a backend. Invalid values are left out, never repaired. */
 function targetOf({ name, address, role, tags, status }) {
   const values = settings.tag === 'role' ? [role] : (tags.get(settings.tag) ?? []);
   if (status !== 'alive' || !values.includes(settings.value)) return undefined;

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Keeps a block of a hosts file in step with the cluster. See README.md.
+// Keeps a block of a hosts file in sync with the cluster. See README.md.
 
 import { isIP } from 'node:net';
 import { readBytes, realFile, replaceFile, withLock } from '../shared/files.mjs';
@@ -34,7 +34,7 @@ function parse(text) {
   }
   if (begins.length !== 1 || ends.length !== 1 || begins[0] > ends[0]) {
     throw new Error(
-      `'${BEGIN}' and '${END}' must each stand there once, in this order: mend the file by hand`,
+      `'${BEGIN}' and '${END}' must each appear once, in this order; fix the file manually`,
     );
   }
   const [begin] = begins;

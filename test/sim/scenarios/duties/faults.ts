@@ -24,7 +24,7 @@ const PARTITION_MS = 60 * SECOND;
 /** Everything that can happen to the owner of a duty. */
 export const FAULTS = {
   leave: {
-    what: 'the agent leaves or is stopped in order',
+    what: 'the agent leaves or stops gracefully',
     strike({ owner }) {
       owner.retire(() => owner.node.leave());
       return 0;
@@ -38,7 +38,7 @@ export const FAULTS = {
     },
   },
   crash: {
-    what: 'the agent is killed, and what it did for the duty ends with it',
+    what: 'the agent is killed, and its work stops with it',
     strike({ owner }) {
       owner.node.crash();
       owner.die({ withMachine: true });
@@ -46,7 +46,7 @@ export const FAULTS = {
     },
   },
   'power-loss': {
-    what: 'the host loses its power',
+    what: 'the host loses power',
     strike({ owner }) {
       owner.node.crash({ powerLoss: true });
       owner.die({ withMachine: true });
@@ -54,7 +54,7 @@ export const FAULTS = {
     },
   },
   restart: {
-    what: 'the agent is killed and starts again 1 to 5 seconds later; its work goes on',
+    what: 'the agent is killed and restarts after 1 to 5 seconds; its work continues',
     strike({ cluster, owner, seed }) {
       owner.node.crash();
       owner.die({ withMachine: false });
@@ -64,7 +64,7 @@ export const FAULTS = {
     },
   },
   'late-restart': {
-    what: 'the same after 20 to 60 seconds: nobody could end the work',
+    what: 'the agent is killed and restarts after 20 to 60 seconds; its work continues',
     strike({ cluster, owner, seed }) {
       owner.node.crash();
       owner.die({ withMachine: false });
@@ -74,7 +74,7 @@ export const FAULTS = {
     },
   },
   stall: {
-    what: 'the host stands still for 1 to 60 seconds',
+    what: 'the host is paused for 1 to 60 seconds',
     strike({ cluster, owner, seed }) {
       owner.node.pause();
       owner.stoppedOrWoke();
@@ -87,15 +87,15 @@ export const FAULTS = {
     },
   },
   'cut-off': {
-    what: 'the host is cut off from all others for a minute',
+    what: 'the host is isolated for a minute',
     strike: (scene) => cut(scene, 1),
   },
   partition: {
-    what: 'the cluster falls apart for a minute, the owner on the smaller side',
+    what: 'a one-minute partition, with the owner on the smaller side',
     strike: (scene) => cut(scene, Math.floor((scene.hosts.length - 1) / 2)),
   },
   'partition-beside': {
-    what: 'the cluster falls apart for a minute, the owner on the larger side',
+    what: 'a one-minute partition, with the owner on the larger side',
     strike: (scene) => cut(scene, Math.floor(scene.hosts.length / 2) + 1),
   },
 } as const satisfies Readonly<Record<string, Fault>>;

@@ -32,12 +32,12 @@ export function tableRow({ fault, quorum }: Row, seeds: number): string {
 
 export function tableOf(rows: readonly string[]): string {
   const head =
-    '| What happens to the owner | Two at once: half of the runs / the worst | Nobody: half of the runs / the worst |';
-  return [head, '| --- | --- | --- |', ...rows].join('\n');
+    '| What happens to the owner | Two owners, median (s) | Two owners, worst (s) | No owner, median (s) | No owner, worst (s) |';
+  return [head, '| --- | ---: | ---: | ---: | ---: |', ...rows].join('\n');
 }
 
 function spanOf(times: readonly number[]): string {
   const sorted = ascending(times);
   const [middle = 0, worst = 0] = [quantile(sorted, 0.5), quantile(sorted, 1)].map((ms = 0) => ms / 1_000);
-  return worst === 0 ? 'never' : `${middle.toFixed(1)} s / ${worst.toFixed(1)} s`;
+  return worst === 0 ? 'never | never' : `${middle.toFixed(1)} | ${worst.toFixed(1)}`;
 }
