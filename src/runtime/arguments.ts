@@ -2,11 +2,11 @@ import { CodedError } from '../base/errors.ts';
 import { KEY_ACTIONS, type KeyRequest, plainQuery, QUERY_ENDS, type QueryParams } from '../base/requests.ts';
 
 /**
- * Checks of what a program hands to the library. Plain JavaScript has no compiler that would refuse a wrong type, and
- * inside the machine one would pass for a broken invariant and end the node.
+ * Validates the library's arguments at run time, for callers in plain JavaScript. Inside the state machine, a wrong
+ * type would look like a broken invariant and shut the node down.
  */
 
-/** @throws CodedError `ERR_ARGUMENT` unless it is a text */
+/** @throws CodedError `ERR_ARGUMENT` unless it is a string */
 export function text(what: string, value: string): string {
   return typeof value === 'string' ? value : refuse(what, 'a text', value);
 }
@@ -17,7 +17,7 @@ export function texts(what: string, value: readonly string[]): readonly string[]
   return fits ? value : refuse(what, 'an array of strings', value);
 }
 
-/** @throws CodedError `ERR_ARGUMENT` unless it is bytes */
+/** @throws CodedError `ERR_ARGUMENT` unless it is a Uint8Array */
 export function bytes(what: string, value: Uint8Array): Uint8Array {
   return value instanceof Uint8Array ? value : refuse(what, 'bytes (for a string, Buffer.from(text))', value);
 }
@@ -32,14 +32,13 @@ export function tags(what: string, value: ReadonlyMap<string, string>): Readonly
     : refuse(what, 'a Map of strings (for an object, new Map(Object.entries(tags)))', value);
 }
 
-/** @throws CodedError `ERR_ARGUMENT` unless it is a number, which NaN is not */
+/** @throws CodedError `ERR_ARGUMENT` unless it is a number other than NaN */
 export function number(what: string, value: number): number {
   return typeof value === 'number' && !Number.isNaN(value) ? value : refuse(what, 'a number', value);
 }
 
 /**
- * The query with its defaults; what is undefined counts as left out.
- *
+ * Validates a query and fills in defaults for missing or undefined fields.
  * @throws CodedError `ERR_ARGUMENT` naming the field
  */
 export function query(asked: { readonly name: string } & Partial<QueryParams>): QueryParams {

@@ -17,17 +17,16 @@ import { mappedBytes, privateAddress } from './network/interfaces.ts';
 import type { Lookup } from './network/resolve.ts';
 import type { SnapshotOptions } from './snapshot/file.ts';
 
-/** The gossip port of every Serf cluster. */
+/** Serf's default gossip port. */
 const DEFAULT_PORT = 7946;
-/** memberlist.md 1.9. */
+/** The label's length must fit in one byte (memberlist.md 1.9). */
 const MAX_LABEL_BYTES = 255;
 
 /** Twice the size of a member with the longest name and tags, so that half of the heap is free at the member limit. */
 const HEAP_BYTES_PER_MEMBER = 8 * 1024;
 
-/** What a reader of `events()` wants. */
 export interface EventsOptions {
-  /** Ends the iteration. */
+  /** Aborting this signal ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /** A filter such as `member-join,user:deploy`; absent means all. */
   readonly filter?: string | undefined;
@@ -35,22 +34,22 @@ export interface EventsOptions {
 
 /** The options for starting a node. */
 export interface ClusterOptions {
-  /** Unique in the cluster. */
+  /** Must be unique in the cluster. */
   readonly nodeName: string;
-  /** Where to listen: an IP of this host; default 0.0.0.0, port 7946. Port 0 lets the system choose. */
+  /** The local IP and port to listen on. The default is 0.0.0.0:7946. Port 0 lets the system choose. */
   readonly bind?: { readonly ip: string; readonly port?: number };
-  /** Where others reach this node, if not at the bound address; port 0 or none is the bound port. */
+  /** The address that peers use, if it differs from the bind address. The port defaults to the bound port. */
   readonly advertise?: { readonly ip: string; readonly port?: number } | undefined;
   /** Timings for a data centre (the default), the internet, or one machine. */
   readonly profile?: ProfileName;
   readonly tags?: ReadonlyMap<string, string>;
-  /** 16, 24 or 32 bytes each, the first encrypts; none turns encryption off. */
+  /** Encryption keys of 16, 24 or 32 bytes. The first is the primary key. Without keys, gossip is not encrypted. */
   readonly keys?: readonly Uint8Array[] | undefined;
-  /** Nodes of another label are strangers; empty for none. */
+  /** The cluster label, or empty for none. Messages with a different label are rejected. */
   readonly label?: string;
-  /** Limits and intervals of the Serf layer that differ from Serf's. */
+  /** Overrides for the default limits and intervals of the Serf layer. */
   readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags'>>;
-  /** Settings of the gossip layer that differ from the profile's. */
+  /** Overrides for the profile's gossip settings. */
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring' | 'label'>>;
   readonly coalesce?: CoalesceOptions | undefined;
   readonly trace?: Trace | undefined;
@@ -58,9 +57,9 @@ export interface ClusterOptions {
   readonly metrics?: Metrics | undefined;
   /** Receives membership findings as they occur. It must return immediately and must not call back into the node. */
   readonly onFinding?: Findings<Finding> | undefined;
-  /** This node lost the vote about its name and has been shut down. */
+  /** Called after this node has lost a name conflict vote and been shut down. */
   readonly onEvict?: (reason: string) => void;
-  /** Lets a later run of this node rejoin its cluster; absent, nothing is kept. */
+  /** Saves state so that this node can rejoin its cluster after a restart. By default nothing is saved. */
   readonly snapshot?: SnapshotOptions | undefined;
   /** Resolves host names in join addresses, again for every join. The default is the system's resolver. */
   readonly lookup?: Lookup | undefined;
@@ -69,7 +68,7 @@ export interface ClusterOptions {
    * thrown as an uncaught exception, so that the node does not die silently.
    */
   readonly onFatal?: (error: unknown, input: string) => void;
-  /** Shuts the node down, without a leave. */
+  /** Aborting this signal shuts the node down without a graceful leave. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -86,8 +85,8 @@ export function bindAddressOf(options: ClusterOptions): Address {
 }
 
 /**
- * The whole configuration of a node bound to `boundPort`, with what an earlier run left. Throws a CodedError for settings
- * that cannot work.
+ * Builds the full configuration of a node bound to `boundPort`, including state restored from an earlier run. Throws a
+ * CodedError for invalid settings.
  */
 export function serfConfigOf(
   options: ClusterOptions,
@@ -136,7 +135,7 @@ function announced(options: ClusterOptions, boundPort: number): Pick<SwimConfig,
   return { addr: mappedBytes(bytesOfIp(privateAddress(bound))), port: boundPort };
 }
 
-/** Raw bytes of an IP; a mapped IPv4 address becomes four. */
+/** Parses an IP into bytes. An IPv4-mapped address yields four bytes. */
 function bytesOfIp(ip: string): Uint8Array {
   const bytes = ipBytes(ip);
   if (bytes === undefined) {

@@ -22,39 +22,39 @@ import { type QueryReplies, SerfNode } from './node.ts';
 import { checkOptions } from './option-checks.ts';
 import { systemRandom } from './system.ts';
 
-/** Events held for a reader of `events()` before the oldest go. */
+/** The number of events buffered for a reader of `events()`. Beyond that, the oldest are dropped. */
 const EVENT_CAPACITY = 1_024;
 
 /** How long an event waits for the cluster to catch up, and the polling interval. */
 const BACKPRESSURE_WAIT_MS = 2_000;
 const BACKPRESSURE_POLL_MS = 10;
 
-/** Addresses contacted at once by `reach`; the others have their turn another time. */
+/** The maximum number of addresses that `reach` contacts at once. The rest are left for a later call. */
 const MAX_CONCURRENT_REACHES = 64;
 
 export interface JoinOptions {
-  /** Also deliver user events from before; default false. */
+  /** Also delivers user events that were sent before the join. The default is false. */
   readonly replay?: boolean;
-  /** Asked for by a user who may not do everything: other joins do not wait for it. Default false. */
+  /** Marks a join requested by an unprivileged client. Other joins do not wait for it. The default is false. */
   readonly isGuest?: boolean;
   /** Receives a description of each problem that may still separate this node from the nodes that answered. */
   readonly onWarning?: (text: string) => void;
 }
 
-/** What a query asks; everything but the name has a default. */
+/** The parameters of a query. Only the name is required. */
 export type ClusterQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
 
 /**
- * One node of a Serf cluster. Methods throw, or reject with, a CodedError in Serf's words; after a broken invariant
- * every command is ERR_BROKEN. Ends with `shutdown`, with `await using`, or with the signal it was started with.
+ * One node of a Serf cluster. Methods throw or reject with a CodedError in Serf's wording. After an internal invariant
+ * fails, every command fails with ERR_BROKEN. Stop the node with `shutdown`, `await using` or its abort signal.
  */
 export class Cluster {
   readonly #node: SerfNode;
   readonly #failures = new JoinFailures();
 
   /**
-   * Binds and announces this node. Rejects with ERR_BIND when the address cannot be had, and with other codes for
-   * settings that cannot work; nothing is left open then.
+   * Binds the address and announces this node. Rejects with ERR_BIND if binding fails, and with other codes for invalid
+   * settings. A failed start leaves nothing open.
    */
   static async start(options: ClusterOptions): Promise<Cluster> {
     checkOptions(options);
@@ -72,25 +72,25 @@ export class Cluster {
     return this.#node.bindAddress;
   }
 
-  /** Where this node is in its life. */
+  /** This node's lifecycle state. */
   get state(): SerfState {
     return this.#node.isClosing ? 'shutdown' : this.#node.serf.state;
   }
 
-  /** Aborted when this node ends, however it ends. */
+  /** Aborted when this node stops for any reason. */
   get signal(): AbortSignal {
     return this.#node.signal;
   }
 
-  /** Milliseconds a query runs that names no timeout. */
+  /** The timeout of a query that does not set its own. */
   get defaultQueryTimeoutMs(): number {
     return this.#node.serf.defaultQueryTimeoutMs;
   }
 
   /**
-   * Contacts each address (`[name/]host[:port]`), one after another and one join at a time; resolves to how many
-   * answered. Rejects with ERR_JOIN_FAILED when none did. With `replay`, older user events are delivered too.
-   * `onWarning` is called before that when another member uses this node's name.
+   * Contacts each address (`[name/]host[:port]`) in turn and resolves to the number that answered. Joins run one at a
+   * time. Rejects with ERR_JOIN_FAILED if no address answered. With `replay`, older user events are delivered too. If
+   * another member uses this node's name, `onWarning` is called before the promise settles.
    */
   async join(addresses: readonly string[], options: JoinOptions = {}): Promise<number> {
     if (this.state !== 'alive') {
@@ -146,7 +146,7 @@ export class Cluster {
     return { missing: [...missing, ...entries.filter((entry) => typeof entry === 'string')], contacted };
   }
 
-  /** Why addresses could not be joined, each as of its last attempt by `join` or `reach`. */
+  /** The latest error for each address that `join` or `reach` could not join. */
   joinFailures(): readonly JoinFailure[] {
     return this.#failures.latest();
   }
@@ -156,7 +156,7 @@ export class Cluster {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation));
   }
 
-  /** Declares that a failed member has left; with `prune` it is forgotten at once. */
+  /** Marks a failed member as left. With `prune`, the member is removed immediately. */
   async forceLeave(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     const prune = options.prune === true;
     const member = argument.text('name', name);
@@ -175,7 +175,7 @@ export class Cluster {
     }
   }
 
-  /** As `userEvent`, for many in a row: while the cluster is behind it waits, and rejects only after two seconds of that. */
+  /** Like `userEvent`, but for bursts. It waits while the cluster is behind, and rejects after two seconds. */
   async pacedUserEvent(...event: Parameters<Cluster['userEvent']>): Promise<void> {
     const hasCapacity = (): boolean => this.#node.run((now, serf) => serf.canSendEvent(now));
     for (let ms = 0; ms < BACKPRESSURE_WAIT_MS && !hasCapacity(); ms += BACKPRESSURE_POLL_MS)
@@ -184,8 +184,8 @@ export class Cluster {
   }
 
   /**
-   * Broadcasts a user event, which this node sees first. With `coalesce`, receivers may merge it with later ones. Throws
-   * ERR_EVENT_SIZE, and ERR_EVENT_BACKLOG while the cluster has not read the last few hundred.
+   * Broadcasts a user event, which this node receives first. With `coalesce`, receivers may merge it with later events.
+   * Throws ERR_EVENT_SIZE, or ERR_EVENT_BACKLOG while the cluster is a few hundred events behind.
    */
   userEvent(
     name: string,
@@ -198,16 +198,17 @@ export class Cluster {
   }
 
   /**
-   * Asks every member, or those the filters choose, this node included. The replies end at the deadline, earlier if
-   * `until` says so, or when the node stops; then `tally` says who answered. Throws at once when it cannot start.
+   * Sends a query to all members that match its filters, including this node. The replies end at the deadline, when the
+   * `until` condition is met, or when the node stops. `tally` then reports which members answered. Throws synchronously
+   * if the query cannot start.
    */
   query(query: ClusterQuery): QueryReplies {
     return this.#node.query(argument.query(query));
   }
 
   /**
-   * Installs, uses, removes or lists keys on every member. Resolves also when members refused or did not answer: the
-   * report's `error` says so. Rejects with ERR_KEYS_BUSY when too many such operations wait.
+   * Installs, uses, removes or lists keys on every member. If members refuse or do not answer, it still resolves and
+   * sets the report's `error`. Rejects with ERR_KEYS_BUSY if too many key operations are queued.
    */
   async keys(asked: KeyRequest): Promise<KeyReport> {
     const request = argument.keyRequest(asked);
@@ -216,7 +217,7 @@ export class Cluster {
     return outcome.report;
   }
 
-  /** Answers a query event by its id, once and before its deadline. */
+  /** Responds to a query event. Only one response is allowed, and only before the query's deadline. */
   respond(queryId: number, payload: Uint8Array): void {
     this.#node.run((now, serf) => serf.respond(now, queryId, argument.bytes('payload', payload)));
   }
@@ -237,12 +238,12 @@ export class Cluster {
     return { heardAt, suspects };
   }
 
-  /** Asks a member for a sign of life; `answered` is called once, or never. It must not call this node. */
+  /** Pings a member. `answered` is called once if the member replies, and must not call back into this node. */
   ping(name: string, answered: () => void): void {
     this.#node.run((now, serf) => serf.ping(now, argument.text('name', name), answered));
   }
 
-  /** Members this node knew once, those last known alive first; empty without a snapshot. Worth trying when alone. */
+  /** Previously known members to try when this node is alone, alive members first. Empty without a snapshot. */
   remembered(): readonly PreviousNode[] {
     return this.#node.remembered;
   }
@@ -252,8 +253,8 @@ export class Cluster {
   }
 
   /**
-   * Where a node is in round-trip space, by default this one; undefined before its first answer to a ping of ours.
-   * Throws ERR_COORDINATES_DISABLED.
+   * The network coordinate of a member, by default this node. Undefined until the member has answered a ping from this
+   * node. Throws ERR_COORDINATES_DISABLED.
    */
   coordinate(node: string = this.localMember().name): Coordinate | undefined {
     return this.#node.serf.coordinate(node);
@@ -264,12 +265,12 @@ export class Cluster {
     return this.#node.serf.stats();
   }
 
-  /** How full every queue and table is, and its limit. */
+  /** The current size and the limit of every queue and table. */
   loads(): readonly QueueUsage[] {
     return this.#node.serf.loads();
   }
 
-  /** Counts since the start: messages, and everything dropped, by reason. */
+  /** Counts of messages, and of drops by reason, since the node started. */
   counters(): ReadonlyMap<string, number> {
     const { published, dropped } = this.#node.bus.stats;
     return new Map([
@@ -281,14 +282,14 @@ export class Cluster {
   }
 
   /**
-   * Events from this call on, with a buffer of the reader's own choice. Called before the turn in which `start`
-   * resolved is over, it also brings this node's own member-join.
+   * Subscribes to future events, with a configurable buffer. To receive this node's own member-join, call it in the
+   * same event loop turn in which `start` resolved.
    */
   subscribe(options: SubscribeOptions): AsyncIterableIterator<ClusterEvent> {
     return this.#node.bus.subscribe(options);
   }
 
-  /** Events from this call on; a reader that falls far behind loses the oldest. Throws ERR_EVENT_FILTER. */
+  /** Iterates over future events. A slow reader loses the oldest events. Throws ERR_EVENT_FILTER. */
   events(options: EventsOptions = {}): AsyncIterableIterator<ClusterEvent> {
     const text = argument.text('filter', options.filter ?? '');
     const filter = parseEventFilter(text);
@@ -307,8 +308,8 @@ export class Cluster {
   }
 
   /**
-   * Stops at once, without a leave; any number of times. Resolves when every socket is closed. Events end after those
-   * already out, queries end, operations under way reject with ERR_SHUTDOWN.
+   * Stops the node without a graceful leave, and resolves when every socket is closed. It is idempotent. Event readers
+   * still receive events already emitted. Queries end, and pending operations reject with ERR_SHUTDOWN.
    */
   shutdown(): Promise<void> {
     return this.#node.shutdown();

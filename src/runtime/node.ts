@@ -18,9 +18,9 @@ import { Pump } from './pump.ts';
 import { SnapshotFile } from './snapshot/file.ts';
 import { systemClock, systemRandom } from './system.ts';
 
-/** The replies to a query as they come, and in the end who gave them. */
+/** Yields a query's replies as they arrive. Afterwards, `tally` reports which members replied. */
 export type QueryReplies = AsyncIterableIterator<QueryReply> & {
-  /** Undefined while the query runs, and permanently if the node broke meanwhile. */
+  /** Undefined while the query runs. It stays undefined if the node fails with an internal error. */
   readonly tally: QueryTally | undefined;
 };
 
@@ -46,11 +46,11 @@ export class SerfNode {
   readonly #outbox: (() => void)[] = [];
   readonly #closed: Promise<void>;
   #resolveClosed: () => void = () => {};
-  /** Nothing is handed over while true: before the owner had a chance to listen, and during a hand-over. */
+  /** Suspends delivery of the outbox until the owner can subscribe, and while a delivery is in progress. */
   #isHolding = true;
   #isClosing = false;
 
-  /** Throws a CodedError when the bind address is no IP; does nothing else. */
+  /** Has no side effects. Throws a CodedError if the bind address is not an IP. */
   constructor(options: ClusterOptions) {
     this.#options = options;
     this.#bind = bindAddressOf(options);
@@ -71,35 +71,35 @@ export class SerfNode {
     return { ip: this.#bind.ip, port: this.#transport.localPort };
   }
 
-  /** Aborted when the node ends, however it ends. */
+  /** Aborted when the node stops for any reason. */
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
 
-  /** True from the first call of `shutdown` on, and after a broken invariant. */
+  /** True once `shutdown` has been called or an invariant has failed. */
   get isClosing(): boolean {
     return this.#isClosing;
   }
 
-  /** For reading; commands go through `run`. */
+  /** The state machine, for reading only. Commands must go through `run`. */
   get serf(): Serf {
     const serf = this.#pump.machine;
     assert(serf !== undefined, 'a node is used only once it has started');
     return serf;
   }
 
-  /** Finds the addresses of host names; undefined for the system's way. */
+  /** The custom host name resolver, or undefined for the system's resolver. */
   get lookup(): Lookup | undefined {
     return this.#options.lookup;
   }
 
-  /** Other members remembered from earlier times, the failed ones last; empty without a snapshot. */
+  /** Previously known members, with failed members last. Empty without a snapshot. */
   get remembered(): readonly PreviousNode[] {
     const { nodeName } = this.#options;
     return (this.#snapshot?.remembered ?? []).filter(({ name }) => name !== nodeName);
   }
 
-  /** Counts of transport, snapshot, and onlookers that failed. */
+  /** The counters of the transport and the snapshot, and the counts of observer failures. */
   get hostCounters(): ReadonlyMap<string, number> {
     return new Map([
       ...this.#transport.counters,
@@ -137,12 +137,12 @@ export class SerfNode {
     setImmediate(() => this.#release());
   }
 
-  /** Gives the machine a command. */
+  /** Runs a command on the state machine. */
   run<T>(command: (now: Millis, serf: Serf) => T): T {
     return this.#pump.run(command);
   }
 
-  /** Gives the machine a command that takes time and waits for its outcome. Rejects when the node ends first. */
+  /** Starts an asynchronous operation and waits for its outcome. Rejects if the node stops first. */
   async operate(start: (now: Millis, serf: Serf, operation: OperationId) => void): Promise<Outcome> {
     const outcome = await this.#operations.run((operation) =>
       this.#pump.run((now, serf) => start(now, serf, operation)),
@@ -154,7 +154,7 @@ export class SerfNode {
   /** Starts a query; throws when it cannot start. */
   query(params: QueryParams): QueryReplies {
     const operation = this.#operations.nextId();
-    // The query itself bounds what waits: each member counts once for each kind of reply.
+    // The buffer is bounded by the query, which accepts one reply of each kind per member.
     const replies = new Subscription<QueryReply>({ capacity: Number.POSITIVE_INFINITY });
     const query = Object.assign(replies, { tally: undefined });
     this.#queries.set(operation, query);
@@ -167,12 +167,12 @@ export class SerfNode {
     return query;
   }
 
-  /** Stops at once, without a leave; resolves when every socket is closed. */
+  /** Stops without a graceful leave. Resolves when every socket is closed. */
   shutdown(): Promise<void> {
     if (!this.#isClosing) {
       this.#isClosing = true;
       if (this.#pump.machine === undefined) {
-        // Still starting: `start` fails, and closes.
+        // If the node is still starting, this makes `start` fail and clean up.
         this.#controller.abort();
       } else {
         this.#pump.run((now, serf) => serf.shutdown(now));
@@ -237,7 +237,7 @@ export class SerfNode {
   #flush(): void {
     if (this.#isHolding) return;
     this.#isHolding = true;
-    // What is added meanwhile is seen too. To shift a long array moves all of it: 100,000 members would take ten seconds.
+    // The loop also sees entries added meanwhile. Avoid `shift`, which takes ten seconds for 100,000 members.
     for (const deliver of this.#outbox) {
       try {
         deliver();
@@ -251,7 +251,7 @@ export class SerfNode {
     this.#isHolding = false;
   }
 
-  /** Lets go of everything once what is in the outbox has been delivered. */
+  /** Releases all resources after the outbox has been delivered. */
   #close(): void {
     this.#isClosing = true;
     this.#outbox.push(() => {

@@ -7,10 +7,9 @@ import type { SerfOptions } from '../serf/context.ts';
 type Observers = Pick<SerfOptions, 'trace' | 'metrics' | 'onFinding'>;
 
 /**
- * The same onlookers, but none that fails can stop the machine it watches. Failures are counted as
- * `onlooker-failed:NAME`; the first of each is logged.
- *
- * @param clock milliseconds, monotonic
+ * Wraps the observers so that their errors cannot stop the state machine. Failures are counted as
+ * `onlooker-failed:NAME`, and each observer's first failure is logged.
+ * @param clock returns monotonic milliseconds
  */
 export function isolateObservers(
   { trace, metrics, onFinding }: Observers,
@@ -50,7 +49,7 @@ function measuring(metrics: Metrics, guarded: Guard, clock: () => number): Metri
     sample,
     count: guarded('metrics', (name: string, value: number) => metrics.count(name, value)),
     gauge: guarded('metrics', (name: string, value: number) => metrics.gauge(name, value)),
-    // An error of the work itself is the machine's.
+    // An error thrown by `work` comes from the state machine, so it must propagate.
     timed: (name, work) => {
       const startedAt = clock();
       work();

@@ -6,7 +6,7 @@ interface Pending {
   readonly reject: (error: unknown) => void;
 }
 
-/** Operations the machine has under way, as promises. Their number is bounded by the callers that wait for them. */
+/** Tracks the state machine's pending operations as promises. There is at most one per waiting caller. */
 export class Operations {
   readonly #pending = new Map<OperationId, Pending>();
   #last: OperationId = 0;
@@ -16,7 +16,7 @@ export class Operations {
     return this.#last;
   }
 
-  /** Calls `start` with a new number and waits until it is settled; what `start` throws, the promise rejects with. */
+  /** Calls `start` with a new operation ID and waits for the outcome. Rejects if `start` throws. */
   run(start: (operation: OperationId) => void): Promise<Outcome> {
     const operation = this.nextId();
     return new Promise((resolve, reject) => {
@@ -35,7 +35,7 @@ export class Operations {
     this.#pending.delete(operation);
   }
 
-  /** The machine is broken and will settle nothing. */
+  /** Rejects all pending operations, because a broken state machine will never settle them. */
   failAll(error: unknown): void {
     for (const { reject } of this.#pending.values()) reject(error);
     this.#pending.clear();

@@ -5,8 +5,7 @@ import * as argument from './arguments.ts';
 import type { ClusterOptions } from './cluster-options.ts';
 
 /**
- * Refuses options that no compiler has looked at and that would fail later, far from here, or mean something else.
- *
+ * Validates options at run time. An invalid option would otherwise fail much later, or be misinterpreted.
  * @throws CodedError `ERR_ARGUMENT` naming the option
  */
 export function checkOptions(options: ClusterOptions): void {
@@ -50,7 +49,7 @@ export function checkOptions(options: ClusterOptions): void {
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS });
 }
 
-/** Each setting has to be known, and of the type that its default has. */
+/** Checks that each setting is known and has the same type as its default. */
 function checkOverrides(what: string, overrides: object | undefined, defaults: object): void {
   const presets = new Map<string, unknown>(Object.entries(defaults));
   for (const [key, value] of Object.entries(overrides ?? {}) as [string, unknown][]) {

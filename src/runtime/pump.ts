@@ -7,13 +7,13 @@ import { startTimer, type Timer } from '../system/timers.ts';
 import type { Ingress, Transport } from './network/transport.ts';
 import type { Clock } from './system.ts';
 
-/** Turns of the event loop a due deadline waits for input that is already in the kernel. */
+/** The maximum number of event loop turns that a due tick waits while sockets are drained. */
 const MAX_DRAIN_TURNS = 8;
-/** A timer that is later than this may have waited for a process that stood still. */
+/** A timer that fires later than this suggests that the process was stalled. */
 const ON_TIME_MS = 3;
 /** After this long without an input, the sockets have no backlog. */
 const QUIET_MS = 50;
-/** Bytes of an input shown when it broke an invariant; a whole gossip datagram. */
+/** How much of an input is logged when it breaks an invariant. A whole gossip datagram fits. */
 const MAX_SHOWN_BYTES = 1_400;
 
 export interface PumpedMachine extends Machine {
@@ -40,8 +40,8 @@ export interface PumpOptions {
   readonly transport: Transport;
   readonly clock: Clock;
   /**
-   * The machine broke an invariant while handling `input` (a description for a log). The pump has stopped for good
-   * and the transport is to be aborted.
+   * Called when the state machine broke an invariant while handling the input that `input` describes. The pump has
+   * stopped permanently, and the owner must abort the transport.
    */
   readonly onFatal: (error: unknown, input: string) => void;
   /** Runs after every input, outside the machine, so that it may call `run`. */
@@ -62,9 +62,9 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   #isBroken = false;
   #timer: unknown;
   #armedFor: Millis = Number.POSITIVE_INFINITY;
-  /** When the timer should have woken us: a deadline that had passed when it was set is due from then on. */
+  /** When the timer should have fired. For a deadline that was already past, this is the time when it was set. */
   #dueAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Inputs so far; lets the drain see whether a turn brought any. */
+  /** Counts inputs, so that draining can detect a turn without any. */
   #inputs = 0;
   #lastInputAt: Millis = Number.NEGATIVE_INFINITY;
   #draining = false;
@@ -75,8 +75,8 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   }
 
   /**
-   * Starts the transport, then makes the machine (the port is known by then) and starts it. Rejects as the transport
-   * does, and with whatever `make` throws. Aborting `signal` ends everything without a word to the network.
+   * Starts the transport, then creates the state machine with the bound port and starts it. Rejects if the transport or
+   * `make` fails. Aborting `signal` stops everything without notifying peers.
    */
   async start(make: (port: number) => M, signal: AbortSignal): Promise<void> {
     const { transport } = this.#options;
@@ -95,9 +95,9 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   }
 
   /**
-   * Runs a command of the machine now and returns what it returns. A CodedError is the caller's; any other error is
-   * fatal too. Must not be called from inside the machine. A stopped pump still runs commands, without effect on the
-   * network, because the machine knows best what it answers after its end; a broken one throws ERR_BROKEN.
+   * Runs a command on the state machine and returns its result. It must not be called from inside the machine. A
+   * CodedError is passed to the caller, and any other error is also fatal to the pump. A stopped pump still runs
+   * commands, without network effects, so that the machine can give its own answer. A broken pump throws ERR_BROKEN.
    */
   run<T>(command: (now: Millis, machine: M) => T): T {
     assert(!this.#inside, 'effects never re-enter a machine');
@@ -118,7 +118,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
     return result;
   }
 
-  /** For reading the machine's state without giving it an input; undefined until `start` has made it. */
+  /** The state machine, for reading only. Undefined until `start` has created it. */
   get machine(): M | undefined {
     return this.#machine;
   }
@@ -144,7 +144,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
     );
   }
 
-  /** Gives the machine an input, unless it has stopped; `what` describes one that broke it. */
+  /** Passes an input to the state machine unless it has stopped. `what` describes the input after a fatal error. */
   #input(give: (machine: M, now: Millis) => void, what: () => string): void {
     assert(!this.#inside, 'effects never re-enter a machine');
     const machine = this.#machine;
@@ -158,7 +158,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
     this.#finish();
   }
 
-  /** Every call of the machine stands between this and `#finish` or `#broken`. */
+  /** Precedes every call to the state machine. `#finish` or `#broken` must follow. */
   #begin(): Millis {
     this.#inside = true;
     this.#inputs += 1;
@@ -195,9 +195,9 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   }
 
   /**
-   * Drain before judging: after a stall the timer fires before sockets are read, and would condemn a member whose
-   * ack is already in the buffer. So the tick waits until a turn brings nothing. A quiet node that wakes on time has just
-   * waited at its sockets, and saves itself that turn.
+   * Drains the sockets before the tick. After a stall, the timer fires before sockets are read, so a probe could fail
+   * although its ack is already buffered. The tick therefore waits for an event loop turn without input. An idle node
+   * that wakes on time skips this turn, because it has just polled its sockets.
    */
   #wake(): void {
     this.#timer = undefined;

@@ -2,19 +2,19 @@ import { randomFillSync } from 'node:crypto';
 import type { Millis } from '../base/machine.ts';
 import type { Random } from '../base/random.ts';
 
-/** The clock and the chance of this host. */
+/** The real clock and source of randomness. */
 
 export type Clock = () => Millis;
 
 /** Monotonic milliseconds since the process started; never steps when the wall clock is set. */
 export const systemClock: Clock = () => performance.now();
 
-/** Bytes drawn from the operating system at once: a nonce costs 12 of them, a system call each would dominate. */
+/** Random bytes are fetched in batches of this size, because a system call per 12-byte nonce would be slow. */
 const POOL_BYTES = 4096;
 
 /**
- * Chance from the operating system. `bytes` is cryptographic because nonces depend on it, and throws when the system
- * gives none (a send without a fresh nonce must not happen, memberlist.md 8 #18); picks of members need only speed.
+ * The real source of randomness. `bytes` is cryptographically secure because it supplies nonces, and throws if the
+ * system has no randomness (memberlist.md 8 #18). The other methods pick members and only need to be fast.
  */
 export function systemRandom(): Random {
   const pool = Buffer.allocUnsafeSlow(POOL_BYTES);

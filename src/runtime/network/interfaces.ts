@@ -4,25 +4,25 @@ import { networkInterfaces } from 'node:os';
 import { isMappedV4 } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
 
-/** Which of this host's addresses to announce when it listens on all of them (memberlist.md 6.1). */
+/** Chooses the address to advertise when this host listens on all its addresses (memberlist.md 6.1). */
 
 export interface InterfaceAddress {
   readonly name: string;
   readonly ip: string;
-  /** How many of its bits name the network. */
+  /** The network prefix length in bits. */
   readonly prefix: number;
 }
 
-/** What Serf takes for private: special blocks of RFC 6890, of which 2001::/16 holds public addresses too. */
+/** The RFC 6890 blocks that Serf treats as private, although 2001::/16 also contains public addresses. */
 const PRIVATE = [
   ...['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.88.99.0/24', '192.168.0.0/16', '198.18.0.0/15'],
   ...['64:ff9b::/96', '100::/64', '2001::/16', '2002::/16', 'fc00::/7'],
 ];
 
-/** Those of them that no router passes on. */
+/** The private blocks that routers do not forward. */
 const UNROUTED = ['2001:db8::/32', '2001:10::/28'];
 
-/** Bridges to this host's own containers and virtual machines: others have the same addresses on theirs. */
+/** Bridges for local containers and virtual machines. Other hosts use the same addresses on their bridges. */
 const OWN_BRIDGE =
   /^(br-[0-9a-f]{12}|docker_gwbridge|(cni|cni-podman|docker|incusbr|lxcbr|lxdbr|nerdctl|podman|virbr)\d+)$/;
 
@@ -43,8 +43,8 @@ function isWithin(blocks: readonly string[], ip: string): boolean {
 }
 
 /**
- * The private address to announce, chosen as Serf does: first by the interface, that of the default route before others; then
- * by family, IPv4 first unless the operator bound to `::`; then the one in the largest network. undefined when there is none.
+ * Chooses the private address to advertise, if any. Like Serf, it prefers the interface of the default route, then IPv4
+ * (IPv6 if bound to `::`), then the largest network.
  */
 export function chooseAddress(
   addresses: readonly InterfaceAddress[],
@@ -93,7 +93,7 @@ export function privateAddress(bindIp: string, find = hostAddresses): string {
   );
 }
 
-/** Sixteen bytes of the IPv4-mapped form: how memberlist announces an IPv4 address it chose itself. */
+/** Converts to the 16-byte IPv4-mapped form, which memberlist uses for an address that it chose itself. */
 export function mappedBytes(bytes: Uint8Array): Uint8Array {
   if (bytes.length !== 4 || isMappedV4(bytes)) return bytes;
   const out = new Uint8Array(16);
@@ -109,7 +109,7 @@ export function hostAddresses(): readonly InterfaceAddress[] {
   );
 }
 
-/** The interface of the IPv4 default route, where the system shows it (Linux). */
+/** The interface of the IPv4 default route. It is available only on Linux. */
 function defaultInterface(): string | undefined {
   try {
     return parseDefaultRoute(readFileSync('/proc/net/route', 'utf8'));
@@ -118,7 +118,7 @@ function defaultInterface(): string | undefined {
   }
 }
 
-/** The interface with the lowest metric among the default routes by a gateway, in Linux's listing of its routing table. */
+/** Parses Linux's routing table and returns the interface of the default gateway route with the lowest metric. */
 export function parseDefaultRoute(table: string): string | undefined {
   let best: string | undefined;
   let bestMetric = Number.POSITIVE_INFINITY;

@@ -5,24 +5,24 @@ const MAX_FAILURES = 64;
 
 /** The result of contacting addresses where members are expected. */
 export interface ReachReport {
-  /** Addresses where no live member is, and entries that have no address. */
+  /** Addresses without a live member, and entries that did not resolve to an address. */
   readonly missing: readonly string[];
-  /** How many of them were reached now. */
+  /** How many of the missing addresses this attempt reached. */
   readonly contacted: number;
 }
 
-/** Why addresses could not be joined, each as of its last attempt. */
+/** The latest error for each address that could not be joined. */
 export class JoinFailures {
   readonly #byAddress = new Map<string, JoinFailure>();
 
-  /** These were tried, and those of them failed. */
+  /** Records a join attempt, replacing earlier failures of its targets. */
   tried(targets: readonly JoinTarget[], failures: readonly JoinFailure[]): void {
     for (const { address } of targets) this.#byAddress.delete(hostPort(address));
     for (const failure of failures) this.#byAddress.set(hostPort(failure.target.address), failure);
     for (const oldest of [...this.#byAddress.keys()].slice(0, -MAX_FAILURES)) this.#byAddress.delete(oldest);
   }
 
-  /** The latest ones, oldest first. */
+  /** The recorded failures, oldest first. */
   latest(): readonly JoinFailure[] {
     return [...this.#byAddress.values()];
   }

@@ -10,7 +10,7 @@ import { TcpListener } from './tcp-listener.ts';
 import type { Ingress, Transport } from './transport.ts';
 import { type SocketFamily, UdpSocket } from './udp-socket.ts';
 
-/** Streams accepted at one time; memberlist runs 127 exchanges, pings and closing streams come on top. */
+/** Allows for memberlist's 127 concurrent push/pulls, plus pings and streams that are closing. */
 export const MAX_INBOUND_STREAMS = 512;
 /** Attempts to find a port that is free for both protocols (memberlist.md 6.1). */
 const PORT_ATTEMPTS = 10;
@@ -24,8 +24,8 @@ interface Bound {
 }
 
 /**
- * The real network: one UDP socket and one TCP listener on the same address and port. An unspecified address, of
- * either family, listens on IPv4 and IPv6 where the host has both, as Go does; any other listens on itself alone.
+ * The real network transport: one UDP socket and one TCP listener on the same address and port. As in Go, binding to
+ * 0.0.0.0 or `::` listens on both IPv4 and IPv6 if the host has both.
  */
 export class NetTransport implements Transport {
   readonly #bindAddress: Address;

@@ -4,8 +4,8 @@ import type { Address } from '../../base/machine.ts';
 import { tableAddress } from '../../system/clients/socket-owner.ts';
 
 /**
- * Datagrams for the UDP socket at this address that the kernel has dropped since it was bound, mostly because its buffer was
- * full (proc(5)). 0 where the system does not tell.
+ * The number of datagrams that the kernel has dropped for the UDP socket at this address, usually because its buffer
+ * was full (proc(5)). Returns 0 if the system does not report it.
  */
 export async function droppedDatagrams({ ip, port }: Address): Promise<number> {
   const bytes = ipBytes(ip) ?? new Uint8Array(4);

@@ -9,22 +9,22 @@ import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 import { codeOf } from '../../system/errors.ts';
 import { sleep } from '../../system/timers.ts';
 
-/** Entries of one join; an operator names a few seeds, not the cluster. */
+/** The maximum number of entries in one join. Operators normally list only a few seed nodes. */
 export const MAX_JOIN_ENTRIES = 1_024;
-/** Addresses of one name that are contacted; they are tried one after another. */
+/** The maximum number of addresses tried for one host name. They are tried in turn. */
 export const MAX_ADDRESSES_PER_NAME = 64;
-/** One name's resolution; the system's resolver may take longer and is then not waited for. */
+/** The timeout for resolving one host name. A later answer is ignored. */
 const LOOKUP_TIMEOUT_MS = 10_000;
 
-/** Entries that are known within this are contacted together; later ones do not hold them up. */
+/** Entries that resolve within this time are contacted together, without waiting for slower entries. */
 const TOGETHER_MS = 250;
 
-/** What the system would take for an address in old spellings: 010.1.2.3 for 8.1.2.3, and 10.1 for 10.0.0.1. */
+/** Legacy IPv4 notations that the system resolver accepts: 010.1.2.3 means 8.1.2.3, and 10.1 means 10.0.0.1. */
 const OLD_SPELLING = /^(0x[\da-f]*|\d+)(\.(0x[\da-f]*|\d+)){0,3}$/i;
 
-/** One entry of a join list, taken apart: `[name/]host[:port]`. */
+/** A parsed join entry: `[name/]host[:port]`. */
 export interface JoinEntry {
-  /** The node name before the slash; peers are not asked whether it is theirs. */
+  /** The node name before the slash. It is not checked against the peer's actual name. */
   readonly name: string | undefined;
   readonly host: string;
   readonly port: number;
@@ -33,14 +33,14 @@ export interface JoinEntry {
 export type Lookup = (host: string) => Promise<readonly string[]>;
 
 export interface ResolveOptions {
-  /** The port of entries that name none: our own bind port (memberlist.md 9 #41). */
+  /** The port for entries without a port. It is this node's bind port (memberlist.md 9 #41). */
   readonly defaultPort: number;
   readonly signal: AbortSignal;
   readonly lookup?: Lookup | undefined;
   readonly timeoutMs?: number;
 }
 
-/** What one entry stands for: places to contact, or a whole sentence that says why there are none. */
+/** The addresses of one entry, or an error message if it has none. */
 export type ResolvedEntry = readonly JoinTarget[] | string;
 
 /** True for go-discover arguments, which Consul accepts as a join address. */
@@ -63,7 +63,7 @@ export function splitJoinEntry(entry: string): readonly string[] {
   return words.length === 0 || entry.includes('/') || isCloudAutoJoin(entry) ? [entry.trim()] : words;
 }
 
-/** Takes one entry apart (memberlist.md 6.2). Throws a CodedError `ERR_ADDRESS` or `ERR_RESOLVE` with Go's words. */
+/** Parses a join entry (memberlist.md 6.2). Throws `ERR_ADDRESS` or `ERR_RESOLVE` with Go's message. */
 export function parseJoinEntry(entry: string, defaultPort: number): JoinEntry {
   const slash = entry.indexOf('/');
   if (slash === 0) throw invalid('empty node name provided');
@@ -74,7 +74,7 @@ export function parseJoinEntry(entry: string, defaultPort: number): JoinEntry {
   return { name, host, port: parsePort(port) };
 }
 
-/** True when the text ends in `:port`; a bare IPv6 address has colons, and no port. */
+/** True if the text ends in `:port`. False for a bare IPv6 address, despite its colons. */
 function hasPort(place: string): boolean {
   const colon = place.lastIndexOf(':');
   if (place.startsWith('[')) return colon > place.lastIndexOf(']');
@@ -89,13 +89,13 @@ function parsePort(text: string): number {
   return port;
 }
 
-/** Contacts what some entries of a join list stand for. */
+/** Contacts a batch of resolved join targets. */
 export type Contact = (targets: readonly JoinTarget[]) => Promise<void>;
 
 /**
- * Finds every address of every entry, in the order of the entries. An entry that cannot be resolved stops no other: with
- * `contact`, what is known already is contacted while a silent name server keeps the rest waiting.
- * Rejects when `signal` aborts, and with ERR_JOIN_ENTRIES when the list is too long.
+ * Resolves every entry to its addresses, in order. One entry's failure does not affect the others. If `contact` is
+ * given, resolved entries are contacted while slow lookups continue. Rejects if `signal` aborts, and with
+ * ERR_JOIN_ENTRIES if the list is too long.
  */
 export async function resolveJoinEntries(
   given: readonly string[],
@@ -140,7 +140,7 @@ async function resolveEntry(text: string, options: ResolveOptions): Promise<Reso
   }
 }
 
-/** The address of an IP or host name; the first when a name has several. Throws `lookup NAME: …` as Go does. */
+/** Resolves an IP or host name to its first address. Throws `lookup NAME: …` as Go does. */
 export async function resolveHost(
   host: string,
   options: Omit<ResolveOptions, 'defaultPort'>,
@@ -188,7 +188,7 @@ function lookupText(error: unknown): string {
   }
 }
 
-/** One spelling per address; an IPv6 zone is kept, for without it a link-local address leads nowhere. */
+/** Normalizes an IP. An IPv6 zone is kept, because a link-local address is unusable without it. */
 function canonical(ip: string): string {
   if (ip.includes('%')) return ip;
   const bytes = ipBytes(ip);
@@ -214,7 +214,7 @@ export function joinError(entries: readonly ResolvedEntry[], failures: readonly 
   return new CodedError('ERR_JOIN_FAILED', `${heading}\n${list}\n`);
 }
 
-/** A join met another member under this node's own name: what follows, and what to do. */
+/** The warning for a join that found another member with this node's name, with the consequence and the fix. */
 export function nameTaken(name: string, { address, votes }: ConflictingMember): string {
   const consequence = votes
     ? 'the members vote, and this node stops if they know the name by that address'

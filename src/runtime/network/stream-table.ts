@@ -7,35 +7,35 @@ import { KEEP_ALIVE } from './tcp-listener.ts';
 import { streamFailure } from './transport.ts';
 import { unmapped } from './udp-socket.ts';
 
-/** Streams dialled at one time; probing, joining and anti-entropy need a handful. */
+/** The limit on concurrent outgoing streams. Probes, joins and anti-entropy need only a few. */
 export const MAX_OUTBOUND_STREAMS = 128;
-/** Bytes one stream may have waiting: the largest state a peer accepts, encrypted, and its overhead. */
+/** The write buffer limit per stream. It fits the largest state that a peer accepts, plus encryption overhead. */
 const MAX_WRITE_BUFFER_BYTES = 48 * 1024 * 1024;
-/** Time a closed stream has to deliver what was written (memberlist.md 2.5: the lan write deadline). */
+/** How long a closed stream may take to flush (the lan write deadline in memberlist.md 2.5). */
 const CLOSE_GRACE_MS = 10_000;
-/** Closed streams that may use that time at once; one more costs the oldest its connection, which others need. */
+/** The limit on closed streams in their grace period. Beyond it, the oldest is destroyed to free a connection. */
 export const MAX_LINGERING_STREAMS = 128;
 
 interface Entry {
   readonly socket: Socket;
-  /** Connected, so that a failure is a reset. */
+  /** True once connected. A later failure is reported as a reset. */
   open: boolean;
   /** The state machine still receives this stream's events. */
   live: boolean;
-  /** Set once closed by the machine: when to give up flushing. */
+  /** The flush timeout, set when the state machine closes the stream. */
   grace: Timer | undefined;
 }
 
 /**
- * TCP sockets as numbered streams. Dialled ones leave from whatever address the system picks, as memberlist's do, so
- * an acceptor does not learn the gossip address of its peer from the connection.
+ * Manages TCP sockets as numbered streams. As in memberlist, the system picks the source address of outgoing streams,
+ * so a connection does not reveal the peer's gossip address.
  */
 export class StreamTable {
   readonly #deliver: (id: StreamId, input: StreamInput) => void;
   readonly #counters: Counters;
   readonly #entries = new Map<StreamId, Entry>();
   readonly #outbound = new Set<StreamId>();
-  /** Streams closed by the machine whose peers have not closed them; the oldest first. */
+  /** Streams that were closed locally but not yet by the peer, oldest first. */
   readonly #lingering = new Set<Socket>();
   /** Streams that never got a socket and whose failure is about to be reported. */
   readonly #refused = new Set<StreamId>();
@@ -47,7 +47,7 @@ export class StreamTable {
     this.#counters = counters;
   }
 
-  /** Sockets not yet closed, those still flushing included. */
+  /** The number of open sockets, including those that are still flushing. */
   get size(): number {
     return this.#entries.size;
   }
@@ -55,7 +55,7 @@ export class StreamTable {
   accept(socket: Socket): void {
     const { remoteAddress, remotePort } = socket;
     if (remoteAddress === undefined || remotePort === undefined) {
-      // Reset before it was accepted.
+      // The connection was reset before it was accepted.
       socket.destroy();
       return;
     }
@@ -68,7 +68,7 @@ export class StreamTable {
       this.#counters.add('drop:dial-limit');
       return this.#refuse('local');
     }
-    // A peer may have announced either; Node would throw at the port and ask DNS for the address.
+    // A peer may advertise port 0 or an invalid IP. Node.js would throw for the port and query DNS for the IP.
     if (to.port === 0 || isIP(to.ip) === 0) return this.#refuse('unreachable');
     if (this.#destroyed) return this.#nextId();
     const socket = connect({ host: to.ip, port: to.port, allowHalfOpen: true, noDelay: true, ...KEEP_ALIVE });
@@ -104,7 +104,7 @@ export class StreamTable {
       socket.destroy();
       return;
     }
-    // Reading on, and throwing away, lets the last bytes arrive: closing with unread input resets the connection.
+    // Keep reading and discard the data. Closing with unread input would reset the connection and lose output.
     socket.end();
     this.#linger(socket);
     entry.grace = startTimer(() => {
@@ -172,7 +172,7 @@ export class StreamTable {
     if (this.#entries.get(id)?.live === true) this.#deliver(id, input);
   }
 
-  /** A stream that never was: its failure comes in a later turn, unless it is closed first. */
+  /** Returns the ID of a stream without a socket. Its failure is reported later, unless it is closed first. */
   #refuse(why: StreamFailure): StreamId {
     const id = this.#nextId();
     this.#refused.add(id);

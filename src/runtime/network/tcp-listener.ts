@@ -4,26 +4,23 @@ import { codeOf } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import type { SocketFamily } from './udp-socket.ts';
 
-/** Pause after a failed accept, doubling up to the second value and reset by a success (memberlist.md 2.5). */
+/** The backoff after a failed accept. It doubles up to the maximum and resets on success (memberlist.md 2.5). */
 const ACCEPT_BACKOFF_MS = 5;
 const MAX_ACCEPT_BACKOFF_MS = 1_000;
-/**
- * Connections that stay idle speak up so often, or firewalls on the way forget them: four minutes is below the shortest
- * time that is usual.
- */
+/** TCP keepalive stops firewalls from dropping idle connections. Four minutes is below the usual idle timeouts. */
 export const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 240_000 } as const;
-/** Connections the kernel may hold for us. */
+/** The maximum number of connections that the kernel queues before they are accepted. */
 const BACKLOG = 511;
 
 export interface ListenerOptions {
   readonly ip: string;
   readonly family: SocketFamily;
-  /** Connections open at one time; more are closed as they come. */
+  /** Connections beyond this limit are closed on arrival. */
   readonly maxConnections: number;
   readonly counters: Counters;
-  /** Owns the socket from now on. */
+  /** Takes ownership of the socket. */
   readonly onConnection: (socket: Socket) => void;
-  /** Makes a server; given by tests that need one that fails. */
+  /** Lets tests substitute a server that fails. */
   readonly makeServer?: typeof createServer;
 }
 
@@ -54,7 +51,7 @@ export class TcpListener {
     return this.#port;
   }
 
-  /** Accepts nothing more; resolves when the listening socket and every accepted connection are closed. */
+  /** Stops accepting. Resolves when the listening socket and all accepted connections are closed. */
   async close(): Promise<void> {
     this.#closed = true;
     clearTimeout(this.#timer);
@@ -65,7 +62,7 @@ export class TcpListener {
 
   #listen(port: number): Promise<void> {
     const { ip, family, maxConnections, counters, onConnection, makeServer = createServer } = this.#options;
-    // Half-open is allowed because the machine, not the socket, decides when an answer is complete.
+    // Allow half-open connections, because the state machine decides when a reply is complete.
     const server = makeServer({ allowHalfOpen: true, noDelay: true, ...KEEP_ALIVE });
     server.maxConnections = maxConnections;
     server.on('drop', () => counters.add('drop:connection-limit'));

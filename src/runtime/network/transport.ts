@@ -7,9 +7,9 @@ import type {
   StreamInput,
 } from '../../base/machine.ts';
 
-/** Where a transport delivers. Called from event-loop turns of its own, never from inside an effect. */
+/** Receives a transport's input. It is called in a separate event loop turn, never from inside an effect. */
 export interface Ingress {
-  /** `bytes` is borrowed: valid during the call. */
+  /** `bytes` is valid only during the call. */
   datagram(from: Address, bytes: Uint8Array): void;
   /**
    * Per stream: `opened` or `accepted` first (or `failed` alone), then `data`, at most one `ended`, and at most one
@@ -21,28 +21,28 @@ export interface Ingress {
 }
 
 /**
- * A network a machine can live on: datagrams and streams on one port. Test suite: test/contract/transport.ts, which
- * every implementation passes. `ended` does not close: a stream lives until `closeStream` or `failed`.
+ * Sends and receives datagrams and streams on one port. `ended` does not close a stream; only `closeStream` or `failed`
+ * does. Every implementation must pass test/contract/transport.ts.
  */
 export interface Transport extends NetworkEffects {
   /**
-   * Binds, then delivers to `ingress` until `signal` aborts, after which nothing is delivered and every effect is
-   * ignored. Rejects with ERR_BIND when the address cannot be had; nothing stays open then. Called once.
+   * Binds, then delivers input to `ingress`. After `signal` aborts, nothing is delivered and effects are ignored.
+   * Rejects with ERR_BIND if binding fails, leaving nothing open. Call it only once.
    */
   start(ingress: Ingress, signal: AbortSignal): Promise<void>;
   /** The bound port; 0 before `start` has resolved. */
   readonly localPort: number;
   /** Resolves when every socket is closed after an abort (or at once when never started). */
   stopped(): Promise<void>;
-  /** What was refused or lost at this host, by reason. */
+  /** Counts of traffic that this host rejected or dropped, by reason. */
   readonly counters: ReadonlyMap<string, number>;
 }
 
-/** What the operating system's error codes mean to the protocol, and how Serf words them. */
+/** Maps system error codes to protocol failures and to Serf's messages. */
 
 const UNREACHABLE = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'ENETDOWN', 'EHOSTDOWN']);
 
-/** This host has no descriptor or no memory left. */
+/** Error codes that mean this host has run out of file descriptors or memory. */
 const NOTHING_FREE = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']);
 
 export function datagramFailure(code: string): DatagramFailure {
@@ -50,10 +50,7 @@ export function datagramFailure(code: string): DatagramFailure {
   return code === 'ECONNREFUSED' ? 'refused' : 'local';
 }
 
-/**
- * Why a stream broke; before it was open everything but a refusal or a fault of this host means that the far end could not be
- * reached.
- */
+/** Classifies a stream error. While connecting, any error other than a refusal or a local error means unreachable. */
 export function streamFailure(code: string, wasOpen: boolean): StreamFailure {
   if (wasOpen) return 'reset';
   if (NOTHING_FREE.has(code)) return 'local';

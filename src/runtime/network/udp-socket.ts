@@ -7,13 +7,13 @@ import { startTimer, type Timer } from '../../system/timers.ts';
 import { droppedDatagrams } from './overflow.ts';
 import { datagramFailure } from './transport.ts';
 
-/** Kernel buffer asked for, each way; a full push of gossip after a stall fits (memberlist.md 1.11). */
+/** The requested size of each kernel buffer. It fits the burst of gossip after a stall (memberlist.md 1.11). */
 const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
-/** Below this the system's own default is no worse. */
+/** A smaller buffer would be no better than the system's default. */
 const MIN_SOCKET_BUFFER_BYTES = 64 * 1024;
-/** Datagrams the kernel would not take yet; more are dropped, since old gossip is worth less than memory. */
+/** The limit on datagrams waiting to be sent. Further datagrams are dropped, because stale gossip has little value. */
 const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
-/** A burst of this size may have filled the socket buffer, so the kernel's drop count is read after the same period. */
+/** This many datagrams within BURST_MS may overflow the socket buffer, so the kernel's drop count is then checked. */
 const BURST_DATAGRAMS = 32;
 const BURST_MS = 2_000;
 
@@ -27,12 +27,12 @@ export interface DatagramSink {
 
 const MAPPED = '::ffff:';
 
-/** The address as the protocol knows it: a mapped IPv4 address is IPv4. */
+/** Converts an IPv4-mapped address to plain IPv4, the form that the protocol uses. */
 export function unmapped(ip: string): string {
   return ip.startsWith(MAPPED) && isIPv4(ip.slice(MAPPED.length)) ? ip.slice(MAPPED.length) : ip;
 }
 
-/** One UDP socket. Failures to send come back as `undeliverable` in a later turn, never during `send`. */
+/** One UDP socket. Send failures are reported asynchronously through `undeliverable`, never during `send`. */
 export class UdpSocket {
   readonly #socket: Socket;
   readonly #family: SocketFamily;
@@ -61,7 +61,7 @@ export class UdpSocket {
     const socket = createSocket({
       type: family === 'v4' ? 'udp4' : 'udp6',
       ipv6Only: family === 'v6',
-      // The machine speaks IP addresses only; resolving them again would cost a turn per datagram.
+      // The state machine uses only IP addresses. A real lookup would cost an event loop turn per datagram.
       lookup: (host, _options, done) => done(null, host, family === 'v4' ? 4 : 6),
     });
     return new Promise((resolve, reject) => {
@@ -83,7 +83,7 @@ export class UdpSocket {
     return this.#socket.address().port;
   }
 
-  /** Delivers from now on; what came earlier is lost, as datagrams may be. */
+  /** Starts delivering datagrams to `sink`. Datagrams that arrived earlier are lost. */
   deliver(sink: DatagramSink): void {
     this.#sink = sink;
   }
@@ -106,7 +106,7 @@ export class UdpSocket {
         if (error !== null) this.#sendFailed(to, error);
       });
     } catch (error) {
-      // A port Node refuses to dial (0), which a peer may well have announced.
+      // Node.js refuses to send to port 0, which a peer may have advertised.
       setImmediate(() => this.#sendFailed(to, error));
     }
   }
@@ -145,14 +145,14 @@ export class UdpSocket {
   }
 }
 
-/** Asks for the buffer, then for half of it, and so on until the system agrees. */
+/** Requests a buffer size, halving it until the system accepts it. */
 function enlarge(set: (bytes: number) => void): void {
   for (let bytes = SOCKET_BUFFER_BYTES; bytes >= MIN_SOCKET_BUFFER_BYTES; bytes /= 2) {
     try {
       set(bytes);
       return;
     } catch {
-      // Too much for this system: try less.
+      // The system rejected this size, so try a smaller size.
     }
   }
 }

@@ -6,24 +6,24 @@ import { codeOf, systemText } from '../../system/errors.ts';
 import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
 import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
 
-/** Not secret: names and addresses of members. An existing file keeps its mode. */
+/** Member names and addresses are not secret. An existing file keeps its mode. */
 const NEW_FILE_MODE = 0o644;
 
-/** A snapshot of a full table is a few megabytes; of a larger file only the end is read. */
+/** Only the end of a larger file is read. A snapshot of a full member table is a few megabytes. */
 const MAX_READ_BYTES = 64 * 1024 * 1024;
 const READ_CHUNK_BYTES = 64 * 1024;
 
-/** Appends, makes the file where there is none, follows no link, and is not held up by a pipe. */
+/** Opens for appending, creates a missing file, does not follow symlinks, and does not block on a FIFO. */
 const FLAGS =
   constants.O_RDWR | constants.O_APPEND | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
-/** A file of lines as the snapshot needs it. Every method rejects with a sentence that names the file. */
+/** The line-based file that stores a snapshot. Every error message names the file. */
 export interface LineStore {
-  /** Bytes in the file now. */
+  /** The current file size in bytes. */
   readonly size: number;
   append(bytes: Uint8Array): Promise<void>;
-  /** Puts `bytes` in place of everything, so that a crash leaves the old or the new content where that is possible. */
+  /** Replaces the whole content with `bytes`, atomically if possible. */
   replace(bytes: Uint8Array): Promise<void>;
   sync(): Promise<void>;
   close(): Promise<void>;
@@ -32,7 +32,7 @@ export interface LineStore {
 /** Errors for a path that can never be a snapshot. This is a configuration error that stops the start, as in Serf. */
 const NO_FILE: ReadonlySet<string> = new Set(['EISDIR', 'ENOTDIR', 'ERR_FILE_KIND']);
 
-/** True if a directory is merely missing or misspelt; false if it cannot be created now, as on a read-only disk. */
+/** True if the nearest existing ancestor of `path` is writable, so that missing directories could be created. */
 function couldHoldFolders(path: string): boolean {
   let at = resolve(path);
   while (!existsSync(at)) at = dirname(at);
@@ -70,7 +70,7 @@ function noSnapshot(path: string, error: unknown): CodedError {
   return new CodedError('ERR_SNAPSHOT', why, { cause: error });
 }
 
-/** The snapshot file itself. Its calls must not overlap. */
+/** The snapshot file on disk. Calls to its methods must not overlap. */
 export class SnapshotDisk implements LineStore {
   readonly #path: string;
   #mode = NEW_FILE_MODE;
@@ -79,10 +79,9 @@ export class SnapshotDisk implements LineStore {
   #openError: string | undefined;
 
   /**
-   * Opens or creates the file. Where that cannot be now, as on a disk that is read-only or not there yet, it is read if it
-   * can be, and `replace` makes it later.
-   *
-   * @throws CodedError `ERR_SNAPSHOT` in Serf's words for what is no file
+   * Opens or creates the file. If the disk is read-only or not mounted yet, the file is only read, if possible, and
+   * `replace` creates it later.
+   * @throws CodedError `ERR_SNAPSHOT` in Serf's wording if the path cannot be a file
    */
   static async open(path: string): Promise<SnapshotDisk> {
     const disk = new SnapshotDisk(path);
@@ -129,7 +128,7 @@ export class SnapshotDisk implements LineStore {
     return this.#size;
   }
 
-  /** Gives every byte of the file to `take`, or those at its end when it is too large; returns how many were skipped. */
+  /** Passes the file's content to `take`. If the file is too large, skips its start. Returns the bytes skipped. */
   async read(take: (chunk: Uint8Array) => void): Promise<number> {
     const start = Math.max(0, this.#size - MAX_READ_BYTES);
     const handle = this.#handle;
@@ -168,7 +167,7 @@ export class SnapshotDisk implements LineStore {
       const place = locate(this.#path);
       const known = lstatSync(place.at(), { throwIfNoEntry: false });
       try {
-        // What stands there may be new: a device of root's is not renamed over.
+        // Check again, because the file may have been replaced. The rename must not overwrite a device file.
         if (known !== undefined) requireOwnContent(place, known);
         await this.#replaceViaTemp(place, bytes);
       } catch (error) {
@@ -194,7 +193,7 @@ export class SnapshotDisk implements LineStore {
     return this.#handle;
   }
 
-  /** As Serf does, in PATH.compact; the file is never missing in between. */
+  /** Writes PATH.compact, as Serf does, and renames it, so that the snapshot is never missing. */
   async #replaceViaTemp(place: PinnedPath, bytes: Uint8Array): Promise<void> {
     const beside = compactPath(place);
     removeIfThere(beside);
@@ -228,7 +227,7 @@ function compactPath(place: PinnedPath): string {
   return place.at(`${place.name}.compact`);
 }
 
-/** A Serf that died between removing the old file and renaming the new one left the whole snapshot under the new name. */
+/** Recovers PATH.compact, which holds the snapshot if Serf died between removing the old file and renaming. */
 async function recover(place: PinnedPath): Promise<void> {
   const isMissing = (at: string): boolean => lstatSync(at, { throwIfNoEntry: false }) === undefined;
   const compact = compactPath(place);

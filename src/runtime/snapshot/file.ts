@@ -17,16 +17,16 @@ import { SnapshotWriter } from './writer.ts';
 
 /** The number of line warnings that are logged individually; a corrupt file has one for every line. */
 const MAX_LINE_WARNINGS = 8;
-/** Enough of a line to recognise it. */
+/** How much of an invalid line a warning quotes. */
 const WARNING_EXCERPT_CHARS = 200;
 
 const MILLIS_PER_SECOND = 1_000;
 
-/** Where a node keeps what lets a later run of it rejoin the cluster. */
+/** Configures the snapshot, which lets a node rejoin its cluster after a restart. */
 export interface SnapshotOptions {
-  /** A file of Serf's snapshot format; made when missing, its folder must be writable. */
+  /** A file in Serf's snapshot format, created if missing. Its directory must be writable. */
   readonly path: string;
-  /** Rejoin also after a leave; default false. */
+  /** Rejoins the cluster even after a graceful leave. The default is false. */
   readonly rejoinAfterLeave?: boolean | undefined;
 }
 
@@ -46,8 +46,8 @@ export class SnapshotFile {
   readonly #counters: Counters;
 
   /**
-   * Opens and replays the file. Neither what it holds nor its disk stops a node from starting: a file that cannot be written
-   * yet is tried again every half minute. Rejects with ERR_SNAPSHOT for what is no file, or cannot be read.
+   * Opens and replays the file. Corrupt content or an unwritable disk does not prevent the start, and writing is
+   * retried every 30 seconds. Rejects with ERR_SNAPSHOT if the path is not a file or cannot be read.
    */
   static async open(options: SnapshotOptions, trace?: Trace, metrics?: Metrics): Promise<SnapshotFile> {
     const disk = await SnapshotDisk.open(options.path);
@@ -79,30 +79,30 @@ export class SnapshotFile {
     if (!isRepaired) this.#writer.rewrite();
   }
 
-  /** Members that are alive and then those that have failed, as far as they are remembered. */
+  /** The members in the snapshot: alive members first, then failed members. */
   get remembered(): readonly PreviousNode[] {
     return [...this.#snapshot.alive, ...this.#snapshot.failed];
   }
 
-  /** `snapshot-errors`, `-overflows`, `-compactions`, and `-behind`: 1 while the file lacks something. */
+  /** `snapshot-errors`, `-overflows`, `-compactions`, and `-behind`, which is 1 while the file is incomplete. */
   get counters(): ReadonlyMap<string, number> {
     return new Map([...this.#counters.values, ['snapshot-behind', this.#writer.isBehind ? 1 : 0]]);
   }
 
-  /** Takes one line; never fails and never waits for the disk. */
+  /** Queues one line. It never fails or blocks. */
   record(line: string): void {
     this.#writer.record(line);
   }
 
-  /** Writes what is left and closes the file. Never rejects. */
+  /** Flushes and closes the file. Never rejects. */
   close(): Promise<void> {
     return this.#writer.close();
   }
 }
 
 /**
- * Reads every line into `snapshot`. An unfinished last line is cut off, for the next one would be appended to it; false
- * when that failed.
+ * Reads every line into `snapshot`. An incomplete last line is truncated, because the next line would be appended to
+ * it. Returns false if truncating failed.
  */
 async function replay(disk: SnapshotDisk, snapshot: Snapshot, trace: Trace | undefined): Promise<boolean> {
   let warningCount = 0;

@@ -22,7 +22,7 @@ export const MAX_SNAPSHOT_QUEUE = 2_048;
 const FLUSH_MS = 500;
 /** The backoff between attempts to rewrite the file (serf.md 16.3). */
 const RETRY_MS = 30_000;
-/** The end of the node does not wait longer for a disk that hangs. */
+/** The maximum time that shutdown waits for a hung disk. */
 const MAX_CLOSE_MS = 1_000;
 
 export interface SnapshotWriterParts {
@@ -66,7 +66,7 @@ export class SnapshotWriter {
     return this.#isBehind;
   }
 
-  /** Takes one line; never fails and never waits. */
+  /** Queues one line. It never fails or blocks. */
   record(line: string): void {
     if (this.#isClosed) return;
     const { snapshot, counters, calendarSeconds } = this.#parts;
@@ -88,7 +88,7 @@ export class SnapshotWriter {
     this.#arm();
   }
 
-  /** Writes what is left, makes it durable and closes the file; gives up on a disk that hangs. Never rejects. */
+  /** Flushes, syncs and closes the file, giving up if the disk hangs. Never rejects. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -105,7 +105,7 @@ export class SnapshotWriter {
       .catch((error: unknown) => this.#logError('Failed to close snapshot', error));
   }
 
-  /** Sets the timer for the next write; an urgent one replaces a later one. */
+  /** Sets the timer for the next write. An urgent write brings the timer forward. */
   #arm(): void {
     if (this.#work !== undefined || this.#isClosed) return;
     if (this.#isUrgent && !this.#isBehind) {
@@ -135,7 +135,7 @@ export class SnapshotWriter {
     });
   }
 
-  /** One visit to the disk. Never rejects. */
+  /** Performs one round of disk writes. Never rejects. */
   async #step(): Promise<void> {
     try {
       if (this.#isBehind) await this.#repair();
@@ -168,7 +168,7 @@ export class SnapshotWriter {
   /** Rewrites the file after an error. */
   async #repair(): Promise<void> {
     this.#log('INFO', 'Attempting compaction to recover from error...');
-    // From here on lines are queued again: they come after the ones about to be written.
+    // Resume queueing. New lines are appended after the rewrite.
     this.#isBehind = false;
     this.#rewriteFrom = this.#parts.clock() + RETRY_MS;
     try {
@@ -180,7 +180,7 @@ export class SnapshotWriter {
     }
   }
 
-  /** What is in the queue by now is in the snapshot too, and need not be written again. */
+  /** Rewrites the file from the in-memory snapshot, which already includes the queued lines. */
   async #compact(): Promise<void> {
     const { store, snapshot, counters, calendarSeconds } = this.#parts;
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);

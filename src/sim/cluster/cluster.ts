@@ -4,19 +4,19 @@ import { World, type WorldLimits } from '../world/world.ts';
 import { SimNode, type Watcher } from './node.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** The gossip port of every Serf cluster. */
+/** Serf's default gossip port. */
 const GOSSIP_PORT = 7946;
 
 export interface SimClusterOptions {
   readonly seed: number;
-  /** Settings of every node that is added without its own. */
+  /** The default settings for added nodes. */
   readonly settings?: NodeSettings;
   /** If true, watchers receive the nodes' log lines. */
   readonly log?: boolean;
   readonly limits?: WorldLimits;
 }
 
-/** Named nodes of the whole Serf machine in one world, and who watches them. */
+/** A simulated cluster: named Serf nodes in one world, and their watchers. */
 export class SimCluster {
   readonly world: World;
   readonly #options: SimClusterOptions;
@@ -29,12 +29,12 @@ export class SimCluster {
     this.world = new World(options.seed, options.limits);
   }
 
-  /** Every node there ever was, in order of being added. */
+  /** All nodes, including stopped nodes, in the order in which they were added. */
   get nodes(): readonly SimNode[] {
     return [...this.#nodes.values()];
   }
 
-  /** The nodes whose process runs, paused ones included. */
+  /** The nodes with a running or paused process. */
   get running(): readonly SimNode[] {
     return this.nodes.filter((node) => node.isRunning);
   }
@@ -50,7 +50,7 @@ export class SimCluster {
     this.#watchers.push(watcher);
   }
 
-  /** Adds a node and starts it. Without an address it gets the next of 10.0.0.0/8, port 7946. */
+  /** Adds and starts a node. By default it gets the next address in 10.0.0.0/8, with port 7946. */
   add(name: string, settings: NodeSettings = this.#options.settings ?? {}, address?: Address): SimNode {
     assert(!this.#nodes.has(name), `the name ${name} is free`);
     const { seed, log = false } = this.#options;
@@ -71,7 +71,7 @@ export class SimCluster {
     return node;
   }
 
-  /** True when every running node believes exactly the running nodes alive. */
+  /** True if every running node's set of alive members equals the set of running nodes. */
   hasConverged(): boolean {
     const { running } = this;
     const names = new Set(running.map((node) => node.name));
@@ -82,7 +82,7 @@ export class SimCluster {
   }
 }
 
-/** The address of the `n`-th node, from 1: 10.0.0.1 and on. */
+/** The address of the `n`-th node. Node 1 is 10.0.0.1. */
 function addressOf(n: number): Address {
   return { ip: `10.${(n >>> 16) & 255}.${(n >>> 8) & 255}.${n & 255}`, port: GOSSIP_PORT };
 }

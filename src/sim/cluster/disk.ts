@@ -13,29 +13,29 @@ import {
   startSettingsOf,
 } from '../../serf/snapshot/snapshot.ts';
 
-/** Lines reach the disk within this time, as the real writer promises; a crash loses the ones that have not. */
+/** Lines reach the disk within this time, as with the real writer. A crash loses unflushed lines. */
 const FLUSH_MS = 500;
-/** Unix time at the world's beginning; any date does. */
+/** The Unix time at which the simulation starts. The value is arbitrary. */
 const EPOCH_SECONDS = 1_700_000_000;
 
 export type CrashOutcome = 'kept' | 'lost' | 'torn';
 
-/** The snapshot file of one node: lines that were written, lines that still wait, and what they add up to. */
+/** A node's simulated snapshot file: its written lines, its unflushed lines, and the resulting state. */
 export class VirtualDisk {
   #lines: string[] = [];
   #bytes = 0;
   #waiting: { readonly at: Millis; readonly line: string }[] = [];
   #snapshot = new Snapshot(false);
-  /** The unfinished last line; what a boot cuts off. */
+  /** An incomplete last line, which the next boot truncates. */
   #torn = '';
 
-  /** The lines a restart after a crash at this world instant would read. */
+  /** The lines that a restart would read if the node crashed at `now`. */
   lines(now: Millis): readonly string[] {
     this.#write(now - FLUSH_MS);
     return this.#lines;
   }
 
-  /** Takes a line from the machine at a world instant. */
+  /** Records a line from the state machine at virtual time `now`. */
   record(now: Millis, line: string): void {
     this.#waiting.push({ at: now, line: stamped(line, EPOCH_SECONDS + now / 1000) });
     if (isLeaveLine(line)) this.#write(Number.POSITIVE_INFINITY);
@@ -47,7 +47,7 @@ export class VirtualDisk {
     this.#write(Number.POSITIVE_INFINITY);
   }
 
-  /** The process dies. `random` says where a torn line ends. */
+  /** Simulates a crash. `random` chooses where a partially written line ends. */
   crash(now: Millis, outcome: CrashOutcome, random: Random): void {
     this.#write(now - FLUSH_MS);
     this.#waiting = [];

@@ -16,8 +16,8 @@ import { type CrashOutcome, VirtualDisk } from './disk.ts';
 import { type NodeSettings, nodeConfig } from './settings.ts';
 
 /**
- * A node over all its lives: its name, settings, disk and keys outlive its process. Commands go to the running process;
- * one that cannot be carried out throws the machine's CodedError.
+ * A simulated node. Its name, settings, disk and keys survive restarts. Commands go to the running process, and throw
+ * the state machine's CodedError if they fail.
  */
 export class SimNode {
   readonly name: string;
@@ -33,10 +33,10 @@ export class SimNode {
   #swim: Swim | undefined;
   #startCount = 0;
   #isPaused = false;
-  /** The leave that ends this process. */
+  /** The pending leave operation. The process exits when it completes. */
   #leaving: OperationId | undefined;
 
-  /** Does not start it; `boot` does. */
+  /** Creates the node without starting it. Call `boot` to start it. */
   constructor(name: string, address: Address, settings: NodeSettings, cluster: ClusterContext) {
     this.name = name;
     this.settings = settings;
@@ -80,28 +80,28 @@ export class SimNode {
     return this.#swim;
   }
 
-  /** What its latest process was started with. */
+  /** The configuration of the node's latest process. */
   get config(): SerfConfig {
     assert(this.#config !== undefined, `${this.name} was started`);
     return this.#config;
   }
 
-  /** Bytes and messages of this node's present address. */
+  /** The traffic totals for this node's current address. */
   get traffic(): Readonly<Traffic> {
     return this.#cluster.world.traffic(this.#address);
   }
 
-  /** The members this node believes in, of every status, by name. */
+  /** The members that this node knows, in any status, sorted by name. */
   members(): MemberInfo[] {
     return this.serf.members();
   }
 
-  /** Names of the members it believes alive, sorted. */
+  /** The sorted names of the members that this node considers alive. */
   alive(): string[] {
     return this.members().flatMap(({ name, status }) => (status === 'alive' ? [name] : []));
   }
 
-  /** Starts a process, here or at another address. A later start counts as the fault `restart`. */
+  /** Starts a process, optionally at a new address. Every start after the first counts as a `restart` fault. */
   boot(address: Address = this.#address): void {
     assert(this.#serf === undefined, `${this.name} is running already`);
     const { world } = this.#cluster;
@@ -113,7 +113,7 @@ export class SimNode {
     world.add(address, (network, random) => this.#build(address, network, random));
   }
 
-  /** The process dies, or its whole machine; `disk` is what the next start finds. */
+  /** Crashes the process or its whole host. `disk` selects the state of the snapshot file afterwards. */
   crash(options: { readonly disk?: CrashOutcome; readonly powerLoss?: boolean } = {}): void {
     const { disk = 'kept', powerLoss = false } = options;
     const { world } = this.#cluster;
@@ -133,7 +133,7 @@ export class SimNode {
     this.#cluster.world.resume(this.#address);
   }
 
-  /** Joins through other nodes or addresses; settles as `joined`. */
+  /** Joins through other nodes or addresses. The operation's outcome is `joined`. */
   join(to: readonly (SimNode | Address)[]): OperationId {
     const targets = to.map((target) => {
       const address = target instanceof SimNode ? target.address : target;
@@ -243,7 +243,7 @@ export class SimNode {
   }
 }
 
-/** Whatever a node measures is a number that a dashboard can show. */
+/** A metrics sink that throws if a value is negative, infinite or NaN. */
 const SOUND: Metrics = {
   count: isSound,
   sample: isSound,
@@ -258,18 +258,18 @@ function isSound(name: string, value: number): void {
 export type NodeEnd = 'crashed' | 'left' | 'evicted';
 
 /**
- * Observes the nodes of a cluster, often from inside a state machine, so a watcher must not call one. The current time
- * is `cluster.world.now`.
+ * Observes the nodes of a cluster. A watcher often runs inside a state machine, so it must not call any state machine.
+ * The current time is `cluster.world.now`.
  */
 export interface Watcher {
-  /** A process has begun, the first or a later one of its node. */
+  /** Called when a node starts or restarts. */
   started?(node: SimNode): void;
   published?(node: SimNode, event: ClusterEvent): void;
   settled?(node: SimNode, operation: OperationId, outcome: Outcome): void;
-  /** An answer to a query; undefined at its end. */
+  /** Called with each reply to a query, and with undefined when the query ends. */
   answered?(node: SimNode, operation: OperationId, answer: QueryAnswer | undefined, tally?: QueryTally): void;
   ended?(node: SimNode, how: NodeEnd): void;
-  /** One line of a node's log; only where the cluster was made with `log`. */
+  /** Called with each log record, if the cluster was created with `log`. */
   logged?(node: SimNode, record: TraceRecord): void;
 }
 

@@ -7,24 +7,24 @@ import type { StartSettings } from '../../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../../swim/config.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 
-/** How a simulated node is configured; what is absent is as the agent has it. */
+/** The configuration of a simulated node. Omitted settings have the agent's defaults. */
 export interface NodeSettings {
   /** Default lan. */
   readonly profile?: ProfileName;
   /** Serf protocol 2..5; default 5. */
   readonly protocolVersion?: number;
-  /** 16, 24 or 32 bytes each, the first encrypts; none turns encryption off. Installed keys outlive a restart. */
+  /** Encryption keys of 16, 24 or 32 bytes, primary first. Keys installed later survive a restart. */
   readonly keys?: readonly Uint8Array[];
   readonly tags?: Readonly<Record<string, string>>;
-  /** Settings of the gossip layer that differ from the profile's. */
+  /** Overrides for the profile's gossip settings. */
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring'>>;
-  /** Settings of the Serf layer that differ from Serf's. */
+  /** Overrides for the defaults of the Serf layer. */
   readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'persistKeyring'>>;
   /** If false, no snapshot is kept and a restarted node knows no members. The default is true. */
   readonly snapshot?: boolean;
 }
 
-/** What differs from one start of a node to the next. */
+/** The state that can change between restarts of a node. */
 export interface BootState {
   readonly tags: ReadonlyMap<string, string>;
   readonly keyring: Keyring | undefined;

@@ -5,11 +5,11 @@ import { throwInvalid, timeOf } from './fields.ts';
 import { type PlanAction, type PlanStep, stepEnd } from './plan.ts';
 import { actionOf } from './read-step.ts';
 
-/** Faults as flags state them: `WHO[:FOR][@AT]`, such as `3`, `20%:60s` or `5:10s@2m`. */
+/** Parses fault flags of the form `WHO[:FOR][@AT]`, such as `3`, `20%:60s` or `5:10s@2m`. */
 
 export type FaultKind = 'kill' | 'leave' | 'join' | 'pause' | 'partition';
 
-/** One flag, such as `-kill 3`; they come in the order of the command line. */
+/** One fault flag, such as `-kill 3`. Flags keep their command-line order. */
 export interface FaultFlag {
   readonly kind: FaultKind;
   readonly text: string;
@@ -20,9 +20,8 @@ const FIRST_AT_MS = 10_000;
 const ROUND_MS = 10_000;
 
 /**
- * The steps of these flags. A fault without `@` waits until what the one before it did is over and the usual time for
- * the cluster to agree about that has passed.
- *
+ * Converts fault flags to steps. A fault without `@` starts after the previous fault has ended and the cluster has had
+ * time to converge.
  * @throws CodedError `ERR_SCENARIO`
  */
 export function stepsOfFlags(flags: readonly FaultFlag[], timings: SwimProfile, nodes: number): PlanStep[] {
@@ -38,7 +37,7 @@ export function stepsOfFlags(flags: readonly FaultFlag[], timings: SwimProfile, 
   return steps;
 }
 
-/** About how long a cluster takes to agree about a death: a few probes and the shortest suspicion, and half as much again. */
+/** Estimates the time to converge after a death: a few probes plus the minimum suspicion timeout, times 1.5. */
 function settleTimeOf(timings: SwimProfile, nodes: number): Millis {
   const usual = 1.5 * (suspicionBounds(timings, nodes).minMs + 5 * timings.probeIntervalMs);
   return Math.ceil(usual / ROUND_MS) * ROUND_MS;

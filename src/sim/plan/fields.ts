@@ -8,12 +8,12 @@ import { MAX_TIME_MS } from './plan.ts';
 
 /** Readers for scenario fields. Every error is one line that names the field. */
 
-/** @throws never returns: CodedError `ERR_SCENARIO` */
+/** @throws CodedError `ERR_SCENARIO`, always */
 export function throwInvalid(place: string, what: string): never {
   throw new CodedError('ERR_SCENARIO', place === '' ? what : `${place}: ${what}`);
 }
 
-/** An object of these keys and no others. */
+/** Reads an object and rejects unknown keys. */
 export function objectOf(
   value: unknown,
   place: string,
@@ -31,12 +31,12 @@ export function objectOf(
   return value as Readonly<Record<string, unknown>>;
 }
 
-/** For each key of a written object: the property it becomes, and what reads its value. */
+/** Maps each key of a scenario object to its target property and the reader for its value. */
 export type Readers<T> = Readonly<
   Record<string, { [K in keyof T]-?: readonly [K, (value: unknown, place: string) => T[K]] }[keyof T]>
 >;
 
-/** Reads an object by its table of keys. What is not there is left out. `below` joins a key to the place. */
+/** Reads an object with `readers`, omitting absent keys. `below` separates `place` from the key in errors. */
 export function readBy<T>(value: unknown, place: string, readers: Readers<T>, below = '.'): Partial<T> {
   return readKnown(objectOf(value, place, Object.keys(readers)), place + below, readers);
 }
@@ -61,7 +61,7 @@ export function listOf(value: unknown, place: string, max: number): readonly unk
   return value as readonly unknown[];
 }
 
-/** A whole number within limits, also as text. */
+/** Reads an integer within limits, given as a number or a string. */
 export function countOf(value: unknown, place: string, min: number, max: number): number {
   const number = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
   if (typeof number === 'number' && Number.isInteger(number) && number >= min && number <= max) {
@@ -70,12 +70,12 @@ export function countOf(value: unknown, place: string, min: number, max: number)
   return throwInvalid(place, `must be a whole number from ${min} to ${max}, not ${shown(value)}`);
 }
 
-/** Reads a whole number within limits. */
+/** Creates a reader for an integer within limits. */
 export function count(min: number, max: number): (value: unknown, place: string) => number {
   return (value, place) => countOf(value, place, min, max);
 }
 
-/** A share of 1: `"5%"` or 0.05. */
+/** Reads a fraction: `"5%"` or 0.05. */
 export function shareOf(value: unknown, place: string): number {
   const percent = typeof value === 'string' ? /^(\d+(?:\.\d+)?)%$/.exec(value)?.[1] : undefined;
   const plain = typeof value === 'string' && /^\d*\.?\d+$/.test(value) ? Number(value) : value;
@@ -86,7 +86,7 @@ export function shareOf(value: unknown, place: string): number {
   return share;
 }
 
-/** A time in Go's spelling, at most a day. */
+/** Reads a Go duration of at most one day. */
 export function timeOf(value: unknown, place: string): Millis {
   if (typeof value !== 'string')
     return throwInvalid(place, `must be a duration such as "10s", not ${shown(value)}`);
@@ -116,7 +116,7 @@ export function flagOf(value: unknown, place: string): boolean {
     : throwInvalid(place, `must be true or false, not ${shown(value)}`);
 }
 
-/** Reads one of a few words. */
+/** Creates a reader that accepts only the given words. */
 export function oneOf<const T extends string>(words: readonly T[]): (value: unknown, place: string) => T {
   return (value, place) => {
     const found = words.find((word) => word === value);
@@ -126,7 +126,7 @@ export function oneOf<const T extends string>(words: readonly T[]): (value: unkn
 
 const MAX_SHOWN_LENGTH = 40;
 
-/** A value as the message quotes it. */
+/** Formats a value for an error message. */
 export function shown(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
   return text.length <= MAX_SHOWN_LENGTH ? text : `${text.slice(0, MAX_SHOWN_LENGTH)}…`;

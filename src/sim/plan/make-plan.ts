@@ -12,13 +12,13 @@ import { checkSteps, nodesOf, profileOf, type ScenarioFile, seedOf } from './rea
 const NODES = 100;
 const SEED = 1;
 const EVENTS = 10;
-/** User events begin after this and are over before the first fault. */
+/** When the default user events begin. They end before the first fault. */
 const EVENTS_AT_MS = 500;
 const EVENTS_SPAN_MS = 8_000;
 const EVENT_BYTES = 32;
 const KEY_BYTES = 16;
 
-/** What the command line states. */
+/** The settings given on the command line. */
 export interface PlanFlags {
   /** The values of flags as they were typed, by name; flags that do not affect the plan are ignored. */
   readonly typed: Readonly<Record<string, string>>;
@@ -84,7 +84,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings 
   };
 }
 
-/** Events in the quiet before the first fault, unless the file has its own. */
+/** The user events sent before the first fault. By default there are none if the scenario has its own. */
 function eventSteps(typed: number | undefined, steps: readonly PlanStep[]): PlanStep[] {
   const hasOwn = steps.some(({ action }) => action.type === 'event');
   const count = typed ?? (hasOwn ? 0 : EVENTS);

@@ -6,14 +6,14 @@ import type { NetworkConditions } from '../world/network/conditions.ts';
 /** The nodes that a step affects: a count, a share, or a list. */
 export type NodeSelector =
   | { readonly type: 'count'; readonly count: number }
-  /** 0..1 of the running nodes, rounded, at least one. */
+  /** A fraction (0..1) of the running nodes, rounded to at least one node. */
   | { readonly type: 'share'; readonly share: number }
   | { readonly type: 'names'; readonly names: readonly string[] };
 
 /** The direction that a partition blocks, as seen from the separated nodes: both, inbound or outbound. */
 export type PartitionKind = 'both' | 'in' | 'out';
 
-/** What a step does. A `forMs` says when it is undone; without one it lasts. */
+/** The action of a step. It is undone after `forMs`, or is permanent if `forMs` is absent. */
 export type PlanAction =
   | {
       readonly type: 'kill';
@@ -32,7 +32,7 @@ export type PlanAction =
       readonly kind: PartitionKind;
       readonly forMs?: Millis;
     }
-  /** Ends the partition of this name, or all. */
+  /** Ends the named partition, or all partitions if no name is given. */
   | { readonly type: 'heal'; readonly name?: string }
   | { readonly type: 'weather'; readonly weather: Partial<NetworkConditions>; readonly forMs?: Millis }
   | {
@@ -44,7 +44,7 @@ export type PlanAction =
       readonly from?: string;
     }
   | { readonly type: 'leave'; readonly who: NodeSelector }
-  /** Nodes that were not there before. */
+  /** Adds new nodes. */
   | { readonly type: 'join'; readonly count: number };
 
 /** An action and its time, counted from when the cluster has formed and is quiet. */
@@ -55,9 +55,9 @@ export interface PlanStep {
 
 /** A whole simulation as plain data. The same plan always gives an identical run. */
 export interface Plan {
-  /** 32 bits. */
+  /** A 32-bit integer. */
   readonly seed: number;
-  /** Nodes n1…nN at the beginning. */
+  /** The initial number of nodes, which are named n1…nN. */
   readonly nodes: number;
   readonly settings: NodeSettings;
   /** The network conditions once the cluster has formed. */
@@ -68,21 +68,21 @@ export interface Plan {
   readonly durationMs?: Millis;
 }
 
-/** Most nodes of a plan, those that join later included: two bits and a few hundred bytes for each pair of them. */
+/** The node limit, including nodes that join later. Memory use grows with the number of node pairs. */
 export const MAX_NODES = 20_000;
-/** Most steps of a plan, and most user events of one step. */
+/** The maximum number of steps in a plan, and of user events in a step. */
 export const MAX_STEPS = 1_000;
 export const MAX_EVENTS = 10_000;
-/** Longest virtual time of anything: a day. */
+/** The upper limit for every virtual time and duration: one day. */
 export const MAX_TIME_MS: Millis = 86_400_000;
 
-/** When a step's effect begins to end: when what it does is undone, or its last event is sent. */
+/** When a step ends: the time at which its action is undone or its last event is sent. */
 export function stepEnd({ at, action }: PlanStep): Millis {
   if (action.type === 'event') return at + (action.count - 1) * action.everyMs;
   return at + ('forMs' in action ? (action.forMs ?? 0) : 0);
 }
 
-/** Every node there will be, in order of being added. */
+/** The total number of nodes, including those that join later. */
 export function capacityOf(plan: Plan): number {
   return plan.steps.reduce(
     (sum, { action }) => sum + (action.type === 'join' ? action.count : 0),

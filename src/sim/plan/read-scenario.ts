@@ -17,7 +17,7 @@ import {
 import { MAX_NODES, MAX_STEPS, type PlanStep } from './plan.ts';
 import { readStep } from './read-step.ts';
 
-/** What a scenario file states; the rest comes from flags and defaults. */
+/** The settings in a scenario file. Omitted settings come from flags and defaults. */
 export interface ScenarioFile {
   readonly nodes?: number;
   readonly profile?: ProfileName;
@@ -25,7 +25,7 @@ export interface ScenarioFile {
   readonly durationMs?: Millis;
   readonly weather?: Partial<NetworkConditions>;
   readonly timings?: Partial<SwimProfile>;
-  /** Gossip is encrypted, with a key of the seed. */
+  /** Encrypts gossip with a key derived from the seed. */
   readonly isEncrypted?: boolean;
   readonly steps?: readonly PlanStep[];
 }

@@ -94,7 +94,7 @@ export function actionOf(
   return { type: kind, ...DEFAULTS[kind], ...stated } as PlanAction;
 }
 
-/** 3, "3", "20%", "n4" or ["n4", "n5"]. */
+/** Reads a node selector: 3, "3", "20%", "n4" or ["n4", "n5"]. */
 function nodeSelectorOf(value: unknown, place: string): NodeSelector {
   if (Array.isArray(value)) {
     const names = listOf(value, place, MAX_NODES).map((name, i) => nameOf(name, `${place}[${i}]`));

@@ -124,7 +124,7 @@ function bandwidthChart(simulation: Simulation): string {
   });
 }
 
-/** Where steps begin, and how long they last. */
+/** Chart marks for the start and duration of each step. */
 function marksOf({ steps, zero = 0, now }: Simulation): Mark[] {
   return steps.done
     .filter(({ step }) => step.action.type !== 'event')

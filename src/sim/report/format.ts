@@ -5,7 +5,7 @@ import type { NetworkConditions } from '../world/network/conditions.ts';
 
 const NAMES_SHOWN = 4;
 
-/** What a step does, in a few words; `members` are the nodes it was about. */
+/** Briefly describes a step's action. `members` are the affected nodes. */
 export function actionText(action: PlanAction, members: readonly string[]): string {
   const forText =
     'forMs' in action && action.forMs !== undefined ? ` for ${formatDuration(action.forMs)}` : '';
@@ -93,7 +93,7 @@ export function bytes(value: number): string {
   return `${threeDigits(value / 1_000_000)} MB/s`;
 }
 
-/** How often in a second. */
+/** Formats a rate per second. */
 export function perSecond(value: number): string {
   return `${threeDigits(value)} /s`;
 }

@@ -2,13 +2,13 @@
 export interface Series {
   readonly label: string;
   readonly points: readonly (readonly [x: number, y: number])[];
-  /** Measured values have dots on their line; formulas are dashed. Default line. */
+  /** Use `dots` for measured values and `dashed` for formulas. The default is `line`. */
   readonly style?: 'line' | 'dots' | 'dashed';
-  /** Index of its colour; default its place among the series. Two series of one colour belong together. */
+  /** The colour index, by default the index of the series. Related series can share a colour. */
   readonly color?: number;
 }
 
-/** A stretch of the x axis, shaded over the plot's height; a line where it begins. */
+/** A shaded range of the x axis, with a vertical line at its start. */
 export interface Mark {
   readonly from: number;
   readonly to: number;
@@ -18,12 +18,12 @@ export interface Mark {
 
 export interface LineChart {
   readonly title: string;
-  /** A line below the title: what was run. */
+  /** A line below the title that describes the run. */
   readonly subtitle?: string;
   readonly x: Axis;
   readonly y: Axis;
   readonly series: readonly Series[];
-  /** What went on meanwhile, behind the curves. */
+  /** Time ranges to highlight behind the curves. */
   readonly marks?: readonly Mark[];
   /** Pixels. */
   readonly width?: number;
@@ -44,7 +44,7 @@ const LEFT = 64;
 const RIGHT = 24;
 const BOTTOM = 52;
 const LEGEND_LINE = 20;
-/** Width of a letter of the legend; wide enough for every common font. */
+/** The estimated character width in the legend, sufficient for every common font. */
 const LETTER = 6.9;
 /** The height of the line of mark labels, their letter width, and the shortest useful label. */
 const MARK_LINE = 16;
@@ -52,8 +52,8 @@ const MARK_LETTER = 6;
 const MIN_MARK_LETTERS = 5;
 
 /**
- * A line chart as a document of its own: SVG without scripts, fonts or anything else to load. It follows the reader's
- * light or dark theme. The same chart gives the same bytes.
+ * Renders a line chart as a standalone SVG without scripts or external resources. It follows the viewer's light or dark
+ * theme. The output is deterministic.
  */
 export function lineChart(chart: LineChart): string {
   const { width = 720, height = 400, series, marks = [] } = chart;
@@ -130,7 +130,7 @@ function mark({ x, left, top, width, height }: Plot, { from, to, label }: Mark):
   return `<g><title>${escaped(label)}</title>${band}${line}</g>`;
 }
 
-/** The labels of marks above the plot, each as far as the next mark lets it. */
+/** Renders the mark labels above the plot. Each label is limited to the space before the next mark. */
 function markLabels({ x, left, top, width }: Plot, marks: readonly Mark[]): string[] {
   const starts = marks.map(({ from }) => left + clamped(x.at(from)) * width);
   return marks.flatMap(({ label }, i) => {
@@ -208,7 +208,7 @@ function text(x: number | string, y: number, className: string, content: string)
   return `<text x="${typeof x === 'number' ? pixel(x) : x}" y="${pixel(y)}" class="${className}">${escaped(content)}</text>`;
 }
 
-/** What lies outside the limits is drawn at them. */
+/** Values outside the axis limits are drawn at the limits. */
 function clamped(share: number): number {
   return Math.min(1, Math.max(0, share));
 }
@@ -217,7 +217,7 @@ function pixel(value: number): string {
   return String(Math.round(value * 10) / 10);
 }
 
-/** Text as it stands in SVG and HTML, in attributes too. */
+/** Escapes text for SVG and HTML, including attribute values. */
 export function escaped(content: string): string {
   return content
     .replaceAll('&', '&amp;')
@@ -226,22 +226,22 @@ export function escaped(content: string): string {
     .replaceAll('"', '&quot;');
 }
 
-/** One axis of a chart. Without limits it spans its values, a linear one from 0. */
+/** One axis of a chart. Without limits it spans the data, and a linear axis starts at 0. */
 export interface Axis {
   readonly label: string;
-  /** How values are laid out along the axis; default evenly. */
+  /** Maps values to positions on the axis. The default is linear. */
   readonly scale?: (axis: Axis, values: readonly number[]) => Scale;
   readonly min?: number;
   readonly max?: number;
-  /** Text of a tick; default the number with a thin space between thousands. */
+  /** Formats a tick label. The default separates thousands with a thin space. */
   readonly format?: (value: number) => string;
 }
 
-/** An axis with its limits decided. */
+/** An axis with resolved limits. */
 export interface Scale {
   readonly ticks: readonly number[];
   readonly format: (value: number) => string;
-  /** True where a value has a place, inside the limits or out. */
+  /** True if the scale can represent the value, even outside the limits. */
   has(value: number): boolean;
   /** 0 at the lower limit, 1 at the upper. */
   at(value: number): number;
@@ -254,7 +254,7 @@ export function scaleOf(axis: Axis, values: readonly number[]): Scale {
   return (axis.scale ?? linearScale)(axis, values);
 }
 
-/** A number as people write it: 12, 1 234, 0.05. */
+/** Formats a number for display: 12, 1 234, 0.05. */
 export function plainNumber(value: number): string {
   if (!Number.isFinite(value)) return '–';
   const size = Math.abs(value);
@@ -285,7 +285,7 @@ function linearScale(axis: Axis, values: readonly number[]): Scale {
   };
 }
 
-/** 1, 2 or 5 times a power of ten, at least `rough`. */
+/** Rounds `rough` up to 1, 2 or 5 times a power of ten. */
 function stepFor(rough: number): number {
   if (!(rough > 0)) return 1;
   let power = 1;

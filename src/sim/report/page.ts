@@ -7,7 +7,7 @@ import { escaped, plainNumber } from './line-chart.ts';
 import type { Percentiles, Results } from './results.ts';
 import { failureRows, formedText, leaversText, traceText, trafficRows } from './text.ts';
 
-/** The report as one HTML page that loads nothing else. `command` is what was typed. */
+/** Renders the report as a self-contained HTML page. `command` is the command line of the run. */
 export function resultsPage(simulation: Simulation, results: Results, command: string): string {
   const title = `${results.nodes} nodes, ${results.profile}, seed ${results.seed}`;
   const parts = [
@@ -78,7 +78,7 @@ function tiles(results: Results): string {
   return `<section class="tiles">${list.map(tile).join('')}</section>`;
 }
 
-/** A table; the first column is text, the others are figures. Empty without rows. */
+/** Renders a table with one text column followed by numeric columns. Returns nothing if there are no rows. */
 function table(
   title: string,
   head: readonly string[],

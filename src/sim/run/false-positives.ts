@@ -20,7 +20,7 @@ interface Separation {
   until: Millis;
 }
 
-/** Judges what is announced about members that are alive. */
+/** Classifies failure announcements to find false positives. */
 export class FalsePositives {
   readonly unreachable: FailureCount = { announcements: 0, members: new Set() };
   readonly aftermath: FailureCount = { announcements: 0, members: new Set() };
@@ -34,7 +34,7 @@ export class FalsePositives {
   readonly #pausedNow = new Set<string>();
   #faultsEndedAt = Number.NEGATIVE_INFINITY;
 
-  /** For `graceMs` after two nodes could not reach each other an announcement may come of that: the longest suspicion. */
+  /** @param graceMs how long after an outage a reported failure is attributed to it (the maximum suspicion timeout) */
   constructor(graceMs: Millis) {
     this.#graceMs = graceMs;
   }
@@ -44,7 +44,7 @@ export class FalsePositives {
     this.#separations.set(name, { cut, until: Number.POSITIVE_INFINITY });
   }
 
-  /** The partition of this name is over, or all are. */
+  /** Records the end of the named partition, or of all partitions. */
   healed(name: string | undefined, now: Millis): void {
     for (const each of name === undefined ? [...this.#separations.keys()] : [name]) this.#heal(each, now);
   }

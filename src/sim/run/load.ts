@@ -1,4 +1,4 @@
-/** What `reeve sim` uses, in one module, so that it is loaded at once and only then. */
+/** Re-exports everything that `reeve sim` needs, so that one lazy import loads it. */
 export { makePlan } from '../plan/make-plan.ts';
 export { readScenario } from '../plan/read-scenario.ts';
 export { resultsPage, resultsPicture } from '../report/page.ts';

@@ -1,8 +1,8 @@
 /** Notified when all nodes agree, and when none or all of them consider a member alive. */
 export interface ViewWatcher {
-  /** Every running node believes exactly the running nodes alive, after that was not so. */
+  /** Called when the cluster converges: every running node now considers exactly the running nodes alive. */
   agreed(): void;
-  /** The number of running nodes that believe in this member has changed. */
+  /** Called when the number of running nodes that consider this member alive changes. */
   spread(member: number): void;
 }
 
@@ -14,13 +14,13 @@ export class MembershipViews {
   readonly #capacity: number;
   readonly #bits: Uint8Array;
   readonly #running: Uint8Array;
-  /** Members a node believes alive. */
+  /** For each node, the number of members that it considers alive. */
   readonly #known: Int32Array;
-  /** Running nodes that believe a member alive. */
+  /** For each member, the number of running nodes that consider it alive. */
   readonly #aliveCounts: Int32Array;
   readonly #watcher: ViewWatcher;
   #runningCount = 0;
-  /** Pairs of a running node and a member about which it is wrong. */
+  /** The number of (running node, member) pairs in which the node's view of the member is wrong. */
   #mismatches = 0;
 
   constructor(capacity: number, watcher: ViewWatcher) {
@@ -32,7 +32,7 @@ export class MembershipViews {
     this.#watcher = watcher;
   }
 
-  /** Nodes that run, paused ones included. */
+  /** The number of running or paused nodes. */
   get runningCount(): number {
     return this.#runningCount;
   }
@@ -45,7 +45,7 @@ export class MembershipViews {
     return this.#running[node] === 1;
   }
 
-  /** Members this node believes alive. */
+  /** The number of members that this node considers alive. */
   known(node: number): number {
     return this.#known[node] ?? 0;
   }
@@ -75,11 +75,11 @@ export class MembershipViews {
     const aliveCount = this.aliveCount(node);
     this.#running[node] = 1;
     this.#runningCount += 1;
-    // The other nodes were right to consider it absent, while its own view lacks every member, including itself.
+    // The other nodes' views of this node are now wrong, and its own view lacks every member, including itself.
     this.#count(this.#runningCount - 1 - aliveCount - aliveCount + this.#runningCount);
   }
 
-  /** A node's process is gone, and its beliefs with it. */
+  /** Discards the view of a node whose process has stopped. */
   stop(node: number): void {
     if (!this.isRunning(node)) return;
     let own = 0;
@@ -95,7 +95,7 @@ export class MembershipViews {
     this.#running[node] = 0;
     this.#runningCount -= 1;
     const aliveCount = this.aliveCount(node);
-    // The others were wrong not to believe in it; from now on those who do are.
+    // Views that list the stopped node as alive are now wrong, and the other views are now right.
     this.#count(aliveCount - (this.#runningCount - aliveCount) - own);
     for (const member of gone) this.#watcher.spread(member);
   }

@@ -15,16 +15,16 @@ export interface KnownPoint {
   readonly most: number;
 }
 
-/** Watches a cluster and keeps what a report needs, without asking any node. */
+/** Collects the data for a report from watcher callbacks, without querying any node. */
 export class Observer implements Watcher {
   readonly propagation = new MemberPropagation();
   readonly events = new EventDeliveries();
   readonly falsePositives: FalsePositives;
   readonly views: MembershipViews;
   readonly known: KnownPoint[] = [];
-  /** When all nodes last came to agree. */
+  /** When the cluster last converged. */
   agreedAt: Millis | undefined;
-  /** Called at that instant, from inside a machine. */
+  /** Called from inside a state machine when the cluster converges. */
   onAgreed: ((now: Millis) => void) | undefined;
   readonly #cluster: SimCluster;
   readonly #indexes = new Map<string, number>();
@@ -85,7 +85,7 @@ export class Observer implements Watcher {
     this.views.stop(this.indexOf(node));
   }
 
-  /** Keeps how many members the nodes know now. */
+  /** Records how many members the nodes currently know. */
   sample(): void {
     let sum = 0;
     let min = Number.POSITIVE_INFINITY;

@@ -1,37 +1,37 @@
 import type { Millis } from '../../base/machine.ts';
 import type { UserEvent } from '../../events/event.ts';
 
-/** Something that happened to a member, and how the others learned of it. */
+/** A member's death, leave or join, and when the other nodes learned of it. */
 export interface Propagation {
   readonly kind: 'death' | 'leave' | 'join';
   readonly name: string;
   readonly at: Millis;
   /** When the first other node learned of it; undefined if none did. */
   first: Millis | undefined;
-  /** When every running node knew; undefined when that never came to be, or none was left to know. */
+  /** When every running node had learned of it. Undefined if that never happened or no node was left. */
   all: Millis | undefined;
-  /** How long after `at` each node knew that learned it while running, in that order. */
+  /** The delay after `at` with which each running node learned of it, in ascending order. */
   readonly learned: Millis[];
 }
 
-/** Follows deaths, leaves and joins by member until something else happens to the member. */
+/** Tracks how a member's death, leave or join spreads, until that member's next change. */
 export class MemberPropagation {
   readonly all: Propagation[] = [];
   readonly #open = new Map<number, Propagation>();
 
-  /** A member has died, left or joined. */
+  /** Starts tracking a member's death, leave or join. */
   begin(kind: Propagation['kind'], member: number, name: string, at: Millis): void {
     const propagation: Propagation = { kind, name, at, first: undefined, all: undefined, learned: [] };
     this.all.push(propagation);
     this.#open.set(member, propagation);
   }
 
-  /** What happened to this member is no longer to be followed. */
+  /** Stops tracking this member. */
   end(member: number): void {
     this.#open.delete(member);
   }
 
-  /** A node has changed its mind about a member. `about` is what it believes now. */
+  /** Records that a node's view of a member has changed to `alive`. */
   learned(member: number, alive: boolean, now: Millis): void {
     const propagation = this.#open.get(member);
     if (propagation === undefined || alive !== (propagation.kind === 'join')) return;
@@ -51,9 +51,9 @@ const PREFIX = 'rehearsal-';
 
 export interface SentEvent {
   readonly at: Millis;
-  /** Which life each node was in that ran when it was sent; its sender is not among them. */
+  /** The nodes that were running when the event was sent, except the sender, each with its boot count. */
   readonly audience: ReadonlyMap<number, number>;
-  /** When each of these got it, milliseconds after `at`, in order. */
+  /** The delay after `at` with which each node of the audience received the event, in ascending order. */
   readonly learned: Millis[];
   readonly reached: Set<number>;
 }
@@ -61,7 +61,7 @@ export interface SentEvent {
 export class EventDeliveries {
   readonly sent: SentEvent[] = [];
 
-  /** The name for the next event; the caller sends it at once. */
+  /** Starts tracking an event and returns its name. The caller must send the event immediately. */
   begin(at: Millis, audience: SentEvent['audience']): string {
     this.sent.push({ at, audience, learned: [], reached: new Set() });
     return `${PREFIX}${this.sent.length}`;

@@ -8,13 +8,13 @@ import { Observer } from './observer.ts';
 import { StepRunner } from './step-runner.ts';
 import { TrafficMeter } from './traffic.ts';
 
-/** The nodes start so far apart while the cluster forms. */
+/** The interval between node starts while the cluster forms. */
 const START_EVERY_MS = 20;
 /** The quiet period between the cluster's formation and the first step, in which the joins' broadcasts are sent. */
 const QUIET_MS = 10_000;
 /** How long the simulation continues after all nodes have agreed. */
 const TAIL_MS = 5_000;
-/** The unit of `advance`, and how often curves get a point. */
+/** The step size of `advance`, and the sampling interval for charts. */
 const TICK_MS = 200;
 
 export type Phase = 'forming' | 'quiet' | 'rehearsal' | 'calm' | 'over';
@@ -30,14 +30,14 @@ export class Simulation {
   readonly steps: StepRunner;
   /** Measured from `zero`. */
   traffic: TrafficMeter | undefined;
-  /** How long the cluster took to form; undefined while it forms, and when it never agreed. */
+  /** How long the cluster took to form. Undefined until it has converged. */
   formedMs: Millis | undefined;
   /** The virtual time at which the plan's steps began. */
   zero: Millis | undefined;
   #phase: Phase = 'forming';
-  /** World time at which the present phase is over at the latest. */
+  /** The virtual time at which the current phase times out. */
   #until: Millis;
-  /** The tail after the last agreement, once it has begun. */
+  /** When the final TAIL_MS period began, after the last convergence. */
   #tailFrom: Millis | undefined;
 
   constructor(plan: Plan) {
@@ -68,7 +68,7 @@ export class Simulation {
     return this.cluster.world.now;
   }
 
-  /** The virtual time after which the cluster only has to converge; an estimate until the plan's steps begin. */
+  /** The virtual time after which the run only waits for convergence. It is an estimate until the steps begin. */
   get expectedEnd(): Millis {
     const { plan } = this;
     const zero = this.zero ?? plan.nodes * START_EVERY_MS + 2 * QUIET_MS;

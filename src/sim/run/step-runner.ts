@@ -21,11 +21,11 @@ const CUTS = { both: separate, in: blockInbound, out: blockOutbound } as const;
 
 export interface DoneStep {
   readonly step: PlanStep;
-  /** World time. */
+  /** The virtual time at which the step began. */
   readonly at: Millis;
-  /** World time at which what it did was undone, or its last event sent. */
+  /** The virtual time at which the step's action was undone or its last event was sent. */
   readonly until: Millis;
-  /** The nodes it was about. */
+  /** The affected nodes. */
   readonly members: readonly string[];
   /** How long after `until` all nodes agreed again; undefined while they disagree. */
   agreedMs: Millis | undefined;
@@ -51,7 +51,7 @@ export class StepRunner implements Watcher {
     };
   }
 
-  /** Adds the next node; each but the first joins through the first. */
+  /** Adds the next node. All later nodes join through the first node. */
   arrive(): SimNode {
     const node = this.#cluster.add(`n${this.#byName.size + 1}`);
     this.#byName.set(node.name, node);
@@ -77,7 +77,7 @@ export class StepRunner implements Watcher {
     });
   }
 
-  /** Puts every step into the world's future, from now on. */
+  /** Schedules every step, relative to the current virtual time. */
   schedule(): void {
     const { world } = this.#cluster;
     Object.assign(world.conditions, this.#plan.weather);
@@ -224,7 +224,7 @@ export class StepRunner implements Watcher {
     return chosen.map(({ name }) => name);
   }
 
-  /** The nodes meant, of those that can be; in the order they were added. */
+  /** Selects nodes from the candidates in `from`, and returns them in the order in which they were added. */
   #pick(who: NodeSelector, from: readonly SimNode[]): SimNode[] {
     if (who.type === 'names') return from.filter(({ name }) => who.names.includes(name));
     const count = who.type === 'count' ? who.count : Math.max(1, Math.round(who.share * from.length));

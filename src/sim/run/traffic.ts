@@ -6,7 +6,7 @@ import { noTraffic, type Traffic } from '../world/sites.ts';
 /** Traffic is summed over this window for each point of a curve. */
 const WINDOW_MS = 1_000;
 
-/** Bytes a second that the nodes sent in one window, datagrams and streams together. */
+/** The bytes per second that the nodes sent during one window, over both UDP and TCP. */
 export interface TrafficPoint {
   /** The end of the window. */
   readonly at: Millis;
@@ -14,7 +14,7 @@ export interface TrafficPoint {
   readonly p99: number;
 }
 
-/** Per node and second over the whole time: the mean of the nodes, and the nodes above it. */
+/** The distribution across nodes of each node's average rate per second. */
 export interface TrafficShare {
   readonly mean: number;
   readonly p99: number;
@@ -35,7 +35,7 @@ interface Watched {
   last: number;
 }
 
-/** Measures what nodes send. Sizes are payloads of UDP and TCP, without the headers below. */
+/** Measures the traffic that nodes send. Sizes are UDP and TCP payloads, without packet headers. */
 export class TrafficMeter {
   readonly points: TrafficPoint[] = [];
   readonly #watched: Watched[] = [];
@@ -50,7 +50,7 @@ export class TrafficMeter {
     this.#watched.push({ node, since: now, from, last: sentBytes(from) });
   }
 
-  /** To be called often; makes a point whenever a window is over. */
+  /** Adds a point if a window has ended. Call it frequently. */
   sample(now: Millis): void {
     const spanMs = now - this.#windowFrom;
     if (spanMs < WINDOW_MS) return;
@@ -65,7 +65,7 @@ export class TrafficMeter {
     this.#windowFrom = now;
   }
 
-  /** Of the nodes that still run. */
+  /** Summarises the traffic of the nodes that are still running. */
   sums(now: Millis): TrafficSums {
     const share = (of: (traffic: Readonly<Traffic>) => number): TrafficShare => {
       const rates = this.#watched

@@ -1,4 +1,4 @@
-/** Everything a world can do to its nodes, by the name under which it is counted. */
+/** The faults that the simulator can inject, keyed by counter name. */
 export const FAULTS = {
   loss: 'a datagram was lost',
   duplicate: 'a datagram arrived twice',

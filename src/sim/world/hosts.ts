@@ -5,15 +5,15 @@ import type { Host, Site, Startable } from './sites.ts';
 import type { Timeline } from './time/timeline.ts';
 import type { TraceHash } from './trace-hash.ts';
 
-/** Datagrams a kernel keeps for a process that does not read: the buffer the real host asks for. */
+/** The simulated socket receive buffer. It has the size that the real host requests. */
 export const MAX_INBOX_BYTES = 2 * 1024 * 1024;
-/** What a kernel charges for a datagram beside its bytes. */
+/** The buffer space that the kernel uses per datagram, in addition to its payload. */
 const INBOX_OVERHEAD_BYTES = 512;
 
-/** Datagrams a blocked process holds; more vanish, as from a full socket buffer. */
+/** The limit on outgoing datagrams queued by a blocked process. Further datagrams are dropped. */
 const MAX_OUTBOX_DATAGRAMS = 10_000;
 
-/** Kinds of input, as the digest tells them apart. */
+/** The codes that distinguish kinds of input in the trace digest. */
 const KIND = { start: 1, command: 2, datagram: 3, tick: 4, stream: 5 } as const;
 const STREAM_KIND = { accepted: 0, opened: 1, data: 2, ended: 3, failed: 4 } as const;
 
@@ -26,12 +26,12 @@ export interface WorldContext {
 }
 
 /**
- * Gives inputs to machines as the real host does: each with its own clock's time, never from inside another, and one wake
- * per machine. While a process is paused its kernel keeps what arrives.
+ * Passes inputs to state machines as the real host does. Each input carries the node's local time, calls never nest,
+ * and each machine has one timer. Input for a paused process is buffered.
  */
 export class Hosts {
   readonly #world: WorldContext;
-  /** Bound of the datagrams kept for a paused process. */
+  /** The limit on the datagram bytes buffered for a paused process. */
   readonly #inboxBytes: number;
   #inside = false;
 
@@ -40,7 +40,7 @@ export class Hosts {
     this.#inboxBytes = inboxBytes;
   }
 
-  /** A process begins at a site where none runs. */
+  /** Starts a process at a site that has no running process. */
   start(site: Site, machine: Startable): Host {
     const host: Host = {
       site,
@@ -62,7 +62,7 @@ export class Hosts {
     return host;
   }
 
-  /** The first call of a machine. */
+  /** Makes the first call to the host's state machine. */
   begin(host: Host): void {
     const now = this.#enter(host, KIND.start);
     try {
@@ -81,7 +81,7 @@ export class Hosts {
     }
   }
 
-  /** The process is gone; what its kernel kept is gone with it. */
+  /** Ends a process and discards its buffered input. */
   end(host: Host): void {
     host.state = 'down';
     host.inbox = [];
@@ -116,7 +116,7 @@ export class Hosts {
     }
   }
 
-  /** Bytes of streams are kept without bound: their sender's window is the bound, and it waits for an answer. */
+  /** Delivers stream input. Its buffer needs no limit, because the sender waits for an answer before sending more. */
   stream(host: Host, id: StreamId, input: StreamInput): void {
     if (host.state === 'paused' || host.state === 'blocked') {
       this.#keep(host, () => this.stream(host, id, input));
@@ -141,7 +141,7 @@ export class Hosts {
     if (!isAwake(host)) return;
     const local = this.#enter(host, KIND.tick);
     try {
-      // The clock's inverse is rounded: it may wake us a hair before the deadline.
+      // Converting between clocks rounds, so the wake-up may come slightly before the deadline.
       const now = Math.max(local, due);
       host.lastLocal = now;
       if (now > host.dueAt) host.machine.lagged?.(now, now - host.dueAt);
@@ -156,7 +156,7 @@ export class Hosts {
     host.setWake(Number.POSITIVE_INFINITY);
   }
 
-  /** First everything that was kept, then what is overdue: the real host drains its sockets before it judges. */
+  /** Delivers buffered input before overdue timers fire, because the real host also drains its sockets first. */
   resume(host: Host): void {
     host.state = 'up';
     const kept = host.inbox;
@@ -166,7 +166,7 @@ export class Hosts {
     this.rearm(host);
   }
 
-  /** Messages wait, both ways, while it goes on by its timers. At the end those it sent leave first. */
+  /** A blocked host runs its timers but queues messages in both directions. Unblocking sends the outbox first. */
   setBlocked(host: Host, isBlocked: boolean): void {
     if (host.state !== (isBlocked ? 'up' : 'blocked')) return;
     host.state = isBlocked ? 'blocked' : 'up';
@@ -179,7 +179,7 @@ export class Hosts {
     for (const deliver of inbox) deliver();
   }
 
-  /** A datagram of a blocked process waits as in a clogged link, up to a bound. */
+  /** Queues an outgoing datagram of a blocked process, up to a limit. */
   hold(host: Host, send: () => void): void {
     const isFull = host.outbox.length >= MAX_OUTBOX_DATAGRAMS;
     this.#world.fault(isFull ? 'clog-overflow' : 'clog', host.site.address);
@@ -197,7 +197,7 @@ export class Hosts {
     this.#world.fault('inbox-kept', host.site.address);
   }
 
-  /** Before an input: takes it into the digest and returns the machine's time. `#leave` follows, whatever happens. */
+  /** Adds an input to the trace digest and returns the node's local time. `#leave` must always follow. */
   #enter(host: Host, kind: number): Millis {
     assert(!this.#inside, 'effects never re-enter a machine');
     const { hash, timeline } = this.#world;
@@ -223,12 +223,12 @@ export class Hosts {
   }
 }
 
-/** True for a process that acts on its deadlines. */
+/** True if the process's timers run. */
 function isAwake({ state }: Host): boolean {
   return state === 'up' || state === 'blocked';
 }
 
-/** One thing that happened in a world. `bytes` is borrowed. */
+/** One event in a simulation. `bytes` is valid only during the observer call. */
 export type WorldRecord =
   | {
       readonly type: 'datagram';

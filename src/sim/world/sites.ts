@@ -7,7 +7,7 @@ export interface Startable extends Machine {
   lagged?(now: Millis, lateMs: Millis): void;
 }
 
-/** Bytes and messages of one address since the world began, over all its processes. Streams count payload only. */
+/** The traffic totals of one address, across restarts. For streams, only the payload is counted. */
 export interface Traffic {
   datagramsOut: number;
   datagramBytesOut: number;
@@ -23,36 +23,36 @@ export interface Host {
   readonly site: Site;
   readonly machine: Startable;
   readonly ends: Map<StreamId, StreamEnd>;
-  /** Blocked: it acts on its timers, but nothing it sends leaves and nothing sent to it is read. */
+  /** A blocked process runs its timers, but neither sends nor receives. */
   state: 'up' | 'blocked' | 'paused' | 'down';
-  /** What its kernel keeps while it is paused or blocked, in order of arrival. */
+  /** Input buffered while the process is paused or blocked, in order of arrival. */
   inbox: (() => void)[];
   inboxBytes: number;
-  /** Datagrams that leave when it is no longer blocked, in order. */
+  /** Outgoing datagrams queued while the process is blocked, in order. */
   outbox: (() => void)[];
   nextStream: StreamId;
-  /** Sets or moves the world instant of its next tick; `Infinity` takes it away. */
+  /** Schedules the next tick at a virtual time. `Infinity` cancels it. */
   readonly setWake: (at: Millis) => void;
-  /** The deadline, on its own clock, that its wake is set for. */
+  /** The deadline for which the wake-up is set, in local time. */
   armed: Millis;
-  /** When it should wake: a deadline that had passed when it was set is due from then on. */
+  /** When the process should wake. For a deadline that was already past, this is the time when it was set. */
   dueAt: Millis;
-  /** What its clock showed at its last input; never goes back. */
+  /** The local time of the last input. It never decreases. */
   lastLocal: Millis;
 }
 
-/** Our end of a stream, and the other one. */
+/** One end of a stream. `far` is the opposite end. */
 export interface StreamEnd {
   readonly host: Host;
   readonly id: StreamId;
   far: StreamEnd | undefined;
-  /** Bytes never overtake each other: the next ones arrive no earlier than this. */
+  /** The earliest arrival time for the next bytes, which keeps the stream in order. */
   clearAt: Millis;
-  /** What waits for the connection to open, or for a partition to end. */
+  /** Input that waits for the connection to open or for a partition to end. */
   readonly pending: StreamInput[];
   isRetrying: boolean;
   retryMs: Millis;
-  /** What this end sends never arrives. */
+  /** If true, data sent from this end never arrives. */
   isBlackholed: boolean;
   /** Bytes this connection still carries before it is cut; shared by both ends. */
   budget: { left: number } | undefined;
@@ -60,15 +60,15 @@ export interface StreamEnd {
 
 /** A permanent address. Its process may die and be replaced. */
 export interface Site {
-  /** Small and dense, in order of first mention. */
+  /** A sequential ID, assigned when the address is first used. */
   readonly id: number;
   readonly address: Address;
   readonly clock: NodeClock;
   readonly traffic: Traffic;
   host: Host | undefined;
-  /** Processes started here so far. */
+  /** The number of processes started at this address. */
   boots: number;
-  /** The machine has no power: nothing there refuses a connection. */
+  /** A host without power does not even refuse connections. */
   isPoweredOff: boolean;
 }
 
@@ -81,7 +81,7 @@ export class Sites {
     return this.#byIp.get(ip)?.find(({ address }) => address.port === port);
   }
 
-  /** The site of an address, made at its first mention. */
+  /** Returns the site of an address, creating it on first use. */
   intern(address: Address): Site {
     const known = this.find(address);
     if (known !== undefined) return known;

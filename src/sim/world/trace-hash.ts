@@ -5,8 +5,8 @@ const FIRST_PRIME = 0x01000193;
 const SECOND_PRIME = 0x5bd1e995;
 
 /**
- * An order-sensitive digest of everything that happened, 64 bits in two lanes of 32-bit arithmetic: two runs with the
- * same digest did the same things in the same order. Not cryptographic.
+ * An order-sensitive, non-cryptographic 64-bit digest of a run, computed as two 32-bit hashes. Equal digests indicate
+ * the same events in the same order.
  */
 export class TraceHash {
   #a = FIRST;
@@ -14,21 +14,21 @@ export class TraceHash {
   readonly #float = new Float64Array(1);
   readonly #words = new Uint32Array(this.#float.buffer);
 
-  /** Takes in an integer; its low 32 bits count. */
+  /** Hashes the low 32 bits of an integer. */
   word(value: number): void {
     this.#a = Math.imul(this.#a ^ value, FIRST_PRIME);
     const mixed = Math.imul(this.#b ^ value, SECOND_PRIME);
     this.#b = mixed ^ (mixed >>> 15);
   }
 
-  /** Takes in a number to its last bit. */
+  /** Hashes all bits of a double. */
   number(value: number): void {
     this.#float[0] = value;
     this.word(this.#words[0] as number);
     this.word(this.#words[1] as number);
   }
 
-  /** Takes in bytes, and how many there are. */
+  /** Hashes bytes and their length. */
   bytes(bytes: Uint8Array): void {
     const { length } = bytes;
     this.word(length);

@@ -14,10 +14,10 @@ import { TraceHash } from './trace-hash.ts';
 export type { NetworkConditions } from './network/conditions.ts';
 export type { Startable } from './sites.ts';
 
-/** Datagrams a clogged link holds: about the length of a router's queue. */
+/** The number of datagrams that a clogged link queues, similar to a router's queue. */
 const CLOG_DATAGRAMS = 1_000;
 
-/** What waits somewhere is bounded; more vanishes, and is counted. */
+/** Buffer limits. Datagrams beyond a limit are dropped and counted. */
 export interface WorldLimits {
   /** Datagrams kept for a paused process, in bytes; default 2 MiB. */
   readonly inboxBytes?: number;
@@ -26,8 +26,8 @@ export interface WorldLimits {
 }
 
 /**
- * Hosts machines under virtual time, with every byte passing through the real codec. One seed decides everything that
- * chance decides; equal instants happen in the order they were caused.
+ * Runs state machines in virtual time, passing every byte through the real codec. One seed determines all randomness.
+ * Simultaneous events run in the order in which they were scheduled.
  */
 export class World {
   /** Receives every occurrence, for readable traces. It costs nothing while undefined. */
@@ -68,7 +68,7 @@ export class World {
     return this.#tally.counts;
   }
 
-  /** A digest of every input so far, in order: equal in two runs that did the same. */
+  /** A digest of all inputs so far, in order. Identical runs have the same digest. */
   get hash(): string {
     return this.#hash.digest;
   }
@@ -77,13 +77,13 @@ export class World {
     this.#hash.text(text);
   }
 
-  /** Counts a fault; worlds count their own, owners of nodes what they do to them: a restart, a torn disk. */
+  /** Counts a fault. Node owners call this for faults that they inject, such as a restart or a torn write. */
   count(fault: FaultName, from?: Address, to?: Address): void {
     this.#tally.add(fault);
     this.observer?.({ type: 'fault', at: this.now, fault, from, to });
   }
 
-  /** Adds a process and starts its machine at the current instant. Nothing may run at the address. */
+  /** Adds a process and starts its state machine now. The address must be free. */
   add<M extends Startable>(address: Address, build: (effects: NetworkEffects, random: Random) => M): M {
     const site = this.#sites.intern(address);
     assert(site.host === undefined, `somebody runs at ${hostPort(address)} already`);
@@ -104,19 +104,19 @@ export class World {
     return machine;
   }
 
-  /** Calls a machine as its owner would, at the current instant; `now` is its own clock's. */
+  /** Runs a command on the state machine at an address. `now` is that node's local time. */
   command(address: Address, call: (now: Millis) => void): void {
     this.#hosts.command(this.#find(address), call);
   }
 
-  /** The process dies; its address stays free. Its kernel resets its streams, unless the whole machine lost power. */
+  /** Kills the process and frees its address. Its streams are reset, unless the whole host lost power. */
   kill(address: Address, options: { readonly powerLoss?: boolean } = {}): void {
     const { powerLoss = false } = options;
     this.#end(address, powerLoss);
     this.count(powerLoss ? 'power-loss' : 'crash', address);
   }
 
-  /** The process ends of its own will: as `kill`, but no fault. */
+  /** Like `kill`, but for a normal exit, which is not counted as a fault. */
   stop(address: Address): void {
     this.#end(address, false);
   }
@@ -135,17 +135,17 @@ export class World {
     if (host.state === 'paused') this.#hosts.resume(host);
   }
 
-  /** Holds a process's datagrams both ways, and what streams bring it, while it goes on by its timers; or lets them go. */
+  /** Blocks or unblocks a process. While blocked, its timers run but its datagrams and stream input are queued. */
   setBlocked(address: Address, isBlocked: boolean): void {
     this.#hosts.setBlocked(this.#find(address), isBlocked);
   }
 
-  /** What the clock at an address shows now. */
+  /** The current local time at an address. */
   localTime(address: Address): Millis {
     return this.#sites.intern(address).clock.at(this.now);
   }
 
-  /** Lets the clock at an address run fast (above 1) or slow; 0 is a stall. It stays so over restarts. */
+  /** Sets the clock rate at an address. Above 1 is fast, and 0 stops the clock. The rate survives restarts. */
   setClockRate(address: Address, rate: number): void {
     const site = this.#sites.intern(address);
     if (rate === site.clock.rate) return;
@@ -163,8 +163,8 @@ export class World {
   }
 
   /**
-   * From now on nothing passes where `cut` says so: datagrams vanish, streams wait. Partitions of different names add up;
-   * one of the same name is replaced.
+   * Blocks traffic wherever `cut` returns true. Datagrams are dropped and streams stall. Partitions with different
+   * names combine, and a partition with the same name is replaced.
    */
   partition(cut: Cut, name = ''): void {
     this.#network.cut(name, cut);
@@ -180,12 +180,12 @@ export class World {
     this.#network.link(this.#sites.intern(from), this.#sites.intern(to), conditions);
   }
 
-  /** For `forMs` one direction of one link delivers nothing; then it delivers what it could hold. */
+  /** Blocks one direction of a link for `forMs`, then delivers the traffic that fitted in its queue. */
   clog(from: Address, to: Address, forMs: Millis): void {
     this.#network.clog(this.#sites.intern(from), this.#sites.intern(to), this.now + forMs);
   }
 
-  /** Resets all connections of the process at an address; it lives on. */
+  /** Resets all connections of the process at an address, without stopping the process. */
   resetStreams(address: Address): void {
     this.#connections.resetAll(this.#find(address));
   }
@@ -194,7 +194,7 @@ export class World {
     return this.#sites.intern(address).traffic;
   }
 
-  /** Does something later, outside of any machine, so that it may command one. */
+  /** Schedules an action. It runs outside any state machine, so it may issue commands. */
   after(delayMs: Millis, action: () => void): void {
     this.#timeline.push(this.now + Math.max(0, delayMs), action);
   }
@@ -204,8 +204,8 @@ export class World {
   }
 
   /**
-   * Runs until `done` holds; returns the time it took, or undefined when `limitMs` passed first. Asks after every event,
-   * or every `everyMs`, which is cheaper where asking is dear.
+   * Runs until `done` returns true. Returns the elapsed time, or undefined if `limitMs` passed first. `done` is checked
+   * after every event, or every `everyMs` if that is set, which suits expensive checks.
    */
   runUntil(done: () => boolean, limitMs: Millis, everyMs: Millis = 0): Millis | undefined {
     const from = this.now;

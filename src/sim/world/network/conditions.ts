@@ -1,19 +1,19 @@
 import type { Address, Millis } from '../../../base/machine.ts';
 
-/** What the network does to traffic; may be changed while a world runs. Probabilities are 0..1. */
+/** The simulated network's delays and faults. They can change during a run. Probabilities are 0..1. */
 export interface NetworkConditions {
   latencyMs: Millis;
   /** The maximum of a uniformly distributed extra delay, which can reorder datagrams. */
   jitterMs: Millis;
-  /** Mean of an exponential tail upon that; most datagrams are quick and a few are very late. */
+  /** The mean of a further, exponentially distributed delay, which makes a few datagrams very late. */
   tailMs: Millis;
-  /** Share of datagrams that vanish. Streams lose nothing; `streamLatencyMs` is what retransmissions cost them. */
+  /** The share of datagrams that are lost. Streams lose no data; `streamLatencyMs` models their retransmissions. */
   loss: number;
   /** Share of datagrams that arrive twice. */
   duplicate: number;
   /** Share of datagrams with a few bytes flipped. */
   corrupt: number;
-  /** Larger datagrams vanish, as where fragments are filtered. */
+  /** Larger datagrams are dropped, as on a network that filters IP fragments. */
   mtuBytes: number;
   /** The share of connections that are refused although a process listens. */
   streamRefuse: number;
@@ -21,11 +21,11 @@ export interface NetworkConditions {
   streamCut: number;
   /** Share of connections that open and then carry nothing in one direction. */
   streamHalfOpen: number;
-  /** Mean of an exponential delay of stream bytes beyond a datagram's. */
+  /** The mean of an exponentially distributed extra delay that applies only to streams. */
   streamLatencyMs: Millis;
 }
 
-/** A good network: a millisecond one way, nothing lost. */
+/** A fault-free network with a one-way latency of 1 ms. */
 export const IDEAL_CONDITIONS: Readonly<NetworkConditions> = {
   latencyMs: 1,
   jitterMs: 0,
@@ -40,10 +40,10 @@ export const IDEAL_CONDITIONS: Readonly<NetworkConditions> = {
   streamLatencyMs: 0,
 };
 
-/** True where nothing passes from one address to another. */
+/** Returns true if traffic from one address to another is blocked. */
 export type Cut = (from: Address, to: Address) => boolean;
 
-/** A partition is between machines: every port of an IP lies on the same side. */
+/** Partitions apply to whole hosts, so all ports of an IP are on the same side. */
 function ipsOf(addresses: readonly Address[]): ReadonlySet<string> {
   return new Set(addresses.map(({ ip }) => ip));
 }

@@ -7,7 +7,7 @@ import type { Site } from '../sites.ts';
 import { type Cut, IDEAL_CONDITIONS, type NetworkConditions } from './conditions.ts';
 
 const MAX_FLIPS = 4;
-/** More sites than a world can hold; two site numbers then make one exact number. */
+/** An upper bound on site IDs, used to pack two IDs into one safe integer. */
 const MAX_SITES = 67_108_864;
 
 interface Clog {
@@ -16,14 +16,14 @@ interface Clog {
 }
 
 /**
- * Decides what becomes of a datagram between two sites, and when. Each fault draws from a generator of its own, and only
- * where it is possible, so that adding one does not reshuffle the others.
+ * Decides whether and when a datagram arrives. Each fault has its own random generator and draws from it only when
+ * enabled, so that adding a fault does not change the others.
  */
 export class Network {
   readonly conditions: NetworkConditions = { ...IDEAL_CONDITIONS };
   readonly #world: WorldContext;
   readonly #hosts: Pick<Hosts, 'datagram'>;
-  /** Datagrams a clogged link holds; more vanish. */
+  /** The number of datagrams that a clogged link queues. Further datagrams are dropped. */
   readonly #clogDatagrams: number;
   readonly #loss: Random;
   readonly #delay: Random;
@@ -32,7 +32,7 @@ export class Network {
   readonly #links = new Map<number, Partial<NetworkConditions>>();
   readonly #cuts = new Map<string, Cut>();
   readonly #clogs = new Map<number, Clog>();
-  /** When the latest datagram of a link that has varying delay arrives. */
+  /** The latest arrival time on each link with a variable delay. */
   readonly #latest = new Map<number, Millis>();
 
   constructor(world: WorldContext, hosts: Pick<Hosts, 'datagram'>, clogDatagrams: number) {
@@ -52,7 +52,7 @@ export class Network {
     else this.#links.set(linkOf(from, to), conditions);
   }
 
-  /** Adds a partition, in place of any of the same name. */
+  /** Adds a partition, replacing any partition with the same name. */
   cut(name: string, cut: Cut): void {
     this.#cuts.set(name, cut);
   }
@@ -63,12 +63,12 @@ export class Network {
     else this.#cuts.delete(name);
   }
 
-  /** Holds everything sent one way until an instant. */
+  /** Delays all traffic in one direction until the given time. */
   clog(from: Site, to: Site, until: Millis): void {
     this.#clogs.set(linkOf(from, to), { until, held: 0 });
   }
 
-  /** True when a partition lies in this direction. */
+  /** True if a partition blocks this direction. */
   isCut(from: Address, to: Address): boolean {
     if (this.#cuts.size === 0) return false;
     for (const cut of this.#cuts.values()) if (cut(from, to)) return true;
@@ -81,7 +81,7 @@ export class Network {
     return own === undefined ? this.conditions : { ...this.conditions, ...own };
   }
 
-  /** Milliseconds one thing takes one way, the wait in a clogged link included. */
+  /** The one-way delay in milliseconds, including any wait in a clogged link. */
   delay(now: Millis, from: Site, to: Site): Millis {
     const clog = this.#clogs.size === 0 ? undefined : this.#clogs.get(linkOf(from, to));
     const wait = clog === undefined ? 0 : Math.max(0, clog.until - now);

@@ -5,10 +5,10 @@ import type { Hosts, WorldContext } from '../hosts.ts';
 import type { Host, Site, StreamEnd } from '../sites.ts';
 import { exponential, type Network } from './network.ts';
 
-/** First wait before a kernel tries a connection again, and before it sends unacknowledged bytes again; both double. */
+/** The initial backoffs for retrying a connection and for retransmitting data. Both double with each retry. */
 const CONNECT_RETRY_MS = 1_000;
 const SEND_RETRY_MS = 200;
-/** Longest wait between two tries. */
+/** The maximum backoff. */
 const MAX_RETRY_MS = 30_000;
 /** A stream is cut within this many bytes, which is less than any push/pull. */
 const CUT_WITHIN_BYTES = 2_000;
@@ -45,7 +45,7 @@ export class Connections {
     this.#queue(end, { type: 'ended' });
   }
 
-  /** The process is gone. Its kernel resets every connection, or falls silent with it. */
+  /** Ends a dead process's connections. They are reset, unless `isSilent` is set because the host is down too. */
   abandon(host: Host, isSilent: boolean): void {
     for (const end of host.ends.values()) if (!isSilent) this.#reset(end);
     host.ends.clear();
@@ -59,7 +59,7 @@ export class Connections {
     }
   }
 
-  /** Both directions must pass for a connection to open; until then the kernel tries again. */
+  /** Opens the connection, retrying until traffic can pass in both directions. */
   #connect(near: StreamEnd, to: Site, retryMs: Millis): void {
     const from = near.host;
     if (to.isPoweredOff || this.#isBlocked(from.site, to)) {
@@ -175,7 +175,7 @@ export class Connections {
     return this.#network.isCut(from.address, to.address) || this.#network.isCut(to.address, from.address);
   }
 
-  /** Streams may have a latency of their own beside the network's: retransmissions, a slow start. */
+  /** The network's delay plus the extra latency of streams, which models retransmissions and slow start. */
   #delay(from: Site, to: Site): Millis {
     const { streamLatencyMs } = this.#network.conditionsOf(from, to);
     let delay = this.#network.delay(this.#world.timeline.now, from, to);

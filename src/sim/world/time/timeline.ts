@@ -1,7 +1,7 @@
 import { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
 
-/** Virtual time and everything that is to come, in one order: by instant, then by being caused. */
+/** The virtual clock and its event queue. Simultaneous events run in the order in which they were scheduled. */
 export class Timeline {
   readonly #deadlines = new Deadlines();
   #now: Millis = 0;
@@ -10,7 +10,7 @@ export class Timeline {
     return this.#now;
   }
 
-  /** The next instant at which something happens; `Infinity` for never. */
+  /** The time of the next event, or `Infinity` if there is none. */
   get nextAt(): Millis {
     return this.#deadlines.next();
   }
@@ -19,7 +19,7 @@ export class Timeline {
     this.#deadlines.once(at, action);
   }
 
-  /** For what happens again and again: the function returned sets or moves the next time; `Infinity` takes it away. */
+  /** Creates a reusable timer. The returned function schedules it, and `Infinity` cancels it. */
   wake(action: () => void): (at: Millis) => void {
     const slot = this.#deadlines.slot(action);
     return (at) => {
@@ -28,13 +28,13 @@ export class Timeline {
     };
   }
 
-  /** Does whatever happens at `nextAt`, once; there must be something. */
+  /** Runs the next event. The queue must not be empty. */
   step(): void {
     this.#now = Math.max(this.#now, this.nextAt);
     this.#deadlines.take(this.#now)?.(this.#now);
   }
 
-  /** Lets everything happen up to an instant, which becomes the present. */
+  /** Runs all events up to `until`, and advances the clock to that time. */
   runTo(until: Millis): void {
     while (this.nextAt <= until) this.step();
     this.#now = Math.max(this.#now, until);
@@ -42,8 +42,8 @@ export class Timeline {
 }
 
 /**
- * One node's monotonic clock as a function of the world's time: a straight line that may change its slope and jump
- * ahead. It may stand still, and never goes backwards.
+ * A node's monotonic clock, as a piecewise linear function of virtual time. It can change its rate, stop or jump ahead,
+ * but never goes backwards.
  */
 export class NodeClock {
   #worldFrom: Millis = 0;
@@ -55,12 +55,12 @@ export class NodeClock {
     return this.#rate;
   }
 
-  /** What the clock shows at a world instant, which must not lie before the last change. */
+  /** The local time at a virtual time, which must not precede the clock's last change. */
   at(world: Millis): Millis {
     return this.#localFrom + (world - this.#worldFrom) * this.#rate;
   }
 
-  /** The world instant at which the clock will show `local`; `Infinity` for never. */
+  /** The virtual time at which the clock reaches `local`, or `Infinity` if it never does. */
   worldAt(local: Millis): Millis {
     if (local <= this.#localFrom) return this.#worldFrom;
     return this.#rate === 0
@@ -68,14 +68,14 @@ export class NodeClock {
       : this.#worldFrom + (local - this.#localFrom) / this.#rate;
   }
 
-  /** Runs at another rate from `world` on; 0 or more. */
+  /** Changes the rate from virtual time `world` on. The rate must not be negative. */
   setRate(world: Millis, rate: number): void {
     this.#localFrom = this.at(world);
     this.#worldFrom = world;
     this.#rate = Math.max(0, rate);
   }
 
-  /** Jumps ahead by `ms` at `world`; a negative jump does nothing, since a monotonic clock cannot. */
+  /** Jumps ahead by `ms` at virtual time `world`. A negative jump is ignored, because the clock is monotonic. */
   step(world: Millis, ms: Millis): void {
     this.#localFrom = this.at(world) + Math.max(0, ms);
     this.#worldFrom = world;
