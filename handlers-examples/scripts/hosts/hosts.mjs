@@ -33,9 +33,7 @@ function parse(text) {
     return { before, after: '', members: new Map() };
   }
   if (begins.length !== 1 || ends.length !== 1 || begins[0] > ends[0]) {
-    throw new Error(
-      `'${BEGIN}' and '${END}' must each appear once, in this order; fix the file manually`,
-    );
+    throw new Error(`'${BEGIN}' and '${END}' must each appear once, in this order; fix the file manually`);
   }
   const [begin] = begins;
   const [end] = ends;
