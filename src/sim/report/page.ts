@@ -78,7 +78,7 @@ function tiles(results: Results): string {
   return `<section class="tiles">${list.map(tile).join('')}</section>`;
 }
 
-/** Renders a table with one text column followed by numeric columns. Returns nothing if there are no rows. */
+/** Renders a table with one text column followed by numeric columns. Returns '' if there are no rows. */
 function table(
   title: string,
   head: readonly string[],

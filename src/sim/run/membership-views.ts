@@ -75,7 +75,7 @@ export class MembershipViews {
     const aliveCount = this.aliveCount(node);
     this.#running[node] = 1;
     this.#runningCount += 1;
-    // The other nodes' views of this node are now wrong, and its own view lacks every member, including itself.
+    // Views that lack this node are now wrong. Its own view lacks every running member, including itself.
     this.#count(this.#runningCount - 1 - aliveCount - aliveCount + this.#runningCount);
   }
 
