@@ -130,10 +130,7 @@ async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   ui.detail(`Join completed. Synced with ${count} initial agents`);
 }
 
-/**
- * The exit code if a signal interrupts startup. The signal is consumed only in that case; later signals go to the
- * running agent.
- */
+/** Resolves to the exit code if a signal interrupts startup. Signals after startup are left for the running agent. */
 async function interrupted(signals: SignalSource): Promise<number> {
   await signals.arrived();
   return 1;

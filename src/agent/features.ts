@@ -13,8 +13,8 @@ import { dispatchEvents } from './dispatch.ts';
 export type Features = Awaited<ReturnType<typeof startFeatures>>;
 
 /**
- * Starts the features, and the node between them. The order matters: `onStop` receives the cleanups, which run in reverse.
- * `RunningAgent.stop` has the steps that come before the cleanups.
+ * Starts the features that must precede the node, then the node, then the other features. Cleanups are registered with
+ * `onStop` and run in reverse order, after the steps in `RunningAgent.stop`.
  */
 export async function startFeatures(
   startup: StartupHost,
@@ -38,7 +38,7 @@ export async function startFeatures(
   const health = add(healthFeature(host, () => all.flatMap((feature) => feature.problems?.() ?? [])));
   const history = add(historyFeature(host, { ...health, renderers }));
 
-  // Hooks are called in this order. A feature that is missing here leaves its operations out, which does not compile.
+  // Hooks are called in this order. Omitting a feature is a compile error, because its operations would be missing.
   const list = [maintenance, handlers, duties, checks, renderers, health, history] as const;
   const all: readonly Feature[] = list;
   const operations: OperationHandlers = mergeOperations(list);

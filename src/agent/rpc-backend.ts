@@ -77,7 +77,7 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
       }
     },
     async leave() {
-      // First, because the next owner can see the handover only while this node is a member.
+      // Hand over work first, because the next owner can see the handover only while this node is a member.
       for (const feature of features.all) await feature.release?.();
       writeLog('INFO', 'requesting graceful leave from Serf');
       await cluster.leave();
@@ -146,7 +146,7 @@ function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string>
   return new Map([...counts].map(([agent, count]) => [agent, String(count)]));
 }
 
-/** Serf's `runtime` group; there are no goroutines here. */
+/** Serf's `runtime` statistics group. Node.js has no goroutines to count. */
 function runtimeStats(): ReadonlyMap<string, string> {
   return new Map([
     ['os', GO_NAMES[process.platform] ?? process.platform],

@@ -25,7 +25,7 @@ interface Lifecycle {
   needsRestart: readonly string[];
   readonly ended: Promise<number>;
   readonly end: (code: number) => void;
-  /** Registered in startup order and run in reverse. */
+  /** Cleanup functions, registered in startup order and run in reverse. */
   readonly cleanups: (() => Promise<void> | void)[];
 }
 
@@ -76,7 +76,7 @@ export class RunningAgent {
     return this.#parts.host.cluster;
   }
 
-  /** Joins with Serf's log lines; rejects when no member answered. */
+  /** Joins the cluster and logs the same lines as Serf. Rejects if no member responded. */
   join(addresses: readonly string[], replay: boolean): Promise<number> {
     return this.#parts.backend.join(addresses, replay, false);
   }
@@ -121,7 +121,7 @@ export class RunningAgent {
     this.#lifecycle.settings = settings;
     this.#lifecycle.needsRestart = needsRestart;
     log.setLevel(settings.logLevel);
-    // All begin in the same tick, so that no event meets a mix of old and new settings.
+    // Start all reloads in the same tick, so that no event is handled with a mix of old and new settings.
     await Promise.all(this.#parts.all.map((feature) => feature.reload?.(settings)));
     if (changed !== undefined) await tags.replace(changed);
   }
@@ -184,7 +184,7 @@ async function startNode(
       trace: log,
       metrics,
       onFinding: history.finding,
-      // Exit with an error so that a service manager restarts the agent. The name may be free by then.
+      // This node lost a name conflict. Exit with an error so that a service manager restarts it and it tries again.
       onEvict: () => end(1),
       onFatal: (error, input) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : messageOf(error);

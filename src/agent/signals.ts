@@ -14,7 +14,7 @@ export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGQUIT';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const satisfies readonly AgentSignal[];
 
-/** Prints the metrics. It never counts as the second signal that aborts a leave. */
+/** The signal that prints the metrics. Unlike other signals, it does not abort a graceful leave. */
 const METRICS_SIGNAL = 'SIGUSR1';
 
 /** Serf ignores these signals, but by default they would terminate Node.js. */

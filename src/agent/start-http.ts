@@ -54,7 +54,7 @@ async function run(
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port, hosts, token } = http;
   const { rpcOthers, rpcAuth } = settings();
-  // Without a token, HTTP exposes nothing that the RPC port would not.
+  // Untrusted local users may read without a token only if they may also read from the RPC port without a key.
   const isOpen = rpcOthers !== 'none' && rpcAuth === '';
   const options = {
     backend,

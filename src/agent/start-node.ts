@@ -159,7 +159,7 @@ function snapshotOf({ config, snapshotPath: path }: AgentSettings): SnapshotOpti
   return { path, rejoinAfterLeave: config.values.rejoin_after_leave };
 }
 
-/** Returns a function that saves the keyring file, and returns an error message on failure. */
+/** Returns a function that saves the keyring file. That function returns an error message on failure. */
 function keyringWriter(path: string): (keys: readonly Uint8Array[]) => string | undefined {
   return (keys) => {
     try {

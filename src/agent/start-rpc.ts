@@ -37,8 +37,7 @@ export async function startRpc(context: AgentContext, backend: RpcBackend): Prom
   try {
     tcp = rpcPort(address);
     return await listenAt(context, backend, tcp).catch((error: unknown) => {
-      // Checked only after a failure, because reading the system's connection table is slower than everything else
-      // here.
+      // Look up the port's owner only after a failure, because reading the system's connection table is slow.
       if (!isInUse(error) || tcp === undefined || !isTakenByUntrustedUser(context, tcp)) throw error;
       tcp = undefined;
       return listenAt(context, backend, undefined);
@@ -113,8 +112,8 @@ async function openLater(context: AgentContext, openSocket: () => Promise<void>)
 }
 
 /**
- * Any user can bind a free port. That must not block the startup of an agent running as root, which can use its unix
- * socket.
+ * Whether an untrusted user holds the RPC port. Any user can bind a free port, so a root agent must still start and use
+ * only its unix socket.
  */
 function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean {
   const { uid } = context.processHost;

@@ -13,7 +13,7 @@ export interface SplitLine {
   /** In command-line order. If a flag is repeated, the last value wins, unless the flag is an array. */
   readonly given: readonly GivenFlag[];
   readonly args: readonly string[];
-  /** The flag at the end whose value is missing. */
+  /** The last flag on the line, if its value is missing. */
   readonly pending: string | undefined;
   /** True after `--`, or after an argument that ends the flags. */
   readonly isPastFlags: boolean;
@@ -142,7 +142,7 @@ export function parseFlags<F extends FlagTable>(tokens: string[], table: F): Arg
   return error === null && isKnown ? { ...Object.fromEntries(defaults(all)), ...argv } : undefined;
 }
 
-/** True when a word before `--` is one of `tokens`: how Serf finds `-h` and `-v` anywhere in the arguments. */
+/** Whether a word before `--` is one of `tokens`. Serf finds `-h` and `-v` anywhere on the line in this way. */
 export function mentions(argv: readonly string[], tokens: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end < 0 ? argv : argv.slice(0, end)).some((word) => tokens.includes(word));

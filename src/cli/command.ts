@@ -20,11 +20,11 @@ export interface Command<F extends FlagTable = FlagTable> {
   readonly builder: F;
   /** Pairs of example arguments and their description. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
-  /** True lets flags follow arguments. In Serf's commands the first argument ends them. */
+  /** Whether flags may follow arguments. In Serf's commands, flag parsing stops at the first argument. */
   readonly flagsAnywhere?: boolean;
   /**
-   * For a command without arguments: builds the hint shown if some are given. `ignored` accepts them as Serf does,
-   * because scripts may rely on that, and warns only on a terminal.
+   * How to treat unexpected arguments. A function builds the hint for the usage error. `ignored` accepts them as Serf
+   * does, because scripts may rely on that, and warns only on a terminal.
    */
   readonly stray?: 'ignored' | ((args: readonly string[], program: string) => string);
   /** Shell completions for each argument. The last entry repeats if `command` ends in dots. */
@@ -49,7 +49,7 @@ export interface CommandContext {
   connect(flags: FlagValues<typeof RPC_FLAGS>): Promise<AgentClient>;
   /** Shell completions for the last of `args`, one per line. */
   complete(shell: Shell, args: readonly string[]): Promise<readonly string[]>;
-  /** Aborts on the first INT or TERM after this call. Before it, these signals end the process. */
+  /** Returns a signal that aborts on the next SIGINT or SIGTERM. Until this is called, both kill the process. */
   interrupted(): AbortSignal;
 }
 
@@ -124,7 +124,7 @@ export function readPairs(args: readonly string[], wrong: (word: string) => Erro
   );
 }
 
-/** Exit codes: Serf's (agent.md 15.1) and two of our own. docs/cli.md lists them. */
+/** Serf's exit codes (agent.md 15.1) and those that reeve adds. docs/cli.md lists them. */
 export const EXIT = {
   ok: 0,
   error: 1,

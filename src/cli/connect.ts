@@ -8,7 +8,7 @@ import { hasServiceUnit } from './commands/systemd-unit.ts';
 
 /** Finds the agent to talk to, and connects. */
 
-/** The limit for dialling and the handshake, as in Serf's client. */
+/** The timeout for connecting and the handshake, as in Serf's client. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
 const PREFIX = 'Error connecting to Serf agent';
@@ -21,9 +21,8 @@ export interface Caller {
 }
 
 /**
- * Connects to the address given, else to that of the environment, else to the local socket of an agent, else to
- * 127.0.0.1:7373. Sockets without a listener are skipped.
- *
+ * Connects to the first of: `address`, the address in the environment, an agent's local socket, or 127.0.0.1:7373.
+ * Sockets without a listener are skipped.
  * @throws CodedError `ERR_COMMAND` with Serf's text
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
@@ -106,7 +105,7 @@ async function refusalStep(error: unknown): Promise<string> {
   // A static import would build the API's schemas at the start of every command, including those that need no agent.
   const { RPC_ERRORS } = await import('../rpc/protocol.ts');
   return messageOf(error) === RPC_ERRORS.invalidToken
-    ? "; compare it with rpc_auth in the agent's configuration"
+    ? "; compare your key with rpc_auth in the agent's configuration"
     : '';
 }
 

@@ -45,7 +45,7 @@ export const RPC_FLAGS = {
   'rpc-addr': {
     type: 'string',
     group: 'Agent:',
-    // Otherwise an unset shell variable would send a command such as `leave` to the local agent.
+    // Reject an empty address, or an unset shell variable would send a command such as `leave` to the local agent.
     ifEmpty: 'Error connecting to Serf agent: dial tcp: missing address; -rpc-addr was given, and is empty',
     value: 'address',
     describe:

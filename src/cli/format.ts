@@ -3,7 +3,7 @@ import { asBuffer, bytesOfText, textOfBytes } from '../base/bytes.ts';
 
 /** Text and JSON laid out byte for byte as Serf lays them out (agent.md 15.1, 15.3). */
 
-/** Objects keep their order, maps are sorted by key: Go's structs and Go's maps. */
+/** As in Go, objects (structs) keep their field order, and maps are sorted by key. */
 export type Json =
   | string
   | number
@@ -89,7 +89,7 @@ function goString(text: string): string {
   return `"${escaped}"`;
 }
 
-/** A payload as text, or as base64 under another name if it is not text. Null where there is none. */
+/** The JSON field for a payload. Text is a string, binary data is base64 under another key, and none is null. */
 export function payloadJson(payload: Uint8Array | null): { readonly [key: string]: Json } {
   if (payload === null) return { payload: null };
   if (isUtf8(payload)) return { payload: textOfBytes(payload) };

@@ -82,7 +82,7 @@ async function runCommand(
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(error.message);
-    // On a terminal, the help would scroll the error out of view. Scripts get the help, as from Serf.
+    // On a terminal, the full help would scroll the error out of view. Otherwise print it, as Serf does.
     if (context.screen.interactive)
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);
     else await showHelp();

@@ -6,15 +6,15 @@ import { shownText } from './style.ts';
  * reeve's own colours can send control sequences to a terminal.
  */
 export interface Output {
-  /** Text and a newline, on stdout. */
+  /** Writes text and a newline to stdout. */
   line(text: string): void;
-  /** Text as it is, on stdout: for control sequences of a terminal. */
+  /** Writes text to stdout unchanged, including terminal control sequences. */
   raw(text: string): void;
-  /** Text and a newline, on stderr. */
+  /** Writes text and a newline to stderr. */
   error(text: string): void;
-  /** Resolves once stdout accepts more: streams await it so that a slow reader bounds our memory. */
+  /** Resolves when stdout can accept more. Streaming commands await it to limit memory use with a slow reader. */
   ready(): Promise<void>;
-  /** Resolves when everything written so far has been handed to the operating system or cannot be. */
+  /** Resolves when all output has been passed to the operating system, or writing has failed. */
   flush(): Promise<void>;
   /** Aborts when the reader closes stdout. */
   readonly broken: AbortSignal;
@@ -64,7 +64,7 @@ function sink(stream: NodeJS.WritableStream): Sink {
   let broken: AbortController | undefined;
   let pending: Promise<void> = Promise.resolve();
   let full = false;
-  // Not a `writeError`: the agent logs to the same stream, and losing its log must not change its exit code.
+  // Do not set `writeError` here. The agent logs to this stream, and a log failure must not change its exit code.
   stream.on('error', () => {
     isBroken = true;
     broken?.abort();

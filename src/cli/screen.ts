@@ -4,7 +4,7 @@ import type { Environment } from '../system/programs.ts';
 export interface Screen {
   /** True when a person reads stdout: a terminal that understands control sequences. */
   readonly interactive: boolean;
-  /** True when a person reads stderr. Otherwise Serf's commands write there no more than Serf does. */
+  /** True if a person reads stderr. If false, Serf-compatible commands print no extra warnings. */
   readonly showsErrors: boolean;
   readonly colours: boolean;
   /** The current terminal size, or 80 by 24 if there is no terminal. */
@@ -13,7 +13,7 @@ export interface Screen {
   onResize(listener: () => void, signal: AbortSignal): void;
   /** Passes raw, unechoed keystrokes to `listener` until `signal` aborts. Does nothing if stdin is not a terminal. */
   onKeys(listener: (keys: string) => void, signal: AbortSignal): void;
-  /** Calls `restore`, which must write synchronously, when the process ends before `signal` aborts. */
+  /** Calls `restore` at process exit, unless `signal` has aborted. `restore` must write synchronously. */
   onExit(restore: () => void, signal: AbortSignal): void;
 }
 

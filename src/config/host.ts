@@ -21,7 +21,7 @@ export const systemHost: ConfigHost = {
   interfaceAddresses: (name) => {
     const found = networkInterfaces()[name];
     if (found !== undefined) return found.map((entry) => entry.address);
-    // Node leaves out interfaces without an address.
+    // Node.js does not list interfaces that have no address, so check sysfs.
     return /^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`) ? [] : undefined;
   },
   user: findUser,

@@ -15,11 +15,11 @@ export interface AgentSettings {
   readonly config: MergedConfig;
   readonly nodeName: string;
   readonly bind: Address;
-  /** Undefined: the bound address is announced. */
+  /** If undefined, the bind address is advertised. */
   readonly advertise: Address | undefined;
   /** Configured tags, `role` included. */
   readonly tags: ReadonlyMap<string, string>;
-  /** The configured encryption key; keys of a keyring file are not here. */
+  /** The configured encryption key. Does not include keys from a keyring file. */
   readonly encryptKey: Uint8Array | undefined;
   readonly label: string;
   readonly cidrsAllowed: readonly Cidr[];

@@ -92,7 +92,7 @@ async function joinAndStayJoined(agent: JoiningAgent, context: DiscoveryContext)
     replay_on_join: replay,
   } = values;
   if (later.length > 0) {
-    // Plain addresses are retried at Serf's interval. Sources may return new addresses at any time.
+    // Retry plain addresses at Serf's fixed interval. Use backoff for sources, whose results may change at any time.
     const pace = later.some(isSource)
       ? schedule(context, INITIAL_BACKOFF_MS, intervalMs)
       : { ...schedule(context, intervalMs, intervalMs), random: () => 1 };

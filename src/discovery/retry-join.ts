@@ -88,7 +88,7 @@ export async function rejoinLoop(options: RejoinOptions): Promise<void> {
 }
 
 export interface RetryJoinOptions extends Schedule {
-  /** Retries after the first try; 0 never gives up. */
+  /** Maximum number of retries after the first attempt; 0 retries indefinitely. */
   readonly maxAttempts: number;
   /** Whether past events are replayed. Used in Serf's log line, which scripts wait for. */
   readonly replay: boolean;

@@ -4,7 +4,7 @@ import type { Environment } from '../system/programs.ts';
 
 /** The resolver's search list, as in resolv.conf(5). Node applies it to host names, but not to SRV queries. */
 
-/** Search domains that are tried; Kubernetes allows as many. */
+/** Maximum number of search domains tried, the same limit as in Kubernetes. */
 const MAX_SEARCH_DOMAINS = 32;
 /** The cap that resolv.conf(5) documents. */
 const MAX_NDOTS = 15;

@@ -72,7 +72,7 @@ async function expand(entry: string, options: SourceOptions): Promise<readonly s
   const found = await lookUp(scheme, place, options);
   const nested = found.find(isSource);
   if (nested === undefined) return found;
-  const text = `it names another source, ${nested}; only addresses are taken from it`;
+  const text = `it names another source, ${nested}; a source may return only addresses`;
   throw new CodedError('ERR_JOIN_SOURCE', text);
 }
 
@@ -135,7 +135,7 @@ export async function lookUpService(service: string, lookup: ServiceLookup): Pro
     .slice(0, MAX_SERVICE_RECORDS)
     .map(({ name, port }) => hostPort({ ip: name, port }));
   if (places.length > 0) return places;
-  throw new CodedError('ERR_JOIN_SOURCE', `no such service is offered; check the SRV record of ${service}`);
+  throw new CodedError('ERR_JOIN_SOURCE', `the service is not available; check the SRV record of ${service}`);
 }
 
 /** Maximum size of a file or command output with join addresses. Anything larger is unlikely to be a seed list. */
@@ -148,7 +148,7 @@ export function addressesIn(text: string): readonly string[] {
 
 /** Reads a file of join addresses. Rejects if it is unreadable, too large or not a regular file. */
 async function readSource(path: string): Promise<string> {
-  // A pipe without a writer would keep all other entries waiting.
+  // Open without blocking, because a pipe with no writer would delay all other join entries.
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stats = await file.stat();

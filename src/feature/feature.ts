@@ -5,19 +5,19 @@ import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
 export interface Feature {
-  /** The feature's rows of `src/api/operations.ts`. */
+  /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
   readonly operations: Partial<OperationHandlers>;
   /** Queries from other members, by name. The result is sent back as JSON; the function must not throw. */
   readonly queries?: Readonly<Record<string, (query: QueryEvent) => object | Promise<object>>>;
   /** Receives every event except the queries that a feature answers. */
   onEvent?(event: ClusterEvent): void;
   onMembersChanged?(): void;
-  /** Rejects to refuse a reload before anything has changed. */
+  /** Validates new settings before a reload changes anything. A rejection cancels the reload. */
   prepareReload?(settings: AgentSettings): Promise<void>;
   reload?(settings: AgentSettings): Promise<void> | void;
-  /** For `reeve health`. Unprivileged users read these, so they contain no command and no output. */
+  /** Problems for `reeve health`. Unprivileged users can read them, so they must not contain commands or output. */
   problems?(): readonly HealthProblem[];
-  /** For the metrics that SIGUSR1 prints. */
+  /** Counters included in the metrics that SIGUSR1 prints. */
   counters?(): ReadonlyMap<string, number>;
   /** Hands work over to other members before the node leaves or stops. May be called twice. */
   release?(): Promise<void>;

@@ -94,7 +94,7 @@ export function logTime(date: Date): string {
   return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
 }
 
-/** `2026/11/20 20:17:46 [INFO] agent: text` (agent.md 11). */
+/** Formats a line such as `2026/11/20 20:17:46 [INFO] agent: text` (agent.md 11). */
 export function logLine(time: string, level: TraceLevel, source: string, text: string): string {
   return `${time} [${level}] ${source}: ${visible(text)}`;
 }

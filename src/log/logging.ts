@@ -138,7 +138,7 @@ export class AgentLog implements Trace {
     return line.written;
   }
 
-  /** Formatting a time costs more than the rest of a line, and most lines share their second. */
+  /** Caches the formatted time, because formatting is slow and most lines fall in the same second as the last. */
   #timeText(now: Date): string {
     const second = Math.floor(now.getTime() / 1000);
     if (second !== this.#second) {

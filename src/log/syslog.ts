@@ -52,7 +52,7 @@ const SEVERITIES = { TRACE: 7, DEBUG: 6, INFO: 5, WARN: 4, ERR: 3 } as const sat
 >;
 
 export interface SyslogOptions {
-  /** In lower case, such as `local0`. */
+  /** The syslog facility in lowercase, such as `local0`. */
   readonly facility: string;
   /** Called once per failure and once per recovery. It may write to the log, and therefore re-enter this class. */
   readonly onError: (text: string) => void;
@@ -211,7 +211,7 @@ export class Syslog implements LogTap {
   }
 }
 
-/** Excludes directories; `/var/run/log` is often one. */
+/** Whether the socket exists. A directory does not count, and `/var/run/log` is often a directory. */
 function isThere(socket: string): boolean {
   return statSync(socket, { throwIfNoEntry: false })?.isDirectory() === false;
 }

@@ -20,7 +20,7 @@ export class MetricsHub implements Metrics {
   /** Set after the first measurements, because modules that startup does not need are loaded later. */
   listener: Metrics | undefined;
 
-  /** @param clock milliseconds, monotonic */
+  /** @param clock returns monotonic time in milliseconds */
   constructor(sinks: readonly MetricsSink[], hostName: string, clock: () => number) {
     this.#sinks = sinks;
     this.#hostName = hostName;

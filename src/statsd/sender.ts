@@ -145,7 +145,7 @@ function countLines(text: string): number {
   return text.split('\n').length - 1;
 }
 
-/** UDP, several lines a packet. */
+/** Sends over UDP, with several lines per packet. */
 function datagramsTo(host: string, port: number, events: ConnectionEvents): Connection {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').unref();
   socket.on('error', (error) => events.lost('', error.message));

@@ -13,7 +13,7 @@ export interface StartError {
   readonly error: CodedError;
 }
 
-/** For each error code of the node or its state files, the keys that can cause it. */
+/** Maps each startup error code to the configuration keys that can cause it. */
 const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_KEYRING_FILE: ['keyring_file'],
   ERR_TAGS_FILE: ['tags_file'],
@@ -25,7 +25,7 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_ADDRESS: ['cidrs_allowed'],
 };
 
-/** The errors that startup would report for validated settings before it opens anything. Has no side effects. */
+/** Predicts the errors that these settings would cause at startup, without opening or changing anything. */
 export function startErrors(settings: AgentSettings): readonly StartError[] {
   const { values } = settings.config;
   const errors: StartError[] = [];

@@ -73,7 +73,7 @@ async function move(
   if (duty === undefined) throw failure(`${prefix}: ${unknownDuty(name, duties)}`);
   if (!duty.offered.some((one) => one.node === member)) {
     const able = duty.offered.map((one) => one.node).join(', ');
-    throw failure(`${prefix}: that member does not offer it; ${able} could take it`);
+    throw failure(`${prefix}: that member does not offer it; candidates: ${able}`);
   }
   if (member === node) await explained(prefix, client.call('duty-take', { name }));
   else {
@@ -113,7 +113,7 @@ function dutiesText({ duties }: DutyList, paint: Palette): string {
   return duties.map((duty) => dutyText(duty, paint)).join('\n');
 }
 
-/** One line for the duty, and a second for this agent's role in it. */
+/** Formats one line for the duty and, if this agent has a role in it, a second line for that role. */
 function dutyText({ name, owners, offered, here }: DutyRecord, paint: Palette): string {
   const owning = owners.map(({ node, epoch }) => `${paint.green(printable(node))} (epoch ${epoch})`);
   const rest = offered.filter(({ node }) => !owners.some((one) => one.node === node));

@@ -2,7 +2,7 @@ import { bytesOfText } from '../../base/bytes.ts';
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 
-/** `event`: no payload argument sends nil, an empty one sends an empty payload. */
+/** Without a payload argument, the payload is nil. An empty argument sends an empty payload. */
 export const command = defineCommand({
   command: 'event <name> [payload]',
   examples: [

@@ -56,7 +56,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
 
 /** The command or group that a command line starts with, or an empty string. */
 export function nameOf([first = '', second = '']: readonly string[]): string {
-  // Serf calls it agent.
+  // `agent` is Serf's name for `run`.
   if (first === 'agent') return 'run';
   const names = [`${first} ${second}`, first];
   return names.find((name) => Object.hasOwn(COMMANDS, name) || Object.hasOwn(GROUPS, name)) ?? '';

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { defineCommand, EXIT } from '../command.ts';
 
-/** AES-256. */
+/** The key size for AES-256. */
 const KEY_BYTES = 32;
 
-/** `keygen`: a key for `-encrypt`, the keyring file or `keys -install`; works without an agent. */
+/** Generates a key for `-encrypt`, the keyring file or `keys -install`. Needs no running agent. */
 export const command = defineCommand({
   command: 'keygen',
   examples: [['', 'Print a new key: 32 random bytes in base64']],

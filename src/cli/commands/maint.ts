@@ -176,7 +176,7 @@ function listText(records: readonly MaintRecord[], paint: Palette): string {
     : records.map((record) => recordText(record, paint)).join('\n');
 }
 
-/** One sentence, and the notes below it. */
+/** Formats a member's maintenance status as one sentence, followed by any notes. */
 function recordText({ node, on, reason = '', by, since, until, notes }: MaintRecord, paint: Palette): string {
   const name = paint.bold(printable(node));
   const parts = [

@@ -11,7 +11,7 @@ import {
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson } from '../format.ts';
 
-/** `rtt`: the distance between two coordinates, which the agent keeps up to date while it probes. */
+/** Prints the distance between two network coordinates. The agent updates coordinates as it probes members. */
 export const command = defineCommand({
   command: 'rtt <node1> [node2]',
   offers: ['members', 'members'],

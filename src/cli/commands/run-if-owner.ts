@@ -35,7 +35,7 @@ export const command = defineCommand({
   handler: async ({ _: args, ...flags }, context) => {
     const [name, dashes, ...argv] = args;
     if (name === undefined || dashes !== '--' || argv.length === 0)
-      throw usageError("write the name of a duty, '--', and the command");
+      throw usageError('give a duty name and a command: run-if-owner DUTY -- COMMAND');
     let epoch: number | undefined;
     try {
       epoch = await withAgent(context, flags, async (client) => {

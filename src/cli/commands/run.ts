@@ -7,11 +7,11 @@ import { defineCommand } from '../command.ts';
 import { pageFiles } from '../entry.ts';
 import type { Flag, FlagTable, Offer } from '../flags.ts';
 
-/** Other types stay strings. The configuration parses durations itself, to report errors with Serf's text. */
+/** Maps configuration types to flag types. Durations stay strings, so that their errors use Serf's text. */
 const TYPES = { bool: 'boolean', int: 'number', map: 'array', strings: 'array' } as const;
 const VALUES: Partial<Record<string, string>> = { map: 'key=value', duration: 'duration' };
 
-/** `run`, which Serf calls `agent`: the daemon itself. Its flags come from the configuration table. */
+/** Runs the daemon, like `serf agent`. The flags come from the configuration table. */
 export const command = defineCommand({
   command: 'run',
   examples: [
@@ -27,13 +27,16 @@ export const command = defineCommand({
   ].join('\n\n'),
   builder: runFlags(),
   handler: async ({ _: args }, { out }, given) => {
-    if (args.length > 0) out.error(`==> Warning: ignored, as they follow an argument: ${args.join(' ')}`);
+    if (args.length > 0)
+      out.error(
+        `==> Warning: ignoring the first non-flag argument and everything after it: ${args.join(' ')}`,
+      );
     const { runAgent } = await import('../../agent/agent.ts');
     return runAgent(given, currentProcess(pageFiles));
   },
 });
 
-/** Every flag of `run`: those that name files, and those of the configuration table. */
+/** All flags of `run`: `-config-file`, `-config-dir` and the flags from the configuration table. */
 export function runFlags(): FlagTable {
   const files = Object.entries(FILE_FLAGS).map(([name, doc]) => {
     return [name, flagOf(name, 'Files', { type: 'strings', hint: 'path', doc })] as const;
@@ -66,7 +69,7 @@ function offerOf(name: string, hint = ''): Offer | undefined {
   if (name === 'log-level') return TRACE_LEVELS;
   if (name.endsWith('iface')) return 'interfaces';
   if (/^[\w-]+(?:\|[\w-]+)+$/.test(hint)) return hint.split('|');
-  // A command may begin with the name of a file.
+  // Complete handler scripts as file names too, because a command may start with a path.
   if (!/^(?:file|path|\[filter=\]script)$/.test(hint)) return undefined;
   return name.endsWith('-dir') ? 'directories' : 'files';
 }

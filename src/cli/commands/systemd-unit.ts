@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 
-/** Where an administrator or a package puts the systemd unit of packaging/. */
+/** Paths where a package or an administrator may have installed reeve's systemd unit. */
 const UNITS = [
   '/etc/systemd/system/reeve.service',
   '/usr/lib/systemd/system/reeve.service',

@@ -2,7 +2,7 @@ import { strayDutyTags } from '../../api/duties.ts';
 import { defineCommand, EXIT, explained, readTags, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 
-/** `tags`: a key that is both deleted and set is set. */
+/** If a key is given to both `-delete` and `-set`, `-set` wins. */
 export const command = defineCommand({
   command: 'tags',
   examples: [

@@ -10,7 +10,6 @@ const SERF_VERSION = '0.9.4';
 const AGENT_PROTOCOL = 5;
 const MIN_AGENT_PROTOCOL = 2;
 
-/** `version`: works without an agent. */
 export const command = defineCommand({
   command: 'version',
   examples: [

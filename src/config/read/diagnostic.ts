@@ -60,7 +60,7 @@ function codePoints(text: string): number {
   return text.replace(/[\ud800-\udbff]/g, '').length;
 }
 
-/** `serf.json:3:5`. */
+/** Formats a position, such as `serf.json:3:5`. */
 export function positionText({ path, line, column }: SourcePosition): string {
   return `${path}:${line}:${column}`;
 }

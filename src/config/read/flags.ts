@@ -115,7 +115,7 @@ function nodeFromText(type: string, texts: readonly string[], from: string): Jso
   }
 }
 
-/** `key=value`: the first `=` splits, the key must not be empty, the value may be. */
+/** Parses `key=value`, splitting at the first `=`. The value may be empty, but the key may not. */
 function tagEntry(text: string): { readonly key: string; readonly at: number; readonly value: JsonNode } {
   const equals = text.indexOf('=');
   if (equals < 1) throw new CodedError('ERR_TAG', `Error: Invalid tag: '${text}'`);

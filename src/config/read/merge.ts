@@ -81,7 +81,7 @@ function collect(parts: readonly ConfigValue[]): ConfigValue {
 /** Where a value came from, for display: a file and line, a flag, or an environment variable. */
 export interface Origin {
   readonly source: 'default' | 'file' | 'environment' | 'flag';
-  /** `serf.json:3`, `-bind`, `REEVE_RPC_AUTH`; empty for a default. */
+  /** For example `serf.json:3`, `-bind` or `REEVE_RPC_AUTH`. Empty for a default value. */
   readonly at: string;
   /** The position of the key in its file. */
   readonly place?: SourcePosition | undefined;

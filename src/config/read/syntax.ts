@@ -8,9 +8,9 @@ export interface Syntax {
   readonly object: string;
 }
 
-export const JSON_SYNTAX: Syntax = { parse: parseJsonSteps, object: 'it starts with {' };
+export const JSON_SYNTAX: Syntax = { parse: parseJsonSteps, object: 'the file must start with {' };
 
-const YAML_OBJECT = "its lines are like 'bind: 10.0.0.5', with a space after the colon";
+const YAML_OBJECT = "write each line like 'bind: 10.0.0.5', with a space after the colon";
 
 export function hasConfigExtension(name: string): boolean {
   return /\.(?:jsonc?|ya?ml)$/i.test(name);

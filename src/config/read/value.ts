@@ -21,7 +21,7 @@ export interface DecodeError {
   readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';
   /** Offset in the file. */
   readonly at: number;
-  /** In plain words, with the name of the key. */
+  /** The problem in plain words, including the name of the key. */
   readonly text: string;
   /** Go's message, as Serf prints it; absent if Serf has no equivalent. */
   readonly go?: string;

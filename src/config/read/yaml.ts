@@ -14,7 +14,7 @@ import {
 import type { Steps } from '../../system/time-slices.ts';
 import { type JsonEntry, JsonError, type JsonNode, MAX_DEPTH } from './json.ts';
 
-/** Limits on a document with its aliases expanded: a few lines could otherwise stand for gigabytes. */
+/** Limits on a document after alias expansion. Without them, a few lines could expand to gigabytes. */
 const MAX_EXPANDED_NODES = 100_000;
 const MAX_EXPANDED_CHARS = 4 << 20;
 
@@ -68,7 +68,7 @@ function* tokensOf(text: string): Steps<readonly CST.Token[]> {
 function compose(tokens: readonly CST.Token[], length: number): readonly (Document.Parsed | undefined)[] {
   // The library's own search for duplicate keys is quadratic.
   const composer = new Composer({ prettyErrors: false, uniqueKeys: false });
-  // It may create an Error for every character, and capturing their stacks would take a second.
+  // The library may create an Error for every character, and capturing their stacks would take a second.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {

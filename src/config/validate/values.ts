@@ -58,7 +58,7 @@ const POSITIVE: readonly ConfigKey[] = [
 
 const NOT_NEGATIVE: readonly ConfigKey[] = ['handler_timeout', 'dead_node_reclaim_time'];
 
-/** The file of a longer history would be too large for the next start to read. */
+/** Upper limits by key. A longer history would produce a file too large to read at the next start. */
 const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000 };
 
 /**
@@ -114,7 +114,7 @@ export async function advertisedAddress(
   if (values.advertise.startsWith(':')) {
     throw new CodedError(
       'ERR_ADDRESS',
-      `Invalid advertise address: address ${values.advertise}: missing host, which others need to reach this node`,
+      `Invalid advertise address: address ${values.advertise}: missing host; other members need it to reach this node`,
     );
   }
   return await explained('Invalid advertise address', resolveAddress(values.advertise, host.lookup));

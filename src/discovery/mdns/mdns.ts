@@ -14,7 +14,7 @@ import { type Announcement, agentsIn, createZone, pollQuery, responsesTo, type Z
 
 export const POLL_INTERVAL_MS = 60_000;
 export const POLL_LISTEN_MS = 1_000;
-/** High enough for the polls of a large cluster, but too low to flood a spoofed source address. */
+/** High enough for the polls of a large cluster, but low enough to prevent flooding a spoofed source address. */
 export const MAX_ANSWERS_PER_SECOND = 200;
 
 export interface MdnsOptions {

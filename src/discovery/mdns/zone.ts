@@ -88,7 +88,7 @@ export function createZone({ cluster, nodeName, hostName, address }: Announcemen
 function tooLongError(what: string): CodedError {
   return new CodedError(
     'ERR_MDNS_NAME',
-    `${what} does not fit DNS: each part between dots must be 1 to ${MAX_LABEL_BYTES} bytes, and the whole name at most ${MAX_NAME_BYTES}`,
+    `${what} is not a valid DNS name: each part between dots must be 1 to ${MAX_LABEL_BYTES} bytes, and the whole name at most ${MAX_NAME_BYTES}`,
   );
 }
 

@@ -110,7 +110,7 @@ describe('an SRV source', () => {
 
   it('is an error where the service is declared absent', async () => {
     await expect(lookUpService('_serf._tcp.x', srv([{ name: '', port: 0, priority: 0 }]))).rejects.toThrow(
-      'no such service is offered; check the SRV record of _serf._tcp.x',
+      'the service is not available; check the SRV record of _serf._tcp.x',
     );
   });
 

@@ -40,7 +40,7 @@ function linesOf(completion: Completion, shell: Shell): string[] {
 /** bash passes `=` and `:` as words of their own, although they were typed as part of a word. */
 const BREAK = /^[=:]+$/;
 
-/** The words of bash's `COMP_WORDS` as they were typed: `-format`, `=` and `js` become one word again. */
+/** Rejoins words that bash split in `COMP_WORDS`. For example, `-format`, `=` and `js` become `-format=js`. */
 export function rejoined(words: readonly string[]): string[] {
   const joined: string[] = [];
   let joinsNext = false;
@@ -138,7 +138,7 @@ async function valuesOf(
       start,
     );
   }
-  // A recipe may also be a folder of the user's own.
+  // A word with a dot or slash is the path of the user's own recipe directory.
   if (offer === 'recipes' && /[./]/.test(typed)) return { type: 'directories' };
   return beginningWith(typed, await lookUp(offer), start);
 }

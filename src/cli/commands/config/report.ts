@@ -74,7 +74,7 @@ export function diagnosticRecord({
 
 /** `config check` and `config show` both accept every flag of `run`, and files as arguments. */
 
-/** A flag that these commands have and `run` does not. */
+/** The `config` commands accept this flag in addition to those of `run`. */
 export const JSON_FLAG = {
   json: { type: 'boolean', describe: 'Print JSON.' },
 } as const satisfies FlagTable;

@@ -19,11 +19,14 @@ import { handlersText, outputLines, runsText, type TextOptions, testText } from 
 const DEFAULT_RUNS = 10;
 const POLL_MS = 200;
 /**
- * `wait` needs this many consecutive idle polls. That covers the second for which an agent holds an event to coalesce
- * it, and the half second that older releases take to write an event to the snapshot.
+ * `wait` needs this many consecutive idle polls. An agent may delay an event by one second to coalesce it, and older
+ * releases take half a second to write an event to the snapshot.
  */
 const QUIET_POLLS = 6;
-/** A busy cluster is never quiet, so this many polls after the first idle one, a single idle poll is enough. */
+/**
+ * A busy cluster is never quiet. Once this many polls have passed since the first idle poll, `wait` returns as soon as
+ * no handler is running.
+ */
 const MAX_SETTLE_POLLS = 20;
 
 const FLAGS = {

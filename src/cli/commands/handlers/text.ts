@@ -86,7 +86,7 @@ function lastText({ last }: HandlerRecord, now: number): string {
   return `${last.state} ${ageText(now - Date.parse(last.started))} ago`;
 }
 
-/** `4s`, `3m`, `2h`, `5d`: the largest unit that fits. */
+/** Formats an age in the largest unit that fits, such as `4s`, `3m`, `2h` or `5d`. */
 export function ageText(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / SECOND));
   if (seconds < 60) return `${seconds}s`;

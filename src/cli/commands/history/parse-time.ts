@@ -9,8 +9,8 @@ const DATE = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:[ T](\d\d?):(\d\d)(
 const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d))?$/;
 
 /**
- * Returns undefined for an invalid time. A duration counts back from `now`. A time of day without a date means its last
- * occurrence before `now`, or its first after `after`.
+ * Parses a time, or returns undefined if it is invalid. A duration counts back from `now`. A time without a date means
+ * its first occurrence later than `after` if given, and otherwise its most recent occurrence.
  */
 export function parseTime(text: string, now: Date, after?: Date): Date | undefined {
   const ago = agoMs(text);

@@ -39,7 +39,7 @@ export class HistoryText {
   }
 }
 
-/** The member, event, query, handler or renderer. */
+/** The name of the member, event, query, handler or renderer that the entry is about. */
 function subjectOf({ type, node, name }: HistoryEntry): string {
   return printable((type === 'check' ? name : node) ?? name ?? '');
 }

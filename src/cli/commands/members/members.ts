@@ -16,7 +16,7 @@ import { palette, printable } from '../../style.ts';
 import { knownRenderers } from '../render/known.ts';
 import { membersJson, membersSummary, membersTable, membersText, statusNotes } from './table.ts';
 
-/** `members` (agent.md 15.3): the output scripts parse most; a terminal gets a table instead. */
+/** Prints Serf's format for scripts (agent.md 15.3), or a table on a terminal. */
 export const command = defineCommand({
   command: 'members',
   examples: [
@@ -91,7 +91,7 @@ export const command = defineCommand({
   },
 });
 
-/** Warnings for held files that still list departed members. */
+/** Warnings about rendered files that still list departed members because a guard is holding the update. */
 async function keptLines(client: AgentClient): Promise<readonly string[]> {
   const held = (await knownRenderers(client)).filter(({ kept = [] }) => kept.length > 0);
   return held.map(

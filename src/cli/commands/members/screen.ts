@@ -10,7 +10,7 @@ export interface WatchState {
   readonly members: readonly MemberInfo[];
   /** Why the agent is unreachable, or undefined while connected. */
   readonly lost: string | undefined;
-  /** When each member's status last changed, in monotonic milliseconds. Absent if it was before the watch began. */
+  /** When each member's status last changed, in monotonic milliseconds. Omits changes from before the watch. */
   readonly since: ReadonlyMap<string, number>;
 }
 
@@ -29,7 +29,7 @@ const CLEAR_BELOW = '\u001b[J';
 /** q, Ctrl-C, Ctrl-D and Escape. */
 const QUIT_KEYS = ['q', 'Q', '\u0003', '\u0004', '\u001b'];
 
-/** Shows lines on the whole terminal until it is closed. The end of the process closes it too. */
+/** A full-screen terminal display. It restores the terminal when it is closed or the process exits. */
 export class LiveScreen {
   readonly #screen: Screen;
   readonly #out: Output;
@@ -70,7 +70,7 @@ export class LiveScreen {
 /** Rows around the list: summary, blank line, table heading, blank line and footer. */
 const FRAME_ROWS = 5;
 
-/** In a list that does not fit, those that need attention are shown first. */
+/** If the list does not fit on the screen, members are shown in this order of status. */
 const URGENCY: readonly MemberStatus[] = ['failed', 'leaving', 'none', 'left', 'alive'];
 
 export function drawMembers(state: WatchState, detailed: boolean, size: Size, colours: boolean): string[] {
@@ -95,7 +95,7 @@ export function drawMembers(state: WatchState, detailed: boolean, size: Size, co
 }
 
 function lostLine(lost: string, columns: number, paint: ReturnType<typeof palette>): string {
-  const text = ` Lost the agent, trying again: ${printable(lost)} `;
+  const text = ` Agent disconnected, retrying: ${printable(lost)} `;
   return paint.reverse(paint.red(clip(text, columns)));
 }
 
@@ -103,7 +103,7 @@ function urgentFirst(members: readonly MemberInfo[]): MemberInfo[] {
   return [...members].sort((a, b) => URGENCY.indexOf(a.status) - URGENCY.indexOf(b.status));
 }
 
-/** How long a member has had its status. A dash if it had it before the watch began. */
+/** How long a member has had its status, or a dash if the status has not changed during the watch. */
 function ago(since: number | undefined, now: number): string {
   if (since === undefined) return '-';
   const seconds = Math.floor((now - since) / 1000);

@@ -7,7 +7,7 @@ import { cells, clip, fill, type Paint, type Palette, printable } from '../../st
 
 /** Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals. */
 
-/** Serf's text, byte for byte. */
+/** Formats the members exactly as Serf does. */
 export function membersText(members: readonly MemberInfo[], detailed: boolean): string {
   return columns(members.map((member) => plainRow(member, detailed))).trim();
 }
@@ -17,7 +17,7 @@ function plainRow(member: MemberInfo, detailed: boolean): string[] {
   return detailed ? [...row, ...versionCells(member)] : row;
 }
 
-/** Serf's two version cells, plus a third for reeve members. */
+/** Serf's two protocol version columns, plus the release for reeve members. */
 function versionCells({ delegateCur, delegateMin, delegateMax, agent }: MemberInfo): string[] {
   const range = `Available Protocol Range: [${delegateMin}, ${delegateMax}]`;
   return [`Protocol Version: ${delegateCur}`, range, ...(agent === undefined ? [] : [`Agent: ${agent}`])];
@@ -32,7 +32,7 @@ function addressText(member: MemberInfo): string {
   return hostPort({ ip: ipText(member.addr) ?? '', port: member.port });
 }
 
-/** Serf's JSON; without members it is null. */
+/** The member list in Serf's JSON format, where an empty list is null. */
 export function membersJson(members: readonly MemberInfo[]): Json {
   return { members: members.length === 0 ? null : members.map(memberJson) };
 }
@@ -150,7 +150,7 @@ function withTags(start: string, words: readonly string[], used: number, options
   return [first === undefined ? start : start + GAP + first, ...more.map((line) => ' '.repeat(used) + line)];
 }
 
-/** Words in lines of at most `width` cells; a word that is longer has a line of its own. */
+/** Wraps words into lines of at most `width` cells. A longer word gets its own line. */
 function wrapWords(words: readonly string[], width: number): string[][] {
   const lines: string[][] = [];
   let left = 0;
@@ -188,7 +188,7 @@ function statusPaint(status: MemberStatus, paint: Palette): Paint {
 
 const STATUSES: readonly MemberStatus[] = ['alive', 'failed', 'leaving', 'left', 'none'];
 
-/** `3 members: 2 alive, 1 failed`. */
+/** Formats a summary such as `3 members: 2 alive, 1 failed`. */
 export function membersSummary(members: readonly MemberInfo[], paint: Palette): string {
   const counts = STATUSES.flatMap((status) => {
     const count = members.filter((member) => member.status === status).length;

@@ -141,7 +141,7 @@ function viewFor(request: WatchRequest, context: CommandContext, quit: () => voi
       const key = `${lost ?? ''}\n${text}`;
       if (key === last) return;
       last = key;
-      if (lost !== undefined) out.error(`Lost the agent, trying again: ${lost}`);
+      if (lost !== undefined) out.error(`Agent disconnected, retrying: ${lost}`);
       if (lost === undefined || request.format === 'json') out.line(text);
       if (request.format === 'text' && lost === undefined) out.line('');
     },

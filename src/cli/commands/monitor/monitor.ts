@@ -7,10 +7,10 @@ import { compactJson } from '../../format.ts';
 import { untilAborted } from '../../until-aborted.ts';
 import { eventJson, eventText } from './records.ts';
 
-/** The value that leaves out the log or the events. */
+/** The flag value that turns off the log stream or the event stream. */
 const NONE = 'none';
 
-/** `monitor` (agent.md 15.7): log lines as they are, events as a block of fields; or one line of JSON for each. */
+/** Prints log lines unchanged and each event as a block of fields, or both as JSON lines (agent.md 15.7). */
 export const command = defineCommand({
   command: 'monitor',
   examples: [
@@ -47,7 +47,8 @@ export const command = defineCommand({
   handler: (flags, context) => {
     const format = outputFormat(flags);
     const [level, filter] = [flags['log-level'], flags.events];
-    if (isNone(level) && isNone(filter)) throw usageError('Nothing to show: neither log nor events.');
+    if (isNone(level) && isNone(filter))
+      throw usageError('Nothing to show: -log-level and -events are both none.');
     return withAgent(context, flags, async (client) => {
       const events = isNone(filter)
         ? undefined
@@ -85,7 +86,7 @@ async function follow(
     try {
       for await (const item of untilAborted(source, over)) {
         print(item);
-        // These were dropped in this process, because stdout is read more slowly than the agent sends.
+        // This process drops records when stdout is read more slowly than the agent sends them.
         if (source.dropped > reported) out.line(lossText(what, source.dropped - reported, format));
         reported = source.dropped;
         await out.ready();

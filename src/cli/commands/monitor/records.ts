@@ -9,7 +9,7 @@ import { memberJson } from '../members/table.ts';
 
 /** Events as `monitor` shows them. */
 
-/** One event as an object of one line; `type` is the name of the event, or `gap` for events that were lost. */
+/** Converts an event to JSON. `type` is the event type, or `gap` if events were lost. */
 export function eventJson(event: StreamedEvent): Json {
   switch (event.type) {
     case 'gap':
@@ -133,12 +133,12 @@ function escaped(found: string): string {
   const code = found.codePointAt(0) as number;
   const hex = (digits: number): string => code.toString(16).padStart(digits, '0');
   if (code < 0x80) return `\\x${hex(2)}`;
-  // A byte that is not UTF-8 (base/bytes.ts).
+  // A lone surrogate represents a byte that is not valid UTF-8 (base/bytes.ts).
   if (/\p{Surrogate}/u.test(found)) return `\\x${Buffer.from(bytesOfText(found)).toString('hex')}`;
   return code < 0x10000 ? `\\u${hex(4)}` : `\\U${hex(8)}`;
 }
 
-/** Numbers arrive signed while they fit in seven bits; Go writes unsigned ones in hexadecimal. */
+/** Formats a number as Go does: values up to seven bits decode as signed (decimal), larger ones as unsigned (hex). */
 export function goNumber(value: number): string {
   return value < 0x80 ? String(value) : `0x${value.toString(16)}`;
 }

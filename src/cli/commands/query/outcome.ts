@@ -12,13 +12,13 @@ import { untilAborted } from '../../until-aborted.ts';
 
 export interface QueryOutcome {
   readonly acks: readonly string[];
-  /** Each member's last response, ordered by its first. */
+  /** The latest response of each member, in the order that the members first responded. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
   /** Targets that did not respond, sorted. For an ack-only query, targets that did not acknowledge. */
   readonly missing: readonly string[];
   /** Members whose response reports failure (see `reportsFailure`). */
   readonly failed: readonly string[];
-  /** True when no live member fits the filters and none was named. */
+  /** True if no live member matches the filters and no node was named. */
   readonly nobodyAsked: boolean;
 }
 

@@ -21,7 +21,7 @@ import { groupReport, jsonReport, linesReport, type QueryReport, textReport } fr
 /** The relay factor is one byte on the wire. */
 const MAX_RELAY_FACTOR = 255;
 
-/** `query` (agent.md 15.4): text as answers come in, JSON once at the end. */
+/** Prints text as responses arrive, or JSON when the query ends (agent.md 15.4). */
 export const command = defineCommand({
   command: 'query <name> [payload]',
   examples: [
@@ -161,7 +161,7 @@ function reportFor(
     case 'json':
       return jsonReport(flags.group, context);
     case 'jsonl':
-      if (flags.group) throw failure('-group needs all answers: give -format=json, not jsonl');
+      if (flags.group) throw failure('-group cannot be used with -format=jsonl; use -format=json');
       return linesReport(context);
     default:
       throw failure(`Invalid format: ${flags.format}`);
@@ -181,7 +181,7 @@ function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: Command
   out.error(`No answer from: ${names.join(', ')}${more}`);
 }
 
-/** A reported failure is certain and a missing answer is not, so a failure decides the exit code. */
+/** A reported failure takes precedence over a missing response, because only the failure is certain. */
 function strictExit({ failed, missing, nobodyAsked }: QueryOutcome, out: Output): number {
   if (failed.length > 0) {
     out.error(`Failure reported by: ${failed.join(', ')}`);

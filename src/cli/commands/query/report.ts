@@ -13,7 +13,7 @@ export interface QueryReport {
   finished(outcome: QueryOutcome): void;
 }
 
-/** Totals that Serf's text ends with. */
+/** The totals printed at the end of Serf's text output. */
 export interface Totals {
   readonly acks: number;
   readonly responses: number;
@@ -26,7 +26,7 @@ function trimmed(payload: Uint8Array): Uint8Array {
   return payload.at(-1) === NEWLINE ? payload.subarray(0, payload.length - 1) : payload;
 }
 
-/** Serf's text (agent.md 15.4), line by line as answers come. */
+/** Prints Serf's text format (agent.md 15.4), one line per ack or response as it arrives. */
 export function textReport(
   name: string,
   noAck: boolean,
@@ -116,7 +116,7 @@ export function jsonReport(grouped: boolean, { out }: CommandContext): QueryRepo
   };
 }
 
-/** One line of JSON for each record as it comes, and one at the end. */
+/** Prints one JSON line per record as it arrives, and a final line when the query ends. */
 export function linesReport({ out }: CommandContext): QueryReport {
   return {
     started: () => undefined,

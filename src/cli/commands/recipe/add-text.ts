@@ -35,7 +35,8 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   }
   const width = Math.max(...written.map(({ path }) => path.length));
   const rows = written.map(({ path, what, standing }) => {
-    const kept = standing === 'edited' || standing === 'foreign' ? `; the old one is ${path}.old` : '';
+    const kept =
+      standing === 'edited' || standing === 'foreign' ? `; the previous version is saved as ${path}.old` : '';
     return `  ${path.padEnd(width)}  ${what}, ${STATE_LABELS[standing]}${kept}`;
   });
   const lists = recipe.lists.statuses.join(', ');
@@ -77,7 +78,7 @@ export function doneText({ plan, next }: AddReport, program: string): string {
   return `\nRan: ${next.command}\n      (check the status with '${program} ${showing(plan)}')`;
 }
 
-/** The command that shows what a recipe does. */
+/** The subcommand that shows the status of the installed recipe. */
 function showing({ recipe }: InstallPlan): string {
   if (recipe.duty !== undefined) return 'duty';
   return recipe.renderer === undefined ? 'handlers' : 'render -list';

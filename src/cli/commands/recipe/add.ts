@@ -211,12 +211,12 @@ function missingRequirements(
   const folder = dirname(target);
   const places = target === '' || existsSync(folder) ? [] : [`the directory ${folder} does not exist`];
   if (isSandboxed && recipe.writable === 'file' && !existsSync(target)) {
-    places.push(`the file ${target}, which a sandboxed agent cannot create (touch it)`);
+    places.push(`the file ${target}, which a sandboxed agent cannot create (create it with touch)`);
   }
   if (recipe.renderer === undefined) return places;
   const { check, reload } = LOADER.renderer(fragment, name).commands;
   const [program] = check ?? [];
-  // A script of the recipe runs the checker itself.
+  // If the check command is one of the recipe's scripts, look for the checker program that the script runs.
   const checker = program?.startsWith(`${directory}/`) === true ? recipe.checker?.argv[0] : program;
   const programs = [checker, reload?.[0]].filter((one) => one !== undefined);
   const missing = [...new Set(programs)]

@@ -87,7 +87,10 @@ function isNewer(path: string, pid: number): boolean {
   return existsSync(path) && statSync(path).mtimeMs > Date.now() - ageMs;
 }
 
-/** Whether a path is read-only for this process because it was created or replaced after the sandbox was set up. */
+/**
+ * Whether `path` is read-only inside the sandbox of process `pid`. This happens if the path was created or replaced
+ * after systemd set up the sandbox.
+ */
 function isClosedTo(pid: number, path: string): boolean {
   try {
     accessSync(`/proc/${pid}/root${realpathSync(path)}`, constants.W_OK);
@@ -107,7 +110,7 @@ export interface DropIn {
 export interface NextStep {
   readonly command: string;
   readonly why: string;
-  /** True when an agent runs and has to reload; otherwise the command starts one. */
+  /** True if the command reloads or restarts a running agent; false if it starts a new agent. */
   readonly isReload: boolean;
 }
 

@@ -16,7 +16,7 @@ export const command = defineCommand({
   ],
   describe:
     'Lists available and installed recipes. A recipe keeps one program in sync with cluster membership. It consists of a template, its configuration, and tests for both. See docs/recipes.md. No running agent or network is required.',
-  stray: ([name = ''], program) => `'${program} recipe show ${name}' explains one`,
+  stray: ([name = ''], program) => `'${program} recipe show ${name}' describes a recipe`,
   builder: RECIPE_FLAGS,
   flagsAnywhere: true,
   handler: async (flags, { out, program }) => {
@@ -38,14 +38,14 @@ export const command = defineCommand({
         })),
       };
     });
-    // Copies of recipes that are not from the package.
+    // Installed copies of the user's own recipes.
     const own = installed.filter(({ recipe }) => !recipes.some(({ name }) => name === recipe));
     if (format === 'json') {
       const more = own.map(({ name, recipe, target }) => ({ name, recipe, target }));
       out.line(goJson({ recipes: rows, others: more }));
       return EXIT.ok;
     }
-    // Each recipe's member selection is left to `recipe show`, so that the table fits a terminal.
+    // Omit each recipe's member selection so that the table fits a terminal. `recipe show` prints it.
     const cells = rows.map(({ name, what, installed: copies }) => [
       name,
       what,
@@ -53,7 +53,7 @@ export const command = defineCommand({
     ]);
     out.line(columns([['NAME', 'DESCRIPTION', 'INSTALLED'], ...cells]));
     for (const { name, recipe } of own) out.line(`\nAlso installed: ${name}, from ${recipe}`);
-    out.line(`\n'${program} recipe show NAME' explains one, '${program} recipe add NAME' installs it.`);
+    out.line(`\n'${program} recipe show NAME' describes a recipe, '${program} recipe add NAME' installs it.`);
     return EXIT.ok;
   },
 });
@@ -65,7 +65,7 @@ function copyText(copy: {
 }): string {
   const words = [
     ...(copy.edited ? ['edited'] : []),
-    ...(copy.outdated ? ['outdated: add again to update'] : []),
+    ...(copy.outdated ? ['outdated: run recipe add to update'] : []),
   ];
   return words.length === 0 ? copy.name : `${copy.name} (${words.join(', ')})`;
 }

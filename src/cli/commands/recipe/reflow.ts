@@ -17,7 +17,7 @@ export function reflowed(page: string, columns: number): string {
     const isFence = line.startsWith('```');
     const [, dash = '', words = ''] = /^(\s*[-*] |\s*)(.*)$/.exec(line) ?? [];
     const isItem = dash.trim() !== '';
-    // An indented line continues an item. Anywhere else it is code.
+    // An indented line is code unless it continues a list item.
     const isCode = !isItem && /^ {4}/.test(line) && (open === undefined || open.indent === '');
     if (isFence || inFence || isCode || words === '' || /^[#|]/.test(line)) {
       close();

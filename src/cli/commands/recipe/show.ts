@@ -101,7 +101,7 @@ function filesText(recipe: Recipe): string {
   );
   return [
     ...files,
-    `\n--- configuration, with $option where a value goes\n${JSON.stringify(config, null, 2)}`,
+    `\n--- configuration, where $option is replaced by the value of that option\n${JSON.stringify(config, null, 2)}`,
   ].join('\n');
 }
 

@@ -128,7 +128,7 @@ function readCopy<T>(path: string, parse: (text: string) => T): T {
   try {
     return parse(decodeText(readFileSync(path)));
   } catch (error) {
-    const again = "'recipe add' writes it again";
+    const again = "run 'recipe add' to restore the file";
     throw new CodedError('ERR_RECIPE', `${path}: ${messageOf(error)}; ${again}`, { cause: error });
   }
 }

@@ -9,7 +9,7 @@ import type { Environment } from '../../../system/programs.ts';
 
 export interface OfflineRequest {
   readonly name: string;
-  /** Path of the members, as `members -format=json` prints them. */
+  /** Path of a file with the output of `members -format=json`. */
   readonly members: string;
   /** Configuration files and directories. */
   readonly sources: readonly string[];
@@ -32,7 +32,8 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
   const spec = settings.renderers.find(({ name }) => name === request.name);
   if (spec === undefined) {
     const known = settings.renderers.map(({ name }) => name).join(', ');
-    const hint = known === '' ? 'it has none; give it with -config-file' : `it has ${known}`;
+    const hint =
+      known === '' ? 'no renderers are defined; pass the configuration with -config-file' : `it has ${known}`;
     throw new CodedError('ERR_RENDERER_UNKNOWN', `the configuration has no renderer of this name: ${hint}`);
   }
   const prepared = await prepareRenderer(withSiblings(spec, settings.renderers));

@@ -46,7 +46,7 @@ function problems({ name, holds, leftOut, damped, attempts }: RendererRecord): r
       ? []
       : [`${name}: FAILED: ${last.error}`, ...last.commands.flatMap(outputOf).slice(-LISTED_LINES)]),
     ...leftOut.map((one) => `${name}: left out ${JSON.stringify(one.name)}: ${one.why}`),
-    ...damped.map((node) => `${name}: kept out for flapping: ${JSON.stringify(node)}`),
+    ...damped.map((node) => `${name}: excluded because it is flapping: ${JSON.stringify(node)}`),
   ];
 }
 

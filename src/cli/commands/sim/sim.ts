@@ -7,7 +7,7 @@ import { goJson, type Json } from '../../format.ts';
 import { palette } from '../../style.ts';
 import { SimProgress } from './progress.ts';
 
-/** Flags that put a fault into the plan, in the order they are typed. */
+/** Flags that add a fault to the scenario. Faults are added in command-line order. */
 const FAULTS = {
   kill: {
     type: 'array',
@@ -166,7 +166,7 @@ async function simulate(simulation: Running, isWanted: boolean, context: Command
   }
 }
 
-/** Writes the report; an unwritable file is found before hours of work. */
+/** Also called with empty text before the simulation starts, to detect an unwritable file early. */
 function writeReport(path: string, text: string): void {
   try {
     writeFileSync(path, text);

@@ -80,7 +80,7 @@ describe('duty', () => {
     [['duty', 'move'], "'move' needs the name of a duty"],
     [['duty', 'list', 'vip'], 'too many arguments'],
     [['duty', 'move', 'zip'], "no live member offers 'zip'; available duties: 'vip'"],
-    [['duty', 'move', 'vip', 'web9'], 'that member does not offer it; web1, web2 could take it'],
+    [['duty', 'move', 'vip', 'web9'], 'that member does not offer it; candidates: web1, web2'],
   ])('%j is rejected with an explanation', async (words, text) => {
     const { code, stderr } = await run(words, agent([vip('web2')]));
     expect([code, stderr.includes(text)]).toEqual([1, true]);
@@ -126,6 +126,6 @@ describe('run-if-owner', () => {
   });
 
   it('requires -- before the command, and passes later options to the command', async () => {
-    expect((await run(['run-if-owner', 'vip', 'true'])).stderr).toContain("'--', and the command");
+    expect((await run(['run-if-owner', 'vip', 'true'])).stderr).toContain('DUTY -- COMMAND');
   });
 });

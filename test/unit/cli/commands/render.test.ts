@@ -228,7 +228,7 @@ describe('render -list', () => {
       'hosts: HELD by max_removed: 3 of 4 members would be gone',
       "hosts: 'reeve handlers approve hosts' lets it write once",
       'hosts: left out "x": bad',
-      'hosts: kept out for flapping: "y"',
+      'hosts: excluded because it is flapping: "y"',
       '',
     ]);
   });

@@ -50,7 +50,9 @@ describe('run', () => {
 
   it('names the flags that are ignored because of an argument before them', async () => {
     const { stderr } = await run(['run', '-node=a', 'oops', '-bind=127.0.0.1']);
-    expect(stderr).toBe('==> Warning: ignored, as they follow an argument: oops -bind=127.0.0.1\n');
+    expect(stderr).toBe(
+      '==> Warning: ignoring the first non-flag argument and everything after it: oops -bind=127.0.0.1\n',
+    );
     expect(agent.runAgent).toHaveBeenCalledWith([{ name: 'node', value: 'a' }], expect.anything());
   });
 

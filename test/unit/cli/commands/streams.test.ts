@@ -229,7 +229,7 @@ describe('monitor --json', () => {
     expect((await run(['monitor', '-events=none'], { client: { monitor } })).stdout).toBe('one\n');
     expect(await run(['monitor', '-events=none', '-log-level=NONE'])).toMatchObject({
       code: 1,
-      stderr: 'Nothing to show: neither log nor events.\n',
+      stderr: 'Nothing to show: -log-level and -events are both none.\n',
     });
   });
 

@@ -75,7 +75,7 @@ handlers:
     ['bind:x\nrole: y', "1:1 a line has no ': ' between key and value"],
     [
       'bind:x',
-      "1:1 a configuration must be one object: its lines are like 'bind: 10.0.0.5', with a space after the colon",
+      "1:1 a configuration must be one object: write each line like 'bind: 10.0.0.5', with a space after the colon",
     ],
     [
       'bind: x\n  role: y',

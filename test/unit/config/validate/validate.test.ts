@@ -208,7 +208,7 @@ describe('a wrong setting', () => {
     ['-bind=nowhere', 'Invalid bind address: lookup nowhere: no such host'],
     [
       '-advertise=:55',
-      'Invalid advertise address: address :55: missing host, which others need to reach this node',
+      'Invalid advertise address: address :55: missing host; other members need it to reach this node',
     ],
     ['-advertise=x:y:z', 'Invalid advertise address: address x:y:z: too many colons in address'],
     ['-encrypt=!!', 'Invalid encryption key: illegal base64 data at input byte 0'],

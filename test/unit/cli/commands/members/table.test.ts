@@ -133,7 +133,7 @@ describe('the live list', () => {
   it('reports a lost connection to the agent and keeps the last list', () => {
     const state = { members: many.slice(0, 1), lost: 'connection\nrefused', since: new Map() };
     const lines = drawMembers(state, false, { columns: 80, rows: 24 }, false);
-    expect(lines.at(-1)).toBe(' Lost the agent, trying again: connection\\x0arefused ');
+    expect(lines.at(-1)).toBe(' Agent disconnected, retrying: connection\\x0arefused ');
     expect(lines.join('\n')).toContain('n0');
   });
 });

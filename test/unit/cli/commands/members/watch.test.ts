@@ -57,7 +57,7 @@ describe('members --watch', () => {
     expect(await watched([])).toMatchObject({
       code: 0,
       stdout: `${LINE}alive\n\n${LINE}failed\n\n${LINE}failed\n\n${LINE}alive\n\n`,
-      stderr: expect.stringContaining('Lost the agent, trying again: connection refused\n'),
+      stderr: expect.stringContaining('Agent disconnected, retrying: connection refused\n'),
     });
   });
 

@@ -32,7 +32,7 @@ describe('recipe', () => {
     [['show'], 'Give the name of a recipe'],
     [['test', '-update'], '-update requires the directory of a recipe'],
     [['remove', 'hosts'], "has no recipe 'hosts': no recipe is installed there"],
-    [['list', 'hosts'], "one was given: hosts; 'reeve recipe show hosts' explains one"],
+    [['list', 'hosts'], "one was given: hosts; 'reeve recipe show hosts' describes a recipe"],
   ])('%j exits with 1 and shows the next step', async (words, message) => {
     const { code, stderr } = await run(['recipe', ...words, ...(words[0] === 'show' ? [] : conf())]);
     expect(code).toBe(1);
@@ -92,7 +92,7 @@ describe('recipe add', () => {
   it('warns that a sandboxed agent cannot create the single file that it is allowed to write', async () => {
     const given = ['-dry-run', '-systemd', '--json'];
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([
-      `the file ${files.path('hosts')}, which a sandboxed agent cannot create (touch it)`,
+      `the file ${files.path('hosts')}, which a sandboxed agent cannot create (create it with touch)`,
     ]);
     files.put('hosts', '');
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([]);
@@ -147,7 +147,9 @@ describe('recipe add', () => {
     expect(refused.code).toBe(1);
     expect(refused.stderr).toContain('was edited since it was written');
     expect(files.text('conf/hosts.liquid')).toBe('mine\n');
-    expect((await add('-force')).stdout).toContain(`the old one is ${files.path('conf/hosts.liquid.old')}`);
+    expect((await add('-force')).stdout).toContain(
+      `the previous version is saved as ${files.path('conf/hosts.liquid.old')}`,
+    );
     expect(files.text('conf/hosts.liquid.old')).toBe('mine\n');
   });
 
@@ -221,7 +223,7 @@ describe('recipe list, show, test and remove', () => {
     record.files[files.path('conf/hosts.liquid')] = createHash('sha256').update(older).digest('hex');
     files.put('conf/hosts.recipe', JSON.stringify(record));
     const { stdout } = await run(['recipe', 'list', ...conf()]);
-    expect(stdout).toMatch(/^hosts .*hosts \(outdated: add again to update\)$/m);
+    expect(stdout).toMatch(/^hosts .*hosts \(outdated: run recipe add to update\)$/m);
     await add();
     expect((await run(['recipe', 'list', ...conf()])).stdout).toMatch(/^hosts .* hosts$/m);
   });
