@@ -1,7 +1,7 @@
 import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
 
-/** Check records. `reeve checks -json` prints these shapes. */
+/** The health check records that `reeve checks -json` prints. */
 
 export const CHECK_KINDS = ['command', 'http', 'tcp', 'unit'] as const;
 export type CheckKind = (typeof CHECK_KINDS)[number];
@@ -27,14 +27,14 @@ export const CHECK_RECORD = s.object({
   kind: s.oneOf(CHECK_KINDS),
   /** The command, URL, address or unit. */
   target: s.text,
-  /** The tag that it sets. */
+  /** The member tag that the check sets. */
   tag: s.text,
   /** Null before the first result. */
   verdict: s.nullable(s.oneOf(VERDICTS)),
   /** When the verdict last changed. */
   since: s.nullable(s.time),
   last: s.nullable(CHECK_RUN),
-  /** Consecutive results that differ from the verdict, and how many are needed to change it. */
+  /** The number of consecutive results that differ from the verdict. The verdict changes when this reaches `needed`. */
   against: s.count,
   needed: s.count,
 });

@@ -4,7 +4,7 @@ import * as s from './schema.ts';
 
 /** The tags with which members announce duties, and the records that `reeve duty list -json` prints. */
 
-/** Lists the duties that a member offers, each with its weight unless that is 1: `nightly,vip:3`. */
+/** The tag that lists the duties a member offers, such as `nightly,vip:3`. A weight of 1 is omitted. */
 const OFFERS_TAG = 'duties';
 /** The tag `duty.NAME` exists while a member owns NAME. Its value is the epoch. */
 const OWNED_PREFIX = 'duty.';
@@ -64,9 +64,9 @@ export function ownedBy({ tags, agent }: Tagged): ReadonlyMap<string, number> {
 export const DUTY_QUERY = 'reeve:duty';
 
 /**
- * `free`: this node does not own the duty. `claiming`: this node has announced an epoch, and owns the duty once no
- * other member does. `owning`: this node owns it. `releasing`: this node keeps it until the program has been notified
- * of the loss.
+ * `free`: this node does not own the duty. `claiming`: this node has announced an epoch and is waiting for other owners
+ * to release the duty. `owning`: this node owns the duty. `releasing`: this node keeps the duty until its program has
+ * been notified of the loss.
  */
 export const DUTY_PHASES = ['free', 'claiming', 'owning', 'releasing'] as const;
 export type DutyPhase = (typeof DUTY_PHASES)[number];
@@ -74,7 +74,7 @@ export type DutyPhase = (typeof DUTY_PHASES)[number];
 /** This agent's status for a duty that it offers. */
 const LOCAL_DUTY_STATUS = s.object({
   phase: s.oneOf(DUTY_PHASES),
-  /** Increases with each owner, so it can serve as a fencing token. 0 in the phase `free`. */
+  /** Increases with each new owner, so it can serve as a fencing token. It is 0 while the phase is `free`. */
   epoch: s.count,
   /** A human-readable reason for the phase. */
   why: s.text,

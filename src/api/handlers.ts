@@ -1,6 +1,6 @@
 import * as s from './schema.ts';
 
-/** Handler records. `reeve handlers -json` prints these shapes. */
+/** The handler records that `reeve handlers -json` prints. */
 
 /** Why a handler ran. */
 export const RUN_CAUSES = [
@@ -23,14 +23,14 @@ const RUN_KINDS = ['renderer', 'check'] as const;
 export type RunKind = (typeof RUN_KINDS)[number];
 
 export const RUN_RECORD = s.object({
-  /** Increases across all handlers and restarts. */
+  /** The run's id, which increases across all handlers and restarts. */
   id: s.count,
   /** The name of the handler or renderer. */
   handler: s.text,
-  /** Absent for a handler run. A handler and a renderer may have the same name. */
+  /** Absent for a handler run. It distinguishes a handler from a renderer or check with the same name. */
   kind: s.optional(s.oneOf(RUN_KINDS)),
   cause: s.oneOf(RUN_CAUSES),
-  /** In Serf's format, such as `member-join` or `user-event: deploy`. For a view, its size and generation. */
+  /** The event in Serf's format, such as `user-event: deploy`. For a view handler, the view's size and generation. */
   event: s.text,
   attempt: s.count,
   started: s.time,
@@ -42,7 +42,7 @@ export const RUN_RECORD = s.object({
   step: s.optional(s.text),
   stdout: s.optional(s.text),
   stderr: s.optional(s.text),
-  /** The event as JSON, for replaying it. Absent for a view, or if the event was too large. */
+  /** The event as JSON, so that it can be replayed. Absent for a view handler, or if the event was too large. */
   content: s.optional(s.text),
 });
 export type RunRecord = s.Infer<typeof RUN_RECORD>;
@@ -56,7 +56,7 @@ const HANDLER_STATUS_FIELDS = {
   runs: s.count,
   failures: s.count,
   dropped: s.count,
-  /** A message for each active hold. */
+  /** One message for each guard that currently blocks the handler. */
   holds: s.texts,
   /** Metrics specific to the handler's kind: `generation`, `members`, `in_flight`, `delivered`, `restarts`. */
   figures: s.map(s.number),
@@ -64,7 +64,6 @@ const HANDLER_STATUS_FIELDS = {
 const HANDLER_STATUS = s.object(HANDLER_STATUS_FIELDS);
 export type HandlerStatus = s.Infer<typeof HANDLER_STATUS>;
 
-/** One handler in a listing. */
 export const HANDLER_RECORD = s.object({
   ...HANDLER_STATUS_FIELDS,
   name: s.text,
@@ -84,7 +83,7 @@ export const HANDLER_TEST_REQUEST = s.request({
   /** An event as JSON, or the id of a recorded run. Absent for a view handler. */
   event: s.optional(s.text),
   run: s.optional(s.count),
-  /** Runs the handler, but sends no query response. */
+  /** If true, the handler is run. No query response is sent. */
   execute: s.flag,
 });
 export type HandlerTestRequest = s.Infer<typeof HANDLER_TEST_REQUEST>;
@@ -101,14 +100,14 @@ export const HANDLER_TEST_RECORD = s.object({
 });
 export type HandlerTestRecord = s.Infer<typeof HANDLER_TEST_RECORD>;
 
-/** The event filter and variable assignments that may precede the program in `event_handlers`, if unquoted. */
+/** Patterns for the event filter and the unquoted variable assignments before the program in `event_handlers`. */
 const EVENT = String.raw`(?:\*|member-\w+|(?:user|query)(?::[^\s,=]*)?)`;
 const FILTER = new RegExp(`^${EVENT}(?:,${EVENT})*=`);
 const PROGRAM = /^(?:\w+=[\w.,:/@%+-]*\s+)*(?:[\w.-]*\/)*([\w.-]{1,64})(?:\s|$)/;
 
 /**
- * A handler's name for readers who may not see commands. An `event_handlers` entry is named by its command, which may
- * contain a password, so only the program is shown.
+ * Returns a handler name that is safe to show to any user. An `event_handlers` entry is named after its command, which
+ * may contain a password, so only the program is shown.
  */
 export function shownHandler(name: string): string {
   if (/^[\w.-]{1,64}$/.test(name)) return name;

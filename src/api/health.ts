@@ -1,12 +1,12 @@
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 import * as s from './schema.ts';
 
-/** Health and member records. `reeve health -json` and the HTTP server return these shapes. */
+/** The health and member records that `reeve health -json` and the HTTP server return. */
 
 const HEALTH_PROBLEM = s.object({
   /** A short machine-readable kind, such as `peers` or `renderer`. */
   what: s.text,
-  /** `critical`: the agent cannot do its job. */
+  /** `critical` means that the agent cannot do its job. */
   severity: s.oneOf(['warning', 'critical']),
   /** One plain sentence, without a full stop. */
   text: s.text,
@@ -21,7 +21,7 @@ export const HEALTH_RECORD = s.object({
   status: s.oneOf(['ok', 'warning', 'critical']),
   /** False if the agent needs a restart. */
   live: s.flag,
-  /** False unless the node is an alive member and has its network address. */
+  /** True if the node is an alive member and has its network address. */
   ready: s.flag,
   /** Lifeguard's local health score. 0 is healthy; higher values mean that this node's probes are less reliable. */
   score: s.count,
@@ -40,7 +40,7 @@ export const MEMBER_RECORD = s.object({
   /** The member that reported the status to this node. */
   reported_by: s.optional(s.text),
   tags: s.map(s.text),
-  /** `reeve 0.2.0`; empty for other programs. */
+  /** The member's software and version, such as `reeve 0.2.0`. Empty if it does not run reeve. */
   agent: s.text,
   self: s.flag,
   /** Estimated round trip from this node, in milliseconds. */
@@ -50,12 +50,11 @@ export const MEMBER_RECORD = s.object({
 });
 export type MemberRecord = s.Infer<typeof MEMBER_RECORD>;
 
-/** Every known member. */
 export const MEMBER_LIST_RECORD = s.object({
   /** The reporting node. */
   node: s.text,
   now: s.time,
-  /** Why the list may be wrong. */
+  /** Reasons why the list may be inaccurate. */
   warnings: s.texts,
   members: s.list(MEMBER_RECORD),
 });

@@ -1,7 +1,7 @@
 import { MEMBER_RECORD } from './health.ts';
 import * as s from './schema.ts';
 
-/** History records. `reeve history -json` prints these shapes. */
+/** The history records that `reeve history -json` prints. */
 
 /** The entry types. Each member gets its own entry, even if many change at once. */
 export const HISTORY_TYPES = [
@@ -39,15 +39,15 @@ export type HistoryType = (typeof HISTORY_TYPES)[number];
  */
 const PROOFS = ['timeout', 'process-gone', 'silent', 'told', 'force-leave'] as const;
 
-/** Something that this node saw or did. */
+/** An event that this node observed, or an action that it took. */
 export const HISTORY_ENTRY = s.object({
   /** Increases monotonically, including across restarts. */
   id: s.count,
   at: s.time,
   type: s.oneOf(HISTORY_TYPES),
-  /** The member it is about. */
+  /** The member that the entry is about. */
   node: s.optional(s.text),
-  /** The member that reported, suspected or queried. */
+  /** The member that made the report, raised the suspicion or sent the query. */
   by: s.optional(s.text),
   /** The name of the event, query, handler or renderer. */
   name: s.optional(s.text),
@@ -62,22 +62,22 @@ export const HISTORY_ENTRY = s.object({
   confirmations: s.optional(s.count),
   tookMs: s.optional(s.number),
   /**
-   * For this node's `suspect` and `confirm`: how many members were asked for an indirect ping, and how many reported no
-   * answer.
+   * For `suspect` and `confirm` entries by this node: the number of members asked for an indirect ping, and the number
+   * that reported no answer.
    */
   asked: s.optional(s.count),
   unreached: s.optional(s.count),
   /** The result of the TCP connection attempt, if there was one. */
   tcp: s.optional(s.oneOf(['refused', 'silent'])),
-  /** This host could not send the ping. */
+  /** True if this host could not send the ping. */
   unsent: s.optional(s.flag),
-  /** `IP:PORT`. Set for `join`, for an `update` that changed it, and for the other node in a `conflict`. */
+  /** `IP:PORT`: the member's address for `join`, its new address for `update`, or the other node's for `conflict`. */
   address: s.optional(s.text),
   /** For `join` and `update`: the new tags. */
   tags: s.optional(s.map(s.text)),
   /** For `update`: the names of the changed tags. */
   changed: s.optional(s.texts),
-  /** For handler and renderer runs. */
+  /** Whether a handler or renderer run succeeded. */
   ok: s.optional(s.flag),
   exit: s.optional(s.text),
   duration_ms: s.optional(s.number),
@@ -90,7 +90,7 @@ export type HistoryEntry = s.Infer<typeof HISTORY_ENTRY>;
 
 /** A human-readable explanation of a member's status. */
 const EXPLANATION_FIELDS = {
-  /** One sentence. */
+  /** The conclusion, in one sentence. */
   verdict: s.text,
   /** Observations in chronological order. */
   sentences: s.texts,
@@ -104,7 +104,7 @@ export type Explanation = s.Infer<typeof EXPLANATION>;
 export const WHY_ANSWER = s.object({
   ...EXPLANATION_FIELDS,
   node: s.text,
-  /** Null for a name that no member has. */
+  /** Null if no member has the requested name. */
   status: s.nullable(s.text),
 });
 export type WhyAnswer = s.Infer<typeof WHY_ANSWER>;
@@ -113,7 +113,7 @@ export type WhyAnswer = s.Infer<typeof WHY_ANSWER>;
 export const HISTORY_PAGE = s.object({
   /** Problems with this node's own network, which may make the history out of date. */
   warnings: s.texts,
-  /** As in `History`. */
+  /** The history is complete from this id onward. 0 if there are no entries. */
   first: s.count,
   last: s.count,
   entries: s.list(HISTORY_ENTRY),
@@ -129,25 +129,25 @@ export const MEMBER_DETAIL = s.object({
 });
 export type MemberDetail = s.Infer<typeof MEMBER_DETAIL>;
 
-/** `GET v1/events`. */
+/** The response of `GET v1/events`. */
 export const EVENT_LIST = s.object({
-  /** As in `History`. */
+  /** The history is complete from this id onward. 0 if there are no entries. */
   first: s.count,
   last: s.count,
   events: s.list(HISTORY_ENTRY),
 });
 export type EventList = s.Infer<typeof EVENT_LIST>;
 
-/** Selects history entries. An absent field selects all of them. */
+/** Filters for history entries. An absent field does not filter. */
 export const HISTORY_REQUEST = s.request({
   after: s.optional(s.count),
-  /** In the format of an entry's `at`. */
+  /** The earliest time to include, in the same format as an entry's `at`. */
   since: s.optional(s.text),
   until: s.optional(s.text),
-  /** A regular expression, as for `members-filtered`. */
+  /** A regular expression for member names, as in the `members-filtered` RPC command. */
   node: s.optional(s.text),
   types: s.optional(s.texts),
-  /** Keeps the newest. */
+  /** The maximum number of entries. The newest are returned. */
   limit: s.optional(s.count),
 });
 export type HistoryRequest = s.Infer<typeof HISTORY_REQUEST>;

@@ -8,7 +8,7 @@ export const MAINT_QUERY = 'reeve:maint';
 /** New fields must be `optional`, so that requests from older releases remain valid. */
 export const MAINT_REQUEST = s.request({
   on: s.flag,
-  /** Empty for none. */
+  /** Empty if no reason was given. */
   reason: s.text,
   /** The requester's name, for display only. It is not authenticated. */
   by: s.text,
@@ -36,9 +36,7 @@ export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: s
 /** Longer reasons and names are truncated. */
 const MAX_TEXT_CHARS = 200;
 
-/**
- * Reduces the text to one line of whole characters without control characters, safe for files, packets and terminals.
- */
+/** Makes text safe for files, packets and terminals: one line, with no control or partial characters. */
 export function sanitizeReason(text: string): string {
   return text
     .replace(/[\p{C}\p{Z}]+/gu, ' ')

@@ -19,13 +19,13 @@ export interface Operation {
   readonly request: s.RequestSchema;
   readonly reply: s.Schema;
   /**
-   * The lowest `rpc_others` with which any user may call it. `never` is for operations that run programs, change files
-   * or show program output. Absent if the operation is not an RPC command.
+   * The lowest `rpc_others` level that lets any user call the operation. `never` is for operations that run programs,
+   * change files or show program output. Absent if the operation is not an RPC command.
    */
   readonly access?: 'read' | 'use' | 'all' | 'never';
-  /** The client waits for `longTimeoutMs`. */
+  /** If true, the client uses `longTimeoutMs` as its timeout. */
   readonly isSlow?: boolean;
-  /** Its GET endpoint. A `{field}` in the path is a field of the request. */
+  /** The operation's GET endpoint. A `{field}` in the path is a field of the request. */
   readonly http?: {
     readonly path: string;
     readonly summary: string;

@@ -5,8 +5,8 @@ import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
 
 /**
- * Checks, handlers and renderers as the HTTP server shows them to anyone who may list members. Commands and their
- * output are left out, because they may contain passwords.
+ * The status of checks, handlers and renderers that the HTTP server shows to any client that may list members. Commands
+ * and their output are omitted, because they may contain passwords.
  */
 
 /** The last run of a handler or renderer. */
@@ -19,7 +19,7 @@ const SHOWN_RECORD_FIELDS = {
   state: s.text,
   runs: s.count,
   failures: s.count,
-  /** A message for each active hold. */
+  /** One message for each guard that currently blocks the handler or renderer. */
   holds: s.texts,
   last: s.nullable(LAST_RUN),
 };
@@ -53,7 +53,7 @@ export const PUBLIC_RENDERER_STATUS = s.object({
   ...SHOWN_RECORD_FIELDS,
   /** The path of the rendered file. */
   target: s.text,
-  /** Members in the file. */
+  /** The number of members in the file. */
   members: s.count,
   /** Members that match the filter but are left out of the file. */
   left_out: s.list(LEFT_OUT),
@@ -105,7 +105,7 @@ export function redactHandlers(handlers: readonly HandlerRecord[]): readonly Pub
   }));
 }
 
-/** Handler names. Entries of `event_handlers` are named by commands, so each is shown as its program, made unique. */
+/** Returns unique handler names that are safe to show. For an `event_handlers` entry, only the program is shown. */
 function namesOf(handlers: readonly HandlerRecord[]): readonly string[] {
   const names: string[] = [];
   for (const { name, kind } of handlers) {

@@ -1,6 +1,6 @@
 import * as s from './schema.ts';
 
-/** Renderer records. `reeve render -json` prints these shapes. */
+/** The renderer records that `reeve render -json` prints. */
 
 /** A member that matches the filter but is left out of the file. */
 export const LEFT_OUT = s.object({ name: s.text, why: s.text });
@@ -56,7 +56,7 @@ export const RENDERER_RECORD = s.object({
   holds: s.list(HOLD_RECORD),
   /** Members that are gone but remain in the file because of a hold. Absent if there are none. */
   kept: s.optional(s.texts),
-  /** How long it has been held, in milliseconds; absent when it is not. */
+  /** How long a guard has blocked the renderer, in milliseconds. Absent if it is not blocked. */
   heldMs: s.optional(s.number),
   counters: s.map(s.number),
   /** Oldest first. */
@@ -70,7 +70,7 @@ const PREVIEW_FIELDS = {
   same: s.flag,
   members: s.count,
   leftOut: s.list(LEFT_OUT),
-  /** As `diff -u` prints it; empty when the file is up to date. */
+  /** The changes in `diff -u` format. Empty if the file is up to date. */
   diff: s.text,
   /**
    * True if the target does not exist yet, or if its mode lets every user read it.

@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 
 /**
- * The valibot schemas that the API is declared with. They get types of their own here, because the published .d.ts
- * files must not import valibot: it is bundled, so users do not have it.
+ * The valibot schemas that declare the API. They have their own types here because the published .d.ts files must not
+ * import valibot, which is bundled and not installed for users.
  */
 
 export interface Schema<T = unknown, Kind extends string = string> {

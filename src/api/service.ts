@@ -4,10 +4,10 @@ import type { MemberInfo } from '../events/event.ts';
  * The ordinary tags with which members announce their service status. Any node can set them, including a Serf agent.
  */
 
-/** Holds a `Verdict`. Only `failing` takes a member out of service. */
+/** The tag whose value is a `Verdict`. Only `failing` takes a member out of service. */
 export const HEALTH_TAG = 'health';
 
-/** Exists only during maintenance. Its value is the reason. */
+/** The tag that is set only during maintenance. Its value is the reason. */
 export const MAINT_TAG = 'maint';
 
 /** The possible results of a member's checks, best first. */
@@ -17,7 +17,7 @@ export type Verdict = (typeof VERDICTS)[number];
 /** Why a member should receive no traffic: it is not alive, it is in maintenance, or its checks fail. */
 export type OutOfService = 'gone' | 'maintenance' | 'failing';
 
-/** Undefined for a member in service. An alive member is in service unless its tags say otherwise. */
+/** Returns why a member is out of service, or undefined if it is in service. */
 export function outOfService({
   status,
   tags,

@@ -5,20 +5,17 @@ import type { CheckSpec } from './spec.ts';
 import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './status.ts';
 
 /**
- * Checks that start a process are queued beyond this number. HTTP and TCP checks cost one socket each and are never
- * queued, so that unresponsive services do not delay the checks of other services.
+ * The limit on concurrent checks that start a process. Further checks are queued. HTTP and TCP checks need only a
+ * socket and are never queued, so that unresponsive services do not delay the checks of other services.
  */
 const MAX_RUNNING_PROGRAMS = 32;
 /**
  * Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst.
  */
 const START_GAP_MS = 2;
-/** The first probe runs soon, because other members wait for it, and at a random time, so that hosts differ. */
+/** The first probe runs within this time, because other members wait for its result. The delay is random. */
 const FIRST_RUN_MS = 1_000;
-/**
- * A probe that cannot be killed, such as one blocked on a dead disk, is retried with exponential backoff up to this
- * limit.
- */
+/** Limits the exponential backoff for a probe that cannot be killed, such as one blocked on a dead disk. */
 const MAX_STUCK_DOUBLINGS = 8;
 
 export interface Probed extends CheckResult {
@@ -26,11 +23,11 @@ export interface Probed extends CheckResult {
 }
 
 export interface ChecksParts {
-  /** Runs one probe. Resolves shortly after the timeout or the abort at the latest, and never rejects. */
+  /** Runs one probe. Never rejects, and resolves no later than shortly after a timeout or an abort. */
   readonly probe: (spec: CheckSpec, until: AbortSignal) => Promise<Probed>;
   readonly clock: Clock;
   readonly date: () => Date;
-  /** From 0 to 1. */
+  /** Returns a random number from 0 to 1. */
   readonly random: () => number;
   readonly onTags: (tags: ReadonlyMap<string, string>) => void;
   readonly onVerdict: (name: string, verdict: Verdict, text: string) => void;
@@ -98,7 +95,7 @@ export class Checks {
     this.#parts.onTags(this.#tags());
   }
 
-  /** In the order of the configuration. */
+  /** Lists the checks in configuration order. */
   list(): readonly CheckRecord[] {
     const now = this.#parts.clock.now();
     return this.#entries.map(({ spec, status, since, last }) => ({
@@ -138,7 +135,7 @@ export class Checks {
     this.#startProgram();
   }
 
-  /** Starts the next queued check, unless the limit is reached or one has just been started. */
+  /** Starts the next queued check, unless the concurrency limit is reached or another check has just started. */
   #startProgram(): void {
     if (this.#running >= MAX_RUNNING_PROGRAMS || this.#cancelGap !== undefined) return;
     let entry = this.#waiting.shift();

@@ -111,8 +111,7 @@ export function checkSpecs(
 }
 
 /**
- * Rejects checks whose tags are also set in `tags`, or do not fit alongside the configured tags.
- *
+ * Rejects checks whose tags are also set in `tags`, or would exceed the size limit together with those tags.
  * @throws CodedError `ERR_CHECK` or `ERR_TAGS_SIZE`
  */
 export function checkTheirTags(

@@ -22,7 +22,7 @@ import { unitProbe } from './probes/unit.ts';
 import { checkProblems } from './problems.ts';
 import type { CheckSpec } from './spec.ts';
 
-/** In the state directory. Stores each check's last verdict, which the agent announces after a restart. */
+/** The file in the state directory that stores each check's last verdict, to be announced after a restart. */
 const FILE = 'checks.json';
 /** Each save syncs the disk and blocks gossip, so a burst of changes is saved at most this often. */
 const SAVE_INTERVAL_MS = 250;
@@ -123,7 +123,7 @@ export class AgentChecks implements Feature {
     }
   }
 
-  /** Runs the program like a handler: with its user, environment and limits, and killed completely on timeout. */
+  /** Runs the program with a handler's user, environment and limits. A timeout kills all of its processes. */
   async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
     const program = this.#host.settings().checks.find((check) => check.spec.name === spec.name)?.program;
     if (program === undefined || this.#handlers === undefined)

@@ -6,11 +6,11 @@ export interface CheckSpec {
   readonly kind: CheckKind;
   /** The URL, `host:port`, unit name, or command as configured. A URL's password is masked. */
   readonly target: string;
-  /** Set exactly if the kind is `http`. May contain secrets. */
+  /** Set only for an `http` check. May contain secrets. */
   readonly http?: HttpOptions;
   readonly intervalMs: number;
   readonly timeoutMs: number;
-  /** The consecutive bad results needed to worsen the verdict, and the good results needed to improve it. */
+  /** The number of consecutive results needed to worsen the verdict (`failures`) or improve it (`passes`). */
   readonly failures: number;
   readonly passes: number;
   /** The exit status or HTTP status that is only a warning. */

@@ -14,9 +14,9 @@ const MAX_DOUBLINGS = 4;
 export interface CheckStatus {
   /** Undefined before the first result. */
   readonly verdict: Verdict | undefined;
-  /** Results in a row that are all worse than the verdict, or all better. */
+  /** The number of consecutive results that are all worse than the verdict, or all better. */
   readonly against: number;
-  /** Among those results, the one closest to the verdict. */
+  /** Of the results counted in `against`, the closest to the current verdict. */
   readonly towards: Verdict | undefined;
   /** How often the check has started failing. Reset after a period without failures. */
   readonly falls: number;

@@ -53,8 +53,7 @@ const DUTY_FIELDS = {
   },
   grace: {
     type: 'duration',
-    // With a shorter grace period, the normal gap between two polls would look like a suspended agent, which gives up
-    // its duties.
+    // With a shorter grace period, the agent would mistake the gap between polls for a stall and release its duties.
     min: 2 * POLL_INTERVAL_MS,
     defaultText: '10 probe intervals: `10s`, with profile wan `50s`',
     doc: 'Delay before failover after the owner fails, which gives a partitioned owner time to detect the partition. Must be the same on all members.',
@@ -71,10 +70,7 @@ export interface DutySources extends SpecSources {
   readonly probeIntervalMs: number;
 }
 
-/**
- * The default grace period in probe intervals. Failure detection can differ by this much between the two sides of a
- * partition.
- */
+/** The default grace period, in probe intervals. One side may detect a partition this much later than the other. */
 const GRACE_INTERVALS = 10;
 
 /** @throws CodedError `ERR_HANDLER_SPEC` naming the duty */

@@ -18,7 +18,7 @@ import { DutyStateFile } from './state-file.ts';
 
 /** How often recently seen members are saved. An agent that restarts during a partition needs the cluster size. */
 const SAVE_INTERVAL_MS = 60_000;
-/** How long a stopping agent waits for its programs, and for the release to reach other members. */
+/** How long a stopping agent waits for its duty programs to finish and for other members to learn of the release. */
 const RELEASE_MS = 10_000;
 const RELEASE_POLL_MS = 50;
 const TAG_OWNER = "by the duties of this agent: see 'reeve duty list'";
@@ -134,7 +134,7 @@ export class DutyManager implements Feature {
     this.#follow();
     if (this.#unseen === '') return;
     const text = `cannot announce the claim to other members: ${this.#unseen}`;
-    // The owner would never see the claim, and it could take effect unexpectedly later.
+    // Withdraw the claim: the owner cannot see it, and it could take effect unexpectedly later.
     this.#duties.get(name)?.withdraw(text);
     this.#follow();
     throw new CodedError('ERR_DUTY', text);

@@ -14,7 +14,7 @@ export class DutyStateFile {
   readonly #warn: (text: string) => void;
   #isFailing = false;
 
-  /** @param directory the state directory; empty for none */
+  /** @param directory the state directory, or an empty string if there is none */
   constructor(directory: string, now: () => Date, warn: (text: string) => void) {
     this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
     this.#now = now;

@@ -3,7 +3,7 @@ import { ipText } from '../base/address.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.ts';
 
-/** Reports an automatically chosen address that belongs to a container bridge. A configured address is accepted. */
+/** Reports an automatically chosen address that belongs to a container bridge. Configured addresses are ignored. */
 export function bridgeProblems(
   { cluster, settings }: Pick<FeatureHost, 'cluster' | 'settings'>,
   addresses = hostAddresses,

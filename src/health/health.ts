@@ -17,13 +17,10 @@ const NETWORK_STEPS = {
   peers: "check the routes with 'ip route', and that firewalls allow UDP and TCP on the gossip port",
 } as const;
 
-/** The order in which these kinds of problem are shown. Other kinds that features report come before them. */
+/** The display order of these kinds of problem. Kinds that are not listed come first. */
 const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handler'];
 
-/**
- * The agent's current health. Messages contain no configured command or output, because readers may not be allowed to
- * see those.
- */
+/** Computes the agent's health. Messages omit commands and their output, which may contain secrets. */
 export function healthOf(sources: HealthSources): HealthRecord {
   const { cluster } = sources;
   const score = Number(cluster.stats().get('health_score') ?? 0);
@@ -65,7 +62,7 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   });
   const incompatible = incompatiblePeers(cluster);
   if (incompatible.length > 0) return [...found, ...incompatible];
-  // Failed members from the snapshot are listed before any peer has answered.
+  // The member count alone does not prove contact, because it includes failed members loaded from the snapshot.
   const hasNoPeerContact = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
   const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, settings());
   if (found.length > 0 || !isAlone) return found;
@@ -98,7 +95,7 @@ function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   return [{ what: 'flapping', severity: 'warning', text, next }];
 }
 
-/** Unreachable members raise the health score as much as an overloaded local host does. */
+/** Reports a high health score, which can be caused by unreachable members or by an overloaded local host. */
 function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
   if (score === 0) return [];
   const { suspects } = cluster.peerHealth();
@@ -124,7 +121,7 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
   ];
 }
 
-/** `systemctl reload` cannot report which settings still need a restart, so health does. */
+/** Reports changed settings that need a restart, because `systemctl reload` cannot show them. */
 function settingProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
   const keys = needsRestart();
   if (keys.length === 0) return [];

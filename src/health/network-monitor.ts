@@ -19,8 +19,8 @@ import { bridgeProblems } from './bridge-address.ts';
 const POLL_INTERVAL_MS = 5_000;
 
 /**
- * Traffic this recent shows that the node still has its address, unless the sender is on the same host. Most polls are
- * then skipped.
+ * Most polls are skipped while traffic is this recent. Traffic shows that the node still has its address, unless the
+ * sender is on the same host.
  */
 const RECENT_MS = 2_000;
 const SKIPPED_POLLS = 5;
@@ -76,7 +76,7 @@ export class NetworkMonitor {
     if (this.#skipped === 0) this.check();
   }
 
-  /** Messages for the problems and incompatible peers. While there are any, the member list may be out of date. */
+  /** Warnings about network problems and incompatible peers. Any warning means the member list may be out of date. */
   warnings(): readonly string[] {
     const peers = incompatiblePeers(this.#host.cluster).map(({ text, next }) => `${text}; ${next}`);
     return [...this.problems().values(), ...peers];
@@ -116,7 +116,7 @@ export class NetworkMonitor {
     const addresses = this.#hostAddresses();
     const found = addresses.find(({ ip }) => sameIp(ipBytes(ip) ?? NO_BYTES, own));
     if (found !== undefined) this.#lastInterface = found.name;
-    // An address never seen on an interface belongs to a router, or is one of the unlisted loopback addresses.
+    // An address never seen on an interface is not lost: it is a router's address or an unlisted loopback address.
     if (found !== undefined || this.#lastInterface === undefined) return undefined;
     const isUp = addresses.some(({ name }) => name === this.#lastInterface);
     const why = isUp
@@ -165,7 +165,7 @@ export class NetworkMonitor {
   }
 }
 
-/** `14:02`, preceded by the date if that is not today. */
+/** Formats a time as `14:02`, preceded by the date unless it is today. */
 function clockTime(date: Date, now: Date): string {
   const [day = '', time = ''] = logTime(date).split(' ');
   const [today] = logTime(now).split(' ');

@@ -16,7 +16,7 @@ interface Sources {
   readonly renderers: Renderers;
 }
 
-/** Reads the history. The recorder belongs to the host, because every feature writes to it. */
+/** Provides read access to the history. `FeatureHost` owns the recorder, because every feature writes to it. */
 export function historyFeature(host: FeatureHost, sources: Sources) {
   const { journal } = host.history;
   return {
@@ -31,7 +31,7 @@ export function historyFeature(host: FeatureHost, sources: Sources) {
       },
       member({ name }) {
         const { members } = sources.members.list();
-        // A name that is not valid UTF-8 is requested in the form in which it was listed.
+        // Clients request a name that is not valid UTF-8 by the form shown in the member list.
         const member =
           members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
         if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);

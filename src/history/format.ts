@@ -20,7 +20,7 @@ export function clock(at: string | Date, now: Date): string {
   return `${MONTHS[date.getMonth()]} ${date.getDate()}${year} ${time}`;
 }
 
-/** `0.4s`, `12s`, `3m`, `2h 5m`, `3 days`. */
+/** Formats a duration as `0.4s`, `12s`, `3m`, `2h 5m` or `3 days`. */
 export function span(ms: number): string {
   const clamped = Math.max(0, ms);
   if (clamped < 10 * SECOND) return `${Math.round(clamped / 100) / 10}s`;
@@ -31,10 +31,10 @@ export function span(ms: number): string {
   return plural(Math.floor(clamped / DAY), 'day');
 }
 
-/** Further names in a list are only counted. */
+/** The number of names shown in a list. The rest are only counted. */
 const MAX_NAMES = 5;
 
-/** `a`, `a and b`, `a, b, c, d, e and 12 others`. */
+/** Formats names as `a`, `a and b` or `a, b, c, d, e and 12 others`. */
 export function listed(names: readonly string[]): string {
   const shown = names.slice(0, MAX_NAMES);
   const more = names.length - shown.length;

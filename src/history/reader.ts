@@ -7,13 +7,13 @@ import type { BufferOptions, Subscription } from '../events/subscription.ts';
 export interface HistoryFilter {
   /** Only entries with a higher id. */
   readonly after?: number | undefined;
-  /** ISO 8601 in UTC, with the same precision as `at`. */
+  /** The earliest time to include: ISO 8601 in UTC, with the same precision as `at`. */
   readonly since?: string | undefined;
   readonly until?: string | undefined;
   /** Matches the member that an entry is about, or the member that reported it. */
   readonly node?: ((name: string) => boolean) | undefined;
   readonly types?: readonly string[] | undefined;
-  /** Keeps the newest. */
+  /** The maximum number of entries. The newest are returned. */
   readonly limit?: number | undefined;
 }
 
@@ -40,11 +40,11 @@ function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryTyp
   ];
 }
 
-/** The history as RPC and HTTP read it. */
+/** The read-only view of the history that RPC and HTTP use. */
 export interface History {
   /** Oldest first. */
   entries(filter?: HistoryFilter): readonly HistoryEntry[];
-  /** No entry is missing from this id onward. 0 if there are no entries. */
+  /** The history is complete from this id onward. 0 if there are no entries. */
   readonly first: number;
   readonly last: number;
   follow(options: BufferOptions<HistoryEntry>): Subscription<HistoryEntry>;
@@ -59,7 +59,7 @@ export interface StatusOrigin {
   readonly reportedBy?: string;
 }
 
-/** The entry that goes with each status. */
+/** The entry type that records each member status. */
 const TYPE_OF: Readonly<Partial<Record<MemberInfo['status'], HistoryType>>> = {
   alive: 'join',
   failed: 'failed',

@@ -30,7 +30,7 @@ export interface HistoryParts {
   readonly warn: (text: string) => void;
 }
 
-/** Writes the history of one agent. Features call it as events happen; recording never throws or waits. */
+/** Writes the history of one agent. Features call it as events happen. Recording never throws or blocks. */
 export class HistoryRecorder {
   readonly journal: Journal;
   readonly #self: string;
@@ -129,7 +129,7 @@ export class HistoryRecorder {
     });
   }
 
-  /** Records a change in the holds on a handler or renderer. An empty `text` means that it was released. */
+  /** Records that a guard blocked a handler or renderer, or released it if `text` is empty. */
   held(kind: 'handler' | 'renderer', name: string, text: string): void {
     const key = `${kind} ${name}`;
     if (text !== '') this.#held.add(key);

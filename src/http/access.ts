@@ -35,7 +35,7 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
   return OPEN_PATHS.test(url) || (await isReader(request, rules)) ? undefined : unauthorized(rules);
 }
 
-/** True for a client that may read member data, not just the probe results. */
+/** True if the client may read member data, and not only the liveness and readiness endpoints. */
 export async function isReader(request: IncomingMessage, { token, mayRead }: AccessRules): Promise<boolean> {
   if (token === '') return await mayRead(request.socket);
   const [, shown = ''] = /^bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
@@ -52,7 +52,7 @@ function unauthorized({ token }: AccessRules): Refusal {
   return { reason: 'token', status: 401, error, headers: { 'www-authenticate': 'Bearer' } };
 }
 
-/** Browsers report where a request originates. Following a link here is allowed; loading from another site is not. */
+/** Detects cross-site requests from browser headers. Following a link is allowed, but loading a resource is not. */
 function isFromOtherSite(headers: IncomingMessage['headers']): boolean {
   const site = headers['sec-fetch-site'];
   return (site === 'cross-site' || site === 'same-site') && headers['sec-fetch-mode'] !== 'navigate';

@@ -12,7 +12,7 @@ export interface HttpBackend {
 
 export interface NodeMetrics {
   readonly members: readonly MemberInfo[];
-  /** Counts since the start, by name. */
+  /** Counter values since the agent started, by name. */
   readonly counters: ReadonlyMap<string, number>;
   /** Serf's statistics. */
   readonly stats: ReadonlyMap<string, string>;

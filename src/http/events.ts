@@ -7,7 +7,7 @@ import { jsonText } from '../base/text.ts';
 import { type History, type HistoryFilter, passes } from '../history/reader.ts';
 import { repeat } from '../system/timers.ts';
 
-/** The history as a list, and live as server-sent events. */
+/** Serves the history as a list or as a live stream of server-sent events. */
 
 /** The number of entries returned if the request has no limit. */
 const DEFAULT_LIMIT = 1_000;
@@ -18,7 +18,7 @@ const BUFFERED = 1_000;
 /** Heartbeats let a client detect a dead agent while there are no events. */
 const HEARTBEAT_MS = 10_000;
 
-/** Entries written at once. */
+/** The number of entries per write. */
 const BATCH = 200;
 
 export type Search = Readonly<Record<string, string>>;
@@ -63,7 +63,7 @@ export async function streamEvents(
   // nginx buffers a proxied response by default, which delays events indefinitely. The second header turns that off.
   response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' });
   const seen = filter.after ?? (filter.since === undefined ? history.last : 0);
-  // Ids derive from the clock. If it was set back, new ids are lower, and the client would wait until they catch up.
+  // Ids derive from the clock. If it was set back, the client's last id is too high and would hide new entries.
   let last = Math.min(seen, history.last);
   let isBehind = last < history.last;
   const entries = history.follow({

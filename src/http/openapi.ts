@@ -49,7 +49,7 @@ function jsonSchemas(): Record<string, object> {
   });
 }
 
-/** Released documents close every object, and write a nullable value with `oneOf` or `enum` instead of `anyOf`. */
+/** Matches earlier releases: objects forbid extra properties, and nullable values use `oneOf` or `enum`. */
 function releasedForm(schema: JsonSchema): JsonSchema {
   if (schema.properties !== undefined) return { ...schema, additionalProperties: false };
   const [value, nothing] = schema.anyOf ?? [];

@@ -26,10 +26,10 @@ export const HEADERS: Readonly<Record<string, string>> = {
 };
 
 export interface Refusal {
-  /** The reason under which the refusal is counted. */
+  /** The name of the counter for this refusal. */
   readonly reason?: string;
   readonly status: number;
-  /** What was wrong, and the next step. */
+  /** The error message, with a suggested fix. */
   readonly error: string;
   readonly headers?: Readonly<Record<string, string>>;
 }

@@ -16,7 +16,7 @@ export { Histograms };
 /** Allows many browsers and scrapers, but leaves enough file descriptors for gossip. */
 const MAX_CLIENTS = 256;
 
-/** Request line and headers; a browser sends about 1 KiB. */
+/** The limit for the request line and headers together. A browser sends about 1 KiB. */
 const MAX_HEADER_BYTES = 8 * 1024;
 
 const HEADERS_MS = 10_000;
@@ -34,10 +34,10 @@ const UNREAD_MS = 30_000;
 export interface HttpServerOptions {
   readonly backend: HttpBackend;
   readonly host: string;
-  /** 0 lets the system choose. */
+  /** If 0, the system chooses a free port. */
   readonly port: number;
   readonly access: AccessRules;
-  /** What the node has measured since the start. */
+  /** Histograms of the node's measurements since the agent started. */
   readonly measured: Histograms;
   /** Reads the web UI's files, keyed by path. */
   readonly page: () => ReadonlyMap<string, Uint8Array>;

@@ -51,7 +51,7 @@ export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly H
   return on ? [{ what: 'maint', severity: 'warning', text, next: "'reeve maint off' ends it" }] : [];
 }
 
-/** Carries out another member's request if `remote_maint` allows it. Never rejects. */
+/** Handles another member's maintenance request, if `remote_maint` allows it. Never rejects. */
 async function answerQuery(
   { settings, log }: StartupHost,
   maintenance: Maintenance,

@@ -6,7 +6,7 @@ import { startTimer, type Timer } from '../system/timers.ts';
 
 /** The expiry is polled, because the wall clock can change. */
 const POLL_INTERVAL_MS = 30_000;
-/** The tag is kept short, because tags have a size limit and every member stores those of all others. */
+/** The tag is kept short, because tags have a size limit and are stored by every member. */
 const TAG_BYTES = 64;
 /** Limits the requester's name in the tag, to leave space for the reason. */
 const BY_BYTES = 16;
@@ -18,7 +18,7 @@ export interface MaintenanceParts {
   readonly now: () => Date;
   readonly tags: {
     readonly current: ReadonlyMap<string, string>;
-    /** Throws if the tags do not fit. */
+    /** Sets the maintenance tag. Throws if the tags would exceed their size limit. */
     keep(tags: ReadonlyMap<string, string>): void;
     /** Resolves when the tags have been broadcast. */
     flush(): Promise<void>;

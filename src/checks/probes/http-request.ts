@@ -1,6 +1,6 @@
 import type { HttpOptions } from '../spec.ts';
 
-/** The requests of an HTTP check: the first, and the one that follows a redirect. */
+/** Builds the initial request of an HTTP check and the requests that follow redirects. */
 
 export interface Request {
   readonly url: URL;
@@ -35,7 +35,7 @@ export function redirected(request: Request, status: number, location: string): 
   }
   if (url.hostname !== from.hostname) return undefined;
   if (!/^https?:$/.test(url.protocol)) throw new Error(`HTTP ${status} redirects to a URL that is not HTTP`);
-  // Another port may belong to another service, and a downgrade would expose the credentials.
+  // Keep credentials only for the same origin or an upgrade to HTTPS. Another port may be another service.
   const keepsCredentials =
     url.origin === from.origin || (from.protocol === 'http:' && url.protocol === 'https:');
   const headers = request.headers.filter(([name]) => keepsCredentials || !CREDENTIAL_HEADER.test(name));
@@ -47,7 +47,7 @@ export function redirected(request: Request, status: number, location: string): 
   };
 }
 
-/** The request as it is sent. A configured header with an empty value removes the default of that name. */
+/** Serializes the request. A configured header with an empty value removes the default header of that name. */
 export function requestText({ url, method, headers }: Request): string {
   const all = withDefaults(headers, [
     ['Host', url.host],
@@ -60,10 +60,7 @@ export function requestText({ url, method, headers }: Request): string {
   return `${method} ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
 }
 
-/**
- * True if `url` names the server that was just asked, by the configured `Host` header. nginx builds its redirects that
- * way.
- */
+/** True if the host in `url` matches the configured `Host` header. nginx builds redirects from that header. */
 function isVirtualHost({ url: from, headers }: Request, url: URL): boolean {
   const host = headerValue(headers, 'Host');
   const origin = `${from.protocol}//${host}`;

@@ -26,7 +26,7 @@ export class ResponseReader {
     return this.status !== undefined && this.#state !== 'headers';
   }
 
-  /** True if further bytes change nothing: the response is complete, or is not HTTP. */
+  /** True if no more input is needed, because the response is complete or is not HTTP. */
   get isDone(): boolean {
     return this.#state === 'complete' || this.#state === 'invalid';
   }

@@ -9,7 +9,7 @@ import { ResponseReader } from './http-response.ts';
 import { connectOptions, withTimeout } from './network.ts';
 import type { TrustStore } from './trust-store.ts';
 
-/** HTTP checks. The status line of the final response decides; the body is read only to show it to the operator. */
+/** HTTP checks. The final response's status determines the result. The body is read only for display. */
 
 const MAX_REDIRECTS = 10;
 /** Reading stops after this many bytes of one response, headers included. */
@@ -65,9 +65,7 @@ function open({ url }: Request, spec: HttpSpec, trust: TrustStore): Socket {
   });
 }
 
-/**
- * Sends the request and reads the response. Once the result is known, no error or timeout rejects. Closes the socket.
- */
+/** Sends the request, reads the response and closes the socket. Errors after the result is known are ignored. */
 function exchange(
   socket: Socket,
   request: Request,

@@ -39,8 +39,7 @@ export function connectOptions(host: string, port: number, timeoutMs: number): T
     port,
     lookup: resolveName,
     autoSelectFamily: true,
-    // Node.js abandons an address when it tries the next one, and its default of 250 ms is too short for a distant
-    // server.
+    // Node.js abandons an address after this timeout. Its default of 250 ms is too short for a distant server.
     autoSelectFamilyAttemptTimeout: Math.round(Math.min(Math.max(250, timeoutMs / 3), 2_000)),
   };
 }

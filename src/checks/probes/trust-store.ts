@@ -26,7 +26,7 @@ const SYSTEM_LOCATIONS: StoreLocations = {
 
 const MAX_BUNDLE_BYTES = 4 << 20;
 const MAX_DIRECTORY_ENTRIES = 4_096;
-/** One for each check, and one for the host's store. */
+/** One TLS context for each check, plus one for the host's trust store. */
 const MAX_CONTEXTS = 257;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -64,7 +64,7 @@ export class TrustStore {
     return context;
   }
 
-  /** As in OpenSSL and Go, each variable replaces only its own default. */
+  /** As in OpenSSL and Go, `SSL_CERT_FILE` replaces only the bundle, and `SSL_CERT_DIR` only the directories. */
   #systemPaths(): readonly string[] {
     const { bundles, directories } = this.#locations;
     const bundle = this.#env['SSL_CERT_FILE'] || bundles.find((path) => statOf(path) !== undefined);
@@ -72,10 +72,7 @@ export class TrustStore {
     return [...(bundle === undefined ? [] : [bundle]), ...(listed ? listed.split(':') : directories)];
   }
 
-  /**
-   * Undefined, which selects the authorities built into Node.js, on a host without a store, such as a minimal
-   * container.
-   */
+  /** Returns undefined if the host has no trust store. Node.js then uses its built-in certificate authorities. */
   #systemCertificates(paths: readonly string[]): string[] | undefined {
     const found = paths.flatMap(filesAt).flatMap(readCertificates);
     if (found.length === 0) return undefined;
@@ -94,7 +91,7 @@ function readCaFile(path: string): string[] {
   }
 }
 
-/** The entries of a directory, or else the path itself. */
+/** Returns the entries of a directory, or the path itself if it is not a directory. */
 function filesAt(path: string): readonly string[] {
   try {
     return readdirSync(path)
@@ -105,7 +102,7 @@ function filesAt(path: string): readonly string[] {
   }
 }
 
-/** A store also contains dangling symlinks, subdirectories and private files. They are skipped. */
+/** Skips the dangling symlinks, subdirectories and unreadable files that a trust store may contain. */
 function readCertificates(path: string): readonly string[] {
   const stats = statOf(path);
   if (stats?.isFile() !== true || stats.size > MAX_BUNDLE_BYTES) return [];

@@ -10,8 +10,8 @@ const QUORUM_WINDOW_MS: Millis = 3_600_000;
 /** After this long without a state exchange, a node trusts its own view of the cluster. */
 const MAX_SYNC_WAIT_MS: Millis = 30_000;
 /**
- * Reachability sweeps continue for this many grace periods after a failure. By then, the next candidate has had its
- * turn.
+ * After a member fails, reachability checks continue for this many grace periods, which gives the next candidate time
+ * to claim the duty.
  */
 const SWEEP_GRACES = 3;
 /** How often to call `evaluate`. It must also be called on every membership change. */
@@ -64,7 +64,7 @@ export class Duties {
     return this.#duties.get(name);
   }
 
-  /** What this node announces about its duties. */
+  /** The tags that announce this node's duties. */
   get tags(): ReadonlyMap<string, string> {
     // Offer nothing while resynchronizing, so that other members do not wait for this node.
     const offered = this.#hasSlept ? [] : this.all.filter((duty) => !duty.isRetired);
@@ -146,9 +146,7 @@ export class Duties {
     this.#exchangesBefore = exchanges;
   }
 
-  /**
-   * One missing member may indicate a partition. A node that needs a quorum must detect that before others take over.
-   */
+  /** Checks which members are reachable, so that an owner detects a lost quorum before others take over. */
   #sweep(now: Millis, { self, members, suspects, reachability }: ClusterView): ReadonlySet<string> {
     const isAnyMemberMissing = suspects.size > 0 || this.#absent.size > 0;
     const failedAt = [...this.#failed.values()].at(-1) ?? Number.NEGATIVE_INFINITY;

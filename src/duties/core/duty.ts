@@ -5,7 +5,7 @@ import { type ClusterState, type DutyRule, hasQuorum, type Ownership, ownershipO
 
 export type DutyTransition = 'acquired' | 'lost';
 
-/** How long a claim is announced before it takes effect. A concurrent claim arrives within this time. */
+/** How long a claim is announced before it takes effect, so that competing claims have time to arrive. */
 const CLAIM_MS: Millis = 1_000;
 
 /** Whether a node can trust its view of the cluster. */
@@ -19,9 +19,9 @@ export interface ViewConfidence {
 }
 
 /**
- * One duty on one node. While two nodes can communicate, the new owner never acquires the duty before the previous
- * owner has sent `lost` to its program: all members see owners and claims, the highest epoch wins, and the tag stays
- * until the program finishes.
+ * The state of one duty on one node. As long as two nodes can communicate, the new owner never acquires the duty before
+ * the previous owner has sent `lost` to its program. This holds because all members see every claim, the highest epoch
+ * wins, and an owner keeps its tag until its program finishes.
  */
 export class Duty {
   #rule: DutyRule;
@@ -29,7 +29,7 @@ export class Duty {
   #epoch: number;
   #since: Millis;
   #notified: DutyTransition | undefined;
-  /** Since when the duty has had too few owners. */
+  /** The time since which the duty has had too few owners. */
   #vacantSince: Millis | undefined;
   /** A human-readable reason for the current phase. */
   #why = 'this agent has just started';
@@ -162,8 +162,8 @@ export class Duty {
   }
 
   /**
-   * The number of candidates that missed their turn. A candidate may distrust its cluster view for reasons that other
-   * members cannot see.
+   * The number of candidates that did not claim the vacant duty within their grace period. A candidate may hold back
+   * because it distrusts its own view of the cluster, which other members cannot see.
    */
   #skippedCandidates(now: Millis): number {
     if (this.#phase !== 'free' || this.#vacantSince === undefined) return 0;

@@ -54,10 +54,7 @@ export interface Ownership {
   readonly isAnnounced: boolean;
 }
 
-/**
- * The year 2200. Epochs are wall-clock times, so a higher epoch is bogus and could leave no valid epoch for the next
- * owner.
- */
+/** The year 2200. Epochs are wall-clock times, so a higher one is invalid. Accepting it could exhaust the epochs. */
 const LAST_TIME: Millis = 7_258_118_400_000;
 
 interface Holder {
@@ -67,7 +64,7 @@ interface Holder {
 
 /**
  * @param epoch this node's epoch, or 0 if it neither owns nor claims the duty
- * @param more the number of extra candidates to include, because that many missed their turn
+ * @param more the number of extra candidates to include, one for each candidate that did not claim the duty in time
  */
 export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number, more = 0): Ownership {
   const { name: duty, count, sticky, graceMs } = rule;

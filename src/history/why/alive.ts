@@ -16,9 +16,9 @@ const RECENT_MS = 60 * 60_000;
 const DAY_MS = 24 * RECENT_MS;
 /** A member that fails this often within a day is reported as flapping. */
 const FLAPPING_FAILURES = 3;
-/** A member that wrongly suspects this many others is probably the faulty one. */
+/** A member that wrongly suspects this many others is probably faulty itself. */
 const MIN_SUSPECTED_MEMBERS = 2;
-/** With at least this many failed members, and more failed than alive, this node is probably the one isolated. */
+/** This node is probably isolated if at least this many members have failed and they outnumber the alive members. */
 const MANY_FAILED = 2;
 /**
  * A member that rejoins after a partition brings stale suspicions. The first node to receive them repeats them under

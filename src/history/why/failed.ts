@@ -17,7 +17,7 @@ const VERDICTS = {
   unknown: 'no member can reach it',
 } as const satisfies Record<Cause, string>;
 
-/** If the duration of a suspicion is unknown, suspicions within this time before the failure count as part of it. */
+/** If a suspicion's duration is unknown, suspicions this long before the failure are attributed to that failure. */
 const SUSPICION_WINDOW_MS = 60_000;
 /** If this many other members failed at the same time, a common cause is likely. */
 const MANY = 2;
@@ -84,11 +84,10 @@ function answering(facts: WhyContext, entry: HistoryEntry): readonly string[] {
     : [];
 }
 
-/** reeve agents suspect a member first, unless its host refuses connections to the agent's port. */
+/** Infers that the process is gone. reeve skips suspicion only if the host refuses connections to the agent's port. */
 function isProcessGone(facts: WhyContext, entry: HistoryEntry): boolean {
   if (entry.proof === 'process-gone') return true;
-  // This node may also have missed the suspicion, so a port that does not refuse connections now disproves the
-  // inference.
+  // This node may simply have missed the suspicion, so trust the current probe of the port over that inference.
   if (facts.port === 'silent' || facts.port === 'accepts') return false;
   return entry.proof === 'told' && entry.tookMs === undefined && suspicionsBefore(facts, entry).length === 0;
 }

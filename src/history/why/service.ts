@@ -27,10 +27,7 @@ export function explainService(facts: WhyContext, member: KnownMember): PartialE
   return { sentences: [sentence], next: [checks] };
 }
 
-/**
- * When the tag last changed, if this node saw it. For this node itself there are no `update` entries, only `maint`
- * entries.
- */
+/** When the tag last changed, if known. This node's own changes are recorded as `maint` entries, not as `update`. */
 function sinceOf({ memberHistory, now }: WhyContext, tag: string): string {
   const last = memberHistory.findLast(
     ({ type, changed }) => type === tag || (type === 'update' && changed?.includes(tag)),

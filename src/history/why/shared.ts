@@ -18,7 +18,7 @@ const LOCATION_TAGS = [
   'row',
   'hypervisor',
 ];
-/** A group counts as another site if its round-trip times are this many times those of all alive members. */
+/** A group counts as another site if its round-trip times exceed those of all alive members by this factor. */
 const DISTANT_SITE_FACTOR = 3;
 
 /** Other members that failed at about the same time as this member and are still failed. */

@@ -60,7 +60,7 @@ export function lastConflictOf(
   return found.at(-1);
 }
 
-/** Adds a recent name conflict. Only one of the two nodes can be a member, and any entry may refer to either. */
+/** Adds a recent name conflict to the explanation, because history entries may then refer to either node. */
 function withConflict(facts: WhyContext): Explanation {
   const { node, member, members, history, rivalPort, now } = facts;
   const found = byStatus(facts);

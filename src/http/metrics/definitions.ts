@@ -19,7 +19,7 @@ const MAX_NAMED_MEMBERS = 100;
 
 const MS_PER_SECOND = 1_000;
 
-/** One sample, followed by its label values. */
+/** A sample's value, followed by its label values. */
 type Value = readonly [value: number, ...labels: string[]];
 
 export interface MetricFamily {
@@ -39,7 +39,7 @@ function gauge(
   return { name, type: 'gauge', help, labels, values };
 }
 
-/** `name` ends in `_total`. */
+/** Defines a counter. `name` must end in `_total`. */
 function counter(
   name: string,
   help: string,

@@ -10,7 +10,7 @@ const ROUND_TRIPS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
 /** A probe that fails lasts as long as its interval, scaled by the health score. */
 const PROBES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** Keyed by the name under which the node reports each measurement, in milliseconds. */
+/** The histograms, keyed by the node's name for each measurement. The node reports values in milliseconds. */
 const HISTOGRAMS = {
   'reeve.rtt': {
     name: 'reeve_round_trip_seconds',

@@ -9,7 +9,7 @@ export interface MetricsText {
 
 const OPEN_METRICS = 'application/openmetrics-text';
 
-/** Renders OpenMetrics if `Accept` allows it, as with Prometheus; otherwise the older text format. */
+/** Renders OpenMetrics if the `Accept` header allows it, and the older Prometheus text format otherwise. */
 export async function metricsText(
   backend: HttpBackend,
   histograms: readonly Histogram[],

@@ -12,7 +12,7 @@ export class DeniedError extends Error {
 /** Long enough for a busy agent, while still detecting a dead one. */
 const TIMEOUT_MS = 10_000;
 
-/** The browser stores the token per agent, so that a wall display needs it only once. */
+/** The storage key of the token. The browser keeps it per agent, so that it has to be entered only once. */
 const TOKEN = 'reeve-token';
 
 export function rememberToken(token: string): void {

@@ -21,7 +21,7 @@ export const answer = signal<MemberListRecord | undefined>(undefined);
 export const health = signal<HealthRecord | undefined>(undefined);
 export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
 export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
-/** The entries from which lanes are built, oldest first. */
+/** The history entries from which lanes (per-member timelines) are built, oldest first. */
 export const past = signal<readonly HistoryEntry[]>([]);
 /** The newest entries of all kinds, oldest first. */
 export const recent = signal<readonly HistoryEntry[]>([]);

@@ -2,12 +2,12 @@ import { createParser } from 'eventsource-parser';
 import type { HistoryEntry } from '../../api/history.ts';
 import { request } from './api.ts';
 
-/** The agent sends a heartbeat every 10 seconds. */
+/** The stream counts as dead after this long without data. The agent sends a heartbeat every 10 seconds. */
 const SILENCE_MS = 35_000;
 
 /**
- * Streams the entries after this id to `take`, until the connection closes or a gap occurs. Uses a plain request,
- * because `EventSource` cannot send a token.
+ * Passes entries newer than `id` to `take`, until the connection closes or a gap occurs. Uses a plain request, because
+ * `EventSource` cannot send a token.
  */
 export async function follow(id: number, take: (entries: readonly HistoryEntry[]) => void): Promise<void> {
   const ended = new AbortController();

@@ -6,7 +6,7 @@ export interface ActivityGroup {
   readonly key: number;
   readonly type: HistoryEntry['type'];
   readonly at: number;
-  /** Its newest entry. */
+  /** The newest entry in the group. */
   readonly entry: HistoryEntry;
   readonly subjects: readonly string[];
 }
@@ -46,7 +46,7 @@ function belongs(entry: HistoryEntry, at: number, last: { group: ActivityGroup; 
   const { type, entry: newest } = last.group;
   if (entry.type !== type || last.oldest - at > BURST_MS || entry.ok !== newest.ok) return false;
   if (describeEntry(withoutReporter(entry)) !== describeEntry(withoutReporter(newest))) return false;
-  // An entry without a subject only counts the entries that were dropped in a flood.
+  // An entry without a subject is a count of rate-limited entries, and is never grouped.
   if (subjectOf(entry) === '' || last.group.subjects.includes('')) return false;
   // Membership entries are grouped across reporters, but events only if they have the same sender.
   return entry.name === undefined || entry.by === newest.by;

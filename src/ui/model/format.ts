@@ -19,13 +19,13 @@ export function timeOf(at: number, now: number): string {
   return now - at < 6 * DAY_MS ? `${weekday.format(at)} ${clock.format(at)}` : date.format(at);
 }
 
-/** `14:02`, `Mon` or `3 Dec`: short enough for a list column. */
+/** Formats a time as `14:02`, `Mon` or `3 Dec`, to fit a list column. */
 export function briefTimeOf(at: number, now: number): string {
   if (now - at < DAY_MS / 2) return clock.format(at);
   return now - at < 6 * DAY_MS ? weekday.format(at) : date.format(at);
 }
 
-/** `Mon 21`. */
+/** Formats a date as `Mon 21`. */
 export function dayOf(at: number): string {
   return `${weekday.format(at)} ${new Date(at).getDate()}`;
 }
@@ -34,7 +34,7 @@ export function exactTimeOf(at: number): string {
   return clockWithSeconds.format(at);
 }
 
-/** `40 s`, `12 min`, `3 h`, `5 days`. */
+/** Formats a duration as `40 s`, `12 min`, `3 h` or `5 days`. */
 export function spanOf(ms: number): string {
   const seconds = Math.max(0, ms / 1000);
   if (seconds < 90) return `${Math.round(seconds)} s`;
@@ -43,7 +43,7 @@ export function spanOf(ms: number): string {
   return `${Math.round(seconds / 86_400)} days`;
 }
 
-/** `0.4 ms`, `84 ms`. */
+/** Formats a round-trip time as `0.4 ms` or `84 ms`. */
 export function rttOf(ms: number): string {
   return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
 }
@@ -57,7 +57,7 @@ export function sentence(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? '' : '.');
 }
 
-/** `a`, `a and b`, `a, b and 3 more`. */
+/** Formats names as `a`, `a and b` or `a, b and 3 more`. */
 export function listOf(names: readonly string[], max = 3): string {
   if (names.length === 1) return names[0] ?? '';
   const shown = names.length > max ? names.slice(0, max - 1) : names.slice(0, -1);
@@ -93,7 +93,7 @@ function namesText(names: readonly string[]): string {
   return names.length > 3 ? countOf(names.length, 'member') : listOf(names);
 }
 
-/** The result has no final period. */
+/** Summarizes how many members are alive, without a final period. */
 function aliveText(members: readonly MemberRecord[], alive: number, failed: number): string {
   if (failed > 0) return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
   if (members.length === 0) return 'No member is known yet';
@@ -102,7 +102,7 @@ function aliveText(members: readonly MemberRecord[], alive: number, failed: numb
   return `${countOf(alive, 'member')} alive, none failed`;
 }
 
-/** By the outcome of a successful render. */
+/** The phrase for each outcome of a successful render. */
 const RENDER_PHRASES = new Map<string | undefined, string>([
   ['created', 'wrote its file'],
   ['replaced', 'wrote its file'],
@@ -163,7 +163,7 @@ export function describeEntry(entry: HistoryEntry): string {
   }
 }
 
-/** The entries about a member. The agent also returns what that member reported about others. */
+/** Keeps only the entries about a member. The agent's response also includes its reports about other members. */
 export function entriesAbout(name: string, entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
 }

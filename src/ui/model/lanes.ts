@@ -16,7 +16,7 @@ export interface Mark {
   readonly type: 'failed' | 'left' | 'joined' | 'returned' | 'updated';
 }
 
-/** A member's states over a time range. */
+/** A member's timeline: its states over a time range. */
 export interface Lane {
   readonly spans: readonly Span[];
   readonly marks: readonly Mark[];

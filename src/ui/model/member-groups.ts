@@ -19,7 +19,7 @@ interface Placed {
 
 /** Sites are at least this far apart. */
 const APART_MS = 5;
-/** Distances within a site grow gradually. A jump by this factor indicates another site. */
+/** Distances within a site are similar. A distance that is larger by this factor indicates another site. */
 const JUMP = 3;
 /** Below this, differences are noise. */
 const NOISE_MS = 0.5;
@@ -47,7 +47,7 @@ function memberGroupOf(group: readonly Placed[], all: readonly MemberRecord[]): 
   return isHome ? place : { ...place, rttMs: mean(({ member }) => member.rtt_ms ?? 0) };
 }
 
-/** Members that are near each other, directly or through others between them. */
+/** Groups members that are near each other, directly or through a chain of nearby members. */
 function groupsOf(placed: readonly Placed[]): Placed[][] {
   const steps = spanningTree(placed);
   const lengths = [NOISE_MS, ...steps.map(({ length }) => length).sort((a, b) => a - b)];

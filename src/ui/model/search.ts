@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../../api/health.ts';
 
-/** One condition of a search: a word to find anywhere, or a tag with its whole value. */
+/** One search condition: a word that may appear anywhere, or a tag with an exact value. */
 interface Condition {
   readonly key?: string;
   readonly value: string;

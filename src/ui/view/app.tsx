@@ -10,7 +10,7 @@ import { MemberList } from './member-list.tsx';
 import { ThisNode } from './node.tsx';
 import { Notices } from './notices.tsx';
 
-/** On a narrow screen one of these is shown at a time. */
+/** The page sections. A narrow screen shows only one at a time. */
 const TABS = ['Members', 'Map', 'Events', 'Node'] as const;
 
 export function App(): JSX.Element {

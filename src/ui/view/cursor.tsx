@@ -3,7 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { stretch } from '../data/state.ts';
 import { exactTimeOf, timeOf } from '../model/format.ts';
 
-/** Shorter time ranges show seconds. */
+/** Times include seconds if the time range is shorter than this. */
 const SHORT_MS = 30 * 60_000;
 
 /** A vertical line through all lanes at the pointer, labeled with its time, for correlating events. */

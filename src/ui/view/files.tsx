@@ -10,7 +10,7 @@ interface Line {
   readonly name: string;
   readonly shape: string;
   readonly text: string;
-  /** Messages that explain why it is held or failing. */
+  /** Messages that explain why the file or handler is held or failing. */
   readonly reasons: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export function Files(): JSX.Element {
 
 function fileLine(record: PublicRendererStatus): Line {
   const { name, target, members, holds, last } = record;
-  // A successful render may have left the file untouched. While a guard holds, `members` is not what the file lists.
+  // A successful render may leave the file unchanged. During a hold, `members` may differ from the file's content.
   const count = holds.length > 0 ? '' : `${countOf(members, 'member')}, `;
   const when =
     last?.ok === true ? `${count}up to date at ${timeOf(Date.parse(last.at), now.value)}` : 'failed';

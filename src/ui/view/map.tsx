@@ -22,7 +22,7 @@ export function NetworkMap(): JSX.Element {
     .sort()
     .join();
   const minute = Math.floor(now.value / 60_000);
-  // The names and the minute replace the members as dependencies.
+  // Depend on the member names and the minute, not on the member records.
   const chart = useMemo(() => chartOf(all, width, width * HEIGHT), [names, minute, width]);
   const statuses = new Map(all.map(({ name, status }) => [name, status]));
   const visible = new Set(shown.value.map(({ name }) => name));

@@ -19,8 +19,8 @@ export interface VisibleRows {
 }
 
 /**
- * Computes the visible rows of a long list. The box scrolls on its own on wide screens, and with the page on narrow
- * ones. Small clusters get taller rows, which are readable from a distance.
+ * Computes the visible rows of a long list. The list scrolls within its box on wide screens, and with the page on
+ * narrow screens. Small clusters get taller rows, which are readable from a distance.
  */
 export function useVisibleRows(box: RefObject<HTMLElement | null>, count: number): VisibleRows {
   const [view, setView] = useState({ first: 0, last: Math.min(count, 40), height: MIN_ROW_HEIGHT });
