@@ -112,7 +112,7 @@ describe('settings', () => {
   it('warn about tags that other members would treat as duties', async () => {
     const { notes } = await load(['-tag=duties=vip', '-tag=duty.vip=1', '-tag=role=web']);
     expect(notes).toEqual([
-      expect.stringMatching(/^Warning: tags set by hand: 'duties', 'duty\.vip'\. Members/),
+      expect.stringMatching(/^Warning: tags set by hand: 'duties', 'duty\.vip'\. Other members/),
     ]);
     expect((await load(['-tag=dutiful=yes'])).notes).toEqual([]);
   });
