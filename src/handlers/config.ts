@@ -122,15 +122,15 @@ function checkHandler(block: Block): string | undefined {
   for (const field of block.keys()) {
     const kinds = FIELDS_OF_KINDS[field];
     if (kinds !== undefined && !kinds.includes(kind)) {
-      return `'${field}' is for kind ${kinds.join(' or ')}, and this one is ${kind}`;
+      return `'${field}' requires kind ${kinds.join(' or ')}, but this handler has kind ${kind}`;
     }
   }
   if (kind === 'state' && handler.retry.attempts !== undefined) {
-    return "'retry.attempts' is not for kind state, which is retried until it succeeds";
+    return "'retry.attempts' is not allowed for kind state, because a state handler is retried until it succeeds";
   }
   if (kind !== 'state' && handler.members.statuses !== undefined)
-    return "'members.statuses' is for kind state";
-  if (kind !== 'state' && handler.members.service !== 'any') return "'members.service' is for kind state";
+    return "'members.statuses' requires kind state";
+  if (kind !== 'state' && handler.members.service !== 'any') return "'members.service' requires kind state";
   try {
     filtersOf(handler);
     viewFilter(handler.members);

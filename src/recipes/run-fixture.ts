@@ -52,7 +52,11 @@ export function masked({ mask }: Fixture, outcome: Outcome): Outcome {
 export function compareOutcome(fixture: Fixture, outcome: Outcome): readonly string[] {
   const problems: string[] = [];
   if (outcome.held !== fixture.held) {
-    problems.push(outcome.held ? 'a guard holds, which was not expected' : 'no guard holds, and one should');
+    problems.push(
+      outcome.held
+        ? 'a guard holds, which was not expected'
+        : 'expected a guard to hold the update, but none did',
+    );
   }
   problems.push(...leftOutProblems(fixture, outcome.leftOut));
   if (!existsSync(fixture.expectedPath)) {

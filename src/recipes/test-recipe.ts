@@ -80,7 +80,7 @@ export async function testRecipe(request: TestRequest): Promise<TestReport> {
   const missing = (request.isOwn === true ? [] : lacks).map((name) => ({
     fixture: name,
     what: 'required of every recipe',
-    problems: ['there is none'],
+    problems: ['this fixture is missing'],
   }));
   return {
     ...report,

@@ -249,7 +249,10 @@ class Run {
       }
       const again = await this.#command('reload', target);
       removeBackup(target);
-      const after = again === undefined || again.ok ? '' : `; reloading that failed too: ${described(again)}`;
+      const after =
+        again === undefined || again.ok
+          ? ''
+          : `; the reload after the rollback also failed: ${described(again)}`;
       throw new CodedError(
         'ERR_RENDER_ROLLED_BACK',
         `${step} failed, the change was rolled back: ${described(record)}${after}`,

@@ -150,7 +150,7 @@ export class PersistentUnit implements HandlerUnit {
     const lost = this.#feed.counts.givenUp - before;
     if (lost === 0) return;
     const { attempts } = this.spec.retry;
-    const what = `${plural(lost, 'event')} that it was sent ${attempts} times`;
+    const what = `${plural(lost, 'event')} after ${attempts} delivery attempts`;
     this.#parts.context.log('ERR', `Handler '${this.spec.name}' never acknowledged ${what}; giving up`);
   }
 

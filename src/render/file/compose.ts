@@ -81,7 +81,7 @@ function* blockContent(block: BlockSpec, render: Steps<string>): Steps<string> {
   const inside = latin1(bytesOfText(yield* render));
   const marker = markerInside(inside, block);
   if (marker === undefined) return inside;
-  const problem = 'makes a line that is a marker of the block';
+  const problem = 'produces a line that equals a block marker';
   const error = new CodedError('ERR_RENDER_BLOCK', `the template ${problem}: ${marker}`);
   throw new BadValueError(error, `it ${problem}`);
 }

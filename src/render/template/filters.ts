@@ -93,7 +93,7 @@ function tagOf(member: HasAddress, tag: string): string {
 function textOf(value: unknown): string {
   if (value === undefined || value === null) return '';
   if (typeof value === 'object')
-    throw new CodedError('ERR_TEMPLATE', 'a text was wanted, not a list or object');
+    throw new CodedError('ERR_TEMPLATE', 'expected a string, but got a list or object');
   return String(value);
 }
 

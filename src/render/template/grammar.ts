@@ -31,7 +31,7 @@ export interface Grammar {
 
 export const GRAMMARS = {
   hostname: {
-    means: "a host name (letters, digits, '-' and '.'; not localhost or its kin)",
+    means: "a host name (letters, digits, '-' and '.'; not localhost or a similar reserved name)",
     test: (text) => isHostName(text) && !RESERVED.test(text),
   },
   ip: { means: 'an IP address of a host', test: (text) => isHostIp(text) },
@@ -113,7 +113,7 @@ export function grammarOf(field: string, text: string): Grammar {
   }
   try {
     const compiled = RE2JS.compile(expression);
-    return { means: `what matches ${text}`, test: (value) => compiled.matches(value) };
+    return { means: `a match for ${text}`, test: (value) => compiled.matches(value) };
   } catch (error) {
     throw new CodedError(
       'ERR_RENDERER',
@@ -145,7 +145,7 @@ function controlIn({ name, tags }: MemberInfo): string | undefined {
   const found = texts.find((text) => CONTROL.test(text.join('')));
   if (found === undefined) return undefined;
   const [field, value] = found.map((text) => JSON.stringify(text.slice(0, 60)));
-  return `${field} is ${value}, which has control characters, and 'fields' says nothing`;
+  return `${field} is ${value}, which has control characters; they are rejected unless 'fields' has rules`;
 }
 
 /** The value a template would show; undefined for a tag that is not there. */

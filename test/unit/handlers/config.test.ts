@@ -124,14 +124,17 @@ describe('handlers in a configuration file', () => {
     ],
     [
       { run: 'x', kind: 'state', events: ['user'] },
-      "'events' is for kind classic or persistent, and this one is state",
+      "'events' requires kind classic or persistent, but this handler has kind state",
     ],
-    [{ run: 'x', members: { statuses: ['left'] } }, "'members.statuses' is for kind state"],
+    [{ run: 'x', members: { statuses: ['left'] } }, "'members.statuses' requires kind state"],
     [{ run: 'x', kind: 'state', members: { statuses: ['dead'] } }, "'members.statuses' contains 'dead'"],
-    [{ run: 'x', guards: { min_members: 1 } }, "'guards' is for kind state, and this one is classic"],
+    [
+      { run: 'x', guards: { min_members: 1 } },
+      "'guards' requires kind state, but this handler has kind classic",
+    ],
     [{ run: 'x', kind: 'state', guards: { max_removed: '200%' } }, "'guards.max_removed' is 200%"],
     [{ run: 'x', kind: 'state', wait: { min: '9s', max: '1s' } }, "'wait.max' is shorter than 'wait.min'"],
-    [{ run: 'x', kind: 'state', retry: { attempts: 2 } }, "'retry.attempts' is not for kind state"],
+    [{ run: 'x', kind: 'state', retry: { attempts: 2 } }, "'retry.attempts' is not allowed for kind state"],
     [['run'], "'handlers.h' must be an object, not a list"],
   ])('are refused: %j', (handler, text) => {
     expect(failureOf(handler)).toContain(text);

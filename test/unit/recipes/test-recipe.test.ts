@@ -64,7 +64,7 @@ describe('testing a recipe', () => {
     [{ leftOut: {} }, '"x y" is left out, and should not be'],
     [{ leftOut: { 'x y': 'addr is' } }, 'is left out for another reason'],
     [{ leftOut: { 'x y': 'name is', a: '' } }, '"a" is not left out'],
-    [{ held: true }, 'no guard holds, and one should'],
+    [{ held: true }, 'expected a guard to hold the update, but none did'],
     [{ members: [] }, '-a'],
   ])('notices %j', async (more, problem) => {
     expect(await problems({}, { ...GOOD, ...more })).toContain(problem);

@@ -320,7 +320,7 @@ describe('a managed block', () => {
     const result = await run(spec(target, { block }), [A, host('# END x', 4), B], names);
     expect(text(target)).toBe('# BEGIN x\na\nb\n# END x\n');
     expect('leftOut' in result && result.leftOut).toEqual([
-      { name: '# END x', why: 'it makes a line that is a marker of the block' },
+      { name: '# END x', why: 'it produces a line that equals a block marker' },
     ]);
     expect(outcomeOf(await run(spec(target, { block }), [A], `${names}# END x\n`))).toBe('ERR_RENDER_BLOCK');
   });

@@ -53,7 +53,7 @@ describe('a member whose values break a render', () => {
   it.each([
     ['a misspelled field', '{% if m.self %}{{ m.adress }}{% endif %}', "no 'adress'"],
     ['a misspelled variable', '{% if m.self %}{{ vars.cd }}{% endif %}', 'undefined variable'],
-    ['a marker for every member', '# END reeve f', 'is a marker'],
+    ['a marker for every member', '# END reeve f', 'equals a block marker'],
   ])('is not blamed for %s', (_title, line, expected) => {
     expect(() => composed(line, GOOD)).toThrow(expected);
   });

@@ -59,7 +59,7 @@ describe('the rules of fields', () => {
     const none = rules({});
     expect(exclusionReason(none, member('a b', 'alive', { note: 'x\ty' }))).toBeUndefined();
     expect(exclusionReason(none, member('a\nb'))).toBe(
-      `"name" is "a\\nb", which has control characters, and 'fields' says nothing`,
+      `"name" is "a\\nb", which has control characters; they are rejected unless 'fields' has rules`,
     );
     for (const tags of [
       { note: 'x\nserver evil' },
@@ -79,7 +79,7 @@ describe('the rules of fields', () => {
     expect(exclusionReason(subject, member('a'))).toBe('it has no tags.port');
     expect(exclusionReason(subject, member('a b', 'alive', { port: '80' }))).toContain('name is "a b"');
     expect(exclusionReason(subject, member('a', 'alive', { port: '80', zone: 'eu\n' }))).toBe(
-      'tags.zone is "eu\\n", which is not what matches /[a-z]+/',
+      'tags.zone is "eu\\n", which is not a match for /[a-z]+/',
     );
   });
 

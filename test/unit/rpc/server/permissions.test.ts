@@ -69,7 +69,7 @@ describe('permissions of unprivileged clients on a port without a key', () => {
     const client = await rigged.client();
     expect(await client.ask('event', 1, { Name: 'x' })).toEqual([ok(1)]);
     const [answer] = await client.ask('list-keys', 2, undefined, 2);
-    expect(answer).toMatchObject({ Error: expect.stringContaining("'list-keys' is for root") });
+    expect(answer).toMatchObject({ Error: expect.stringContaining("'list-keys' requires root") });
   });
 
   it('they see which events have handlers and the status of renderers, but not commands or their output', async () => {
