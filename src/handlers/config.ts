@@ -12,7 +12,7 @@ import type { HandlerUser, SupervisedSpec } from './supervised.ts';
 
 export interface SpecSources {
   readonly host: { user(name: string): HandlerUser | undefined };
-  /** `handler_timeout`. */
+  /** The value of `handler_timeout`. */
   readonly timeoutMs: number;
   /** Environment variables that contain the agent's secrets. A handler may not inherit them. */
   readonly secretNames: readonly string[];

@@ -10,7 +10,7 @@ export interface HandlerSelf {
 /** What handlers need from the agent that runs them. */
 export interface HandlerContext extends LoopContext {
   self(): HandlerSelf;
-  /** Answers a query event by its id. Throws a CodedError with Serf's texts (agent.md 4.4). */
+  /** Answers the query with this id. Throws a CodedError with Serf's error messages (agent.md 4.4). */
   respond(queryId: number, payload: Uint8Array): void;
   /** Environment variables that handlers never inherit, in addition to the built-in list. */
   readonly secretNames: readonly string[];
@@ -25,7 +25,7 @@ export interface HandlerLimits {
   readonly queueLength: number;
   /** A run that takes longer is terminated; 0 means no timeout. */
   readonly timeoutMs: number;
-  /** Between TERM and KILL. */
+  /** Delay between TERM and KILL. */
   readonly termGraceMs: number;
   /** How long a stopping agent waits for its handlers before it terminates them. */
   readonly stopWaitMs: number;
@@ -60,6 +60,6 @@ export function plainOutcome(ok: boolean, exit: string): RunOutcome {
 /** One run of a handler on one event. `done` never rejects: a failure is logged and returned as a value. */
 export interface HandlerRun {
   readonly done: Promise<RunOutcome>;
-  /** Terminates the run within the grace period, because the agent is stopping. A second call may shorten it. */
+  /** Terminates the run within `graceMs` when the agent stops. A second call may shorten the grace period. */
   stop(graceMs: number): void;
 }

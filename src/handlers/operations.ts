@@ -112,7 +112,7 @@ export class HandlerOperations {
     throw new CodedError('ERR_HANDLER_UNKNOWN', `No handler '${name}'; ${hint}`);
   }
 
-  /** Undefined for handlers that need no event to run again. */
+  /** The event of a recorded run. Undefined for handlers that need no event to run again. */
   #eventToRepeat(unit: HandlerUnit, run: number): ClusterEvent | undefined {
     if (unit.spec.kind === 'state' || (unit.spec.kind === 'persistent' && run === 0)) return undefined;
     if (run !== 0) return this.#recorded(unit, run);

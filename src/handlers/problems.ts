@@ -1,7 +1,7 @@
 import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
 
-/** The next step for a handler or renderer that waits for its first state exchange with the cluster. */
+/** Advice for the operator while a handler or renderer waits for its first state sync with the cluster. */
 export const SETTLING_STEP =
   'wait; if this persists, check that this node can reach the other members over TCP';
 
@@ -9,7 +9,7 @@ export const SETTLING_STEP =
 export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {
   return handlers.flatMap(({ name, kind, holds, last }): HealthProblem[] => {
     const common = { what: 'handler', severity: 'warning' } as const;
-    // The name of such a handler is its command.
+    // Scripts and modules from `event_handlers` have no name, so their command identifies them.
     const isNamed = kind !== 'script' && kind !== 'module';
     const who = `handler '${isNamed ? name : shownHandler(name)}'`;
     const [hold] = holds;

@@ -32,8 +32,8 @@ export interface HandlerRunnerOptions {
 }
 
 /**
- * Hands events to handlers. Each handler has a bounded queue of its own; different handlers run at the same time, so a
- * hung one delays no other. Dispatching never waits and never throws.
+ * Dispatches events to handlers. Each handler has its own bounded queue and runs concurrently with the others, so a
+ * hung handler does not delay them. Dispatching never blocks and never throws.
  */
 export class HandlerRunner {
   readonly history: RunHistory;
@@ -56,7 +56,7 @@ export class HandlerRunner {
     this.#resume(supervised);
   }
 
-  /** In configuration order, those of `event_handlers` first. */
+  /** All handlers in configuration order, with `event_handlers` first. */
   get units(): readonly HandlerUnit[] {
     return this.#units;
   }
@@ -154,7 +154,7 @@ export class HandlerRunner {
     const { stopWaitMs, termGraceMs } = this.#parts.limits;
     unit.clear();
     this.#retired.add(unit);
-    // A run exits or times out, but a persistent process may never exit on its own.
+    // Ordinary runs exit or time out, but a persistent process may never exit on its own.
     const timer =
       unit instanceof PersistentUnit ? startTimer(() => unit.stop(termGraceMs), stopWaitMs) : undefined;
     void unit.finish().then(() => {
@@ -211,7 +211,7 @@ function endAll(units: readonly HandlerUnit[], graceMs: number): void {
   }
 }
 
-/** Returns a function that removes and returns the first matching unit with a key. The index keeps a reload linear. */
+/** Indexes units by key, so that a reload takes linear time. The returned function removes the first match. */
 function indexedRemover(units: Set<HandlerUnit>, keyOf: (unit: HandlerUnit) => string) {
   const index = new Map<string, Set<HandlerUnit>>();
   for (const unit of units)

@@ -28,12 +28,12 @@ export interface HandlerUser {
 }
 
 export interface EnvironmentRule {
-  /** The only variables inherited from the agent. Undefined inherits all except its secrets. */
+  /** The only variables inherited from the agent. If undefined, all variables except secrets are inherited. */
   readonly inherit: readonly string[] | undefined;
   readonly set: ReadonlyMap<string, string>;
 }
 
-/** One supervised handler, checked and with every default filled in. Times in milliseconds, 0 for no limit. */
+/** A validated supervised handler with all defaults filled in. Times are in milliseconds; 0 means no limit. */
 export interface SupervisedSpec {
   readonly name: string;
   readonly kind: HandlerKind;
@@ -54,9 +54,9 @@ export interface SupervisedSpec {
   readonly directory: string | undefined;
   readonly environment: EnvironmentRule;
   readonly rerunInterrupted: boolean;
-  /** For `state`. */
+  /** Used only by `state` handlers. */
   readonly policy: ActingRules;
-  /** For `persistent`. */
+  /** Used only by `persistent` handlers. */
   readonly acknowledge: boolean;
   readonly inFlight: number;
   /** Equal only for equivalent specs. A reload leaves a handler with an unchanged fingerprint running. */

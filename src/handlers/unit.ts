@@ -15,9 +15,9 @@ import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 
 /** The interface between the runner and all kinds of handlers. */
 
-/** What a handler would do with an event: nothing is run for it. */
+/** What a handler would do with an event, determined without running the handler. */
 export interface DryRun {
-  /** Whether it would run, in a sentence. */
+  /** A sentence that says whether the handler would run. */
   readonly verdict: string;
   readonly runs: boolean;
   /** Variables besides the inherited ones. */
@@ -30,7 +30,7 @@ export interface UnitSpec extends Pick<SupervisedSpec, 'name' | 'shown' | 'finge
   readonly kind: HandlerKind | 'script' | 'module';
 }
 
-/** Explains why a handler would not run for this event, or without an event. */
+/** Explains why a handler would not run: its filters reject the event, or no event was given. */
 export function notConcerned(event: ClusterEvent | undefined): string {
   return event === undefined ? 'no event is given' : `its filters do not select this ${describeEvent(event)}`;
 }

@@ -4,7 +4,7 @@ import type { Millis } from '../base/machine.ts';
 export type Amount = { readonly count: number } | { readonly share: number };
 
 export interface FlapConfig {
-  /** How many returns make a node count as flapping; older returns count less. */
+  /** The penalty at which a node counts as flapping. Each return of the node adds 1. */
   readonly threshold: number;
   readonly halfLifeMs: Millis;
   /** The longest time that a node is left out after its last change. */
@@ -17,7 +17,7 @@ export interface GuardConfig {
   readonly settleMs: Millis | undefined;
   /** Let an empty view replace one that was not empty. */
   readonly allowEmpty: boolean;
-  /** Let a view lose its last members to failing checks. */
+  /** Allow the view to become empty because its last members fail their checks. */
   readonly allowAllFailing: boolean;
   readonly minMembers: number;
   /** Maximum members removed within `removedWindowMs`; undefined for no limit. */
@@ -25,15 +25,15 @@ export interface GuardConfig {
   readonly removedWindowMs: Millis;
   /** Share (0 to 1) of the largest recent cluster that must be alive; 0 turns the guard off. */
   readonly requireQuorum: number;
-  /** How long a member counts as part of that cluster after it was last alive, unless it left gracefully. */
+  /** How long a member counts toward that cluster size after it was last alive, unless it left gracefully. */
   readonly quorumWindowMs: Millis;
   /** Do nothing while every other member is gone. */
   readonly holdWhenIsolated: boolean;
-  /** Undefined: flapping nodes are not left out. */
+  /** If undefined, flap damping is disabled. */
   readonly flap: FlapConfig | undefined;
 }
 
-/** When a change is acted on: after `minMs` without another one, but at most `maxMs` after the first. */
+/** Debounce times. A change is applied after `minMs` without further changes, or at most `maxMs` after the first. */
 export interface WaitConfig {
   readonly minMs: Millis;
   readonly maxMs: Millis;

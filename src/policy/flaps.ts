@@ -2,12 +2,12 @@ import type { Millis } from '../base/machine.ts';
 import type { FlapConfig } from './config.ts';
 
 interface Flapper {
-  /** The number of returns, decayed by the half-life, as of `at`. */
+  /** The number of times that the node has returned, decayed exponentially up to time `at`. */
   penalty: number;
   at: Millis;
   /** When the node last appeared, disappeared or changed its address. */
   changedAt: Millis;
-  /** Undefined while it is gone. */
+  /** Undefined while the node is absent from the view. */
   address: string | undefined;
   damped: boolean;
 }

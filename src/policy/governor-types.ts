@@ -9,12 +9,12 @@ import type { View, ViewChange, ViewFilter } from './view.ts';
 
 export type ActionReason = 'start' | 'change' | 'reload' | 'resync' | 'retry' | 'approve';
 
-/** When a handler or renderer acts, and what holds it back. */
+/** The rules for when a handler or renderer acts, including its guards. */
 export interface ActingRules {
   readonly guards: GuardConfig;
   readonly wait: WaitConfig;
   readonly splayMs: Millis;
-  /** How often to act without a change; 0 for never. */
+  /** The interval at which an unchanged view is applied again; 0 disables this. */
   readonly resyncMs: Millis;
 }
 
@@ -40,9 +40,9 @@ export interface Action {
   readonly view: View;
   /** How the view differs from the last one that was acted on successfully. */
   readonly change: ViewChange;
-  /** This node's own tags or address have changed since then. It need not be in the view. */
+  /** True if this node's tags or address changed since the last successful action, even if it is not in the view. */
   readonly selfChanged: boolean;
-  /** 1, or more when earlier attempts failed. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
 }
 
@@ -74,6 +74,6 @@ export interface SavedGuardState extends GuardState {
 /** Stores guard state on disk. There is one store for handlers and one for renderers. */
 export interface GuardStateStore {
   restore(name: string): SavedGuardState | undefined;
-  /** Does nothing if `memory` is undefined. */
+  /** Saves the guard state under `name`. Does nothing if `memory` is undefined. */
   keep(name: string, memory: SavedGuardState | undefined): void;
 }

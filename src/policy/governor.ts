@@ -45,7 +45,7 @@ export class Governor {
   #view = NO_VIEW;
   #damped: ReadonlySet<string> = new Set();
   #applied: readonly MemberInfo[] | undefined;
-  /** The names that the previous agent run last applied. Used until this run has acted. */
+  /** The member names that the previous agent process last applied. Used until this process has acted. */
   #former: readonly string[] = [];
   /** This node's serialized tags and address, now and at the last action. */
   #self = '';
@@ -137,7 +137,7 @@ export class Governor {
     const reason = this.#dueReason(now);
     if (reason !== undefined && this.#awaitsAnswers()) return undefined;
     if (reason === undefined) {
-      // A held change that changed again is not due yet, but it is still held.
+      // A new change restarts the debounce but does not end the hold.
       if (!Number.isFinite(this.#changeAt())) this.#release();
       return undefined;
     }

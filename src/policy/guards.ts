@@ -39,10 +39,7 @@ export interface GuardFacts {
   readonly removedNow: number;
   /** Members of the view that are suspected of having failed. */
   readonly suspected: number;
-  /**
-   * For each other member that was removed within the window and has not returned, its remaining time in the window,
-   * ascending.
-   */
+  /** The time until each earlier removal leaves the window, ascending. Members that have returned are excluded. */
   readonly removedLately: readonly Millis[];
 }
 
@@ -107,7 +104,7 @@ export function isSettling(holds: readonly Hold[]): boolean {
   return holds[0]?.guard === 'settle';
 }
 
-/** The guards that hold, in the order above. If there are none the action goes ahead. */
+/** The guards that block the action, in the order above. If there are none, the action proceeds. */
 export function holdsOf(config: GuardConfig, facts: GuardFacts): readonly Hold[] {
   return (Object.keys(GUARDS) as GuardName[]).flatMap((guard) => {
     const text = GUARDS[guard](config, facts);

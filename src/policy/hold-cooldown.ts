@@ -3,10 +3,10 @@ import type { Millis } from '../base/machine.ts';
 import type { WaitConfig } from './config.ts';
 import type { GuardName, Hold } from './guards.ts';
 
-/** After this many times `wait.maxMs` a view is acted on even if it still changes. */
+/** The cooldown ends after this multiple of `wait.maxMs`, even if the view keeps changing. */
 const MAX_WAITS = 6;
 
-/** The inputs once all guards pass. */
+/** The inputs that determine when the cooldown ends. */
 export interface HoldCooldownFacts {
   /** Push/pulls completed so far. */
   readonly exchanges: number;
@@ -22,14 +22,14 @@ export interface HoldCooldownFacts {
  */
 export class HoldCooldown {
   readonly #guards = new Set<GuardName>();
-  /** Push/pulls completed when a guard last held. */
+  /** The number of completed push/pulls at the time of the last hold. */
   #exchanges = 0;
   #since: Millis | undefined;
   #changedAt: Millis = 0;
 
   /** Records the current holds and the number of completed push/pulls. */
   held(holds: readonly Hold[], exchanges: number): void {
-    // `settle` holds before the first push/pull, so nothing was lost that could come back.
+    // `settle` needs no cooldown: before the first push/pull, no member has been lost yet.
     for (const { guard } of holds) if (guard !== 'settle') this.#guards.add(guard);
     this.#exchanges = exchanges;
     this.#since = undefined;

@@ -16,7 +16,7 @@ const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
 /** A monotonic clock with timers. Tests supply a virtual clock. */
 export interface Clock {
   readonly now: () => Millis;
-  /** Calls `wake` at `at`. The function that it returns cancels that. */
+  /** Calls `wake` at time `at`. Returns a function that cancels the call. */
   readonly wakeAt: (at: Millis, wake: () => void) => () => void;
 }
 
@@ -24,9 +24,8 @@ export interface LoopContext {
   facts(): ClusterFacts;
   /** False once the agent is leaving, because its view of the cluster must not be applied after that. */
   isStaying?(): boolean;
-  /** One line of the agent's log, without its `agent: ` prefix. */
+  /** Writes a line to the agent's log. `text` does not include the `agent: ` prefix. */
   log(level: TraceLevel, text: string): void;
-  /** Absent without metrics. */
   readonly metrics?: Metrics | undefined;
   /** Called when the hold changes. `text` is empty if there is no hold. */
   onHold?(kind: Governed['kind'], name: string, text: string): void;
@@ -105,7 +104,7 @@ export class GovernorLoop {
     return isApproved;
   }
 
-  /** Stops starting actions. */
+  /** Prevents further actions from starting. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer();

@@ -7,13 +7,13 @@ const MAX_RECENT_MEMBERS = 100_000;
 export interface ClusterSize {
   /** Members alive now, this node and suspected ones included. */
   readonly alive: number;
-  /** Of those, how many are suspected of having failed. */
+  /** How many of the `alive` members are suspected of having failed. */
   readonly suspected: number;
   /** Members that failed and may come back. */
   readonly failed: number;
-  /** True if no member has sent anything for longer than a live member would stay silent. */
+  /** True if no traffic has arrived from any member for longer than is normal for a live member. */
   readonly silent: boolean;
-  /** Members alive now or recently, without those that left gracefully. */
+  /** The number of members that are alive or recently were, excluding those that left gracefully. */
   readonly largest: number;
 }
 
@@ -33,14 +33,12 @@ export interface SeenCluster {
   /** Every member of every status. */
   readonly members: readonly MemberInfo[];
   readonly suspects: ReadonlySet<string>;
-  /**
-   * True if other members count as alive, but none has sent anything for longer than a live member would stay silent.
-   */
+  /** True if other members count as alive, but no traffic has arrived from any of them for abnormally long. */
   readonly silent: boolean;
 }
 
 interface Seen {
-  /** When it was last alive. */
+  /** When the member was last seen alive. */
   readonly at: Millis;
   /** The member's address and port as a string. */
   readonly place: string | undefined;
@@ -59,7 +57,7 @@ export class RecentMembers {
   /** The name last seen at each address. */
   readonly #names = new Map<string, string>();
 
-  /** Restores what an earlier run has seen. */
+  /** Restores the members that the previous agent process had seen. */
   restore(now: Millis, seen: RecentlySeen): void {
     const oldestFirst = [...seen].sort(([, a], [, b]) => b - a);
     for (const [name, agoMs, place] of oldestFirst) this.#put(name, { at: now - agoMs, place });

@@ -11,7 +11,7 @@ export interface View {
   readonly members: readonly MemberInfo[];
   /** Increases by one whenever the members change. Valid only on this node and until the agent stops. */
   readonly generation: number;
-  /** Members that pass the filter and are still left out, each with the reason. */
+  /** Members that pass the filter but are excluded anyway, each with the reason. */
   readonly leftOut: readonly LeftOut[];
 }
 
@@ -21,7 +21,7 @@ export interface ViewFilter {
   readonly name?: ((name: string) => boolean) | undefined;
   /** A test for each tag's value. A missing tag counts as an empty value. */
   readonly tags: ReadonlyMap<string, (value: string) => boolean>;
-  /** Only members in service. */
+  /** If true, selects only members that are in service. */
   readonly inService?: boolean | undefined;
   /** `only` selects just this node, and `except` selects all other members. */
   readonly self: 'any' | 'only' | 'except';
@@ -90,7 +90,7 @@ export interface Selection extends Pick<View, 'members' | 'leftOut'> {
   readonly inMaintenance: ReadonlySet<string>;
 }
 
-/** The members of `all` that the filter lists, and those it left out; `self` is this node's name. */
+/** Applies the filter to `all`, and returns the selected and the excluded members. `self` is this node's name. */
 export function select(all: readonly MemberInfo[], filter: ViewFilter, self: string): Selection {
   const members: MemberInfo[] = [];
   const leftOut: LeftOut[] = [];
@@ -122,7 +122,7 @@ export function selects(filter: ViewFilter, member: MemberInfo, self: string): b
   return true;
 }
 
-/** A string that is equal exactly for equal members, regardless of tag order. */
+/** Serializes a member for comparison. The order of its tags does not affect the result. */
 export function fingerprint(member: MemberInfo): string {
   const tags = [...member.tags].sort(([a], [b]) => compareText(a, b));
   return JSON.stringify([member.name, [...member.addr], member.port, member.status, tags]);
@@ -131,9 +131,9 @@ export function fingerprint(member: MemberInfo): string {
 /** The difference between two views; each list is sorted by name. */
 export interface ViewChange {
   readonly added: readonly MemberInfo[];
-  /** With their previous values. */
+  /** The removed members, with their previous values. */
   readonly removed: readonly MemberInfo[];
-  /** With their current values. */
+  /** The changed members, with their current values. */
   readonly changed: readonly MemberInfo[];
 }
 

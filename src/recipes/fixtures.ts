@@ -48,9 +48,9 @@ export interface Fixture {
   readonly choice: Choice;
   /** The members that must be left out, each with a substring of the expected reason. */
   readonly leftOut: ReadonlyMap<string, string>;
-  /** A guard holds: the file must stay as it is. */
+  /** True if a guard is expected to hold, so the file must stay unchanged. */
   readonly held: boolean;
-  /** Matches parts that differ each time, such as the time of day. They are shown as `…`. */
+  /** Matches output that differs between runs, such as the time of day. Matches are replaced with `…`. */
   readonly mask: RegExp | undefined;
   /** The initial content; undefined if the file does not exist. */
   readonly before: Buffer | undefined;
@@ -60,8 +60,7 @@ export interface Fixture {
 const KEYS = ['what', 'self', 'members', 'events', 'set', 'tags', 'leftOut', 'held', 'mask'];
 
 /**
- * The fixtures of a recipe: the required ones in their order, then others by name.
- *
+ * A recipe's fixtures: first the required ones in their fixed order, then the others sorted by name.
  * @throws CodedError `ERR_RECIPE_FIXTURE` naming the file
  */
 export function readFixtures(recipe: Recipe): readonly Fixture[] {

@@ -14,13 +14,13 @@ import { digest, type Installed, readRecord, recordPath, recordText } from './re
 
 export type InstallState =
   | 'new'
-  /** It has the new content already. */
+  /** The file already has the new content. */
   | 'same'
-  /** It is unchanged since `recipe add` wrote it. */
+  /** The file is unchanged since `recipe add` wrote it. */
   | 'ours'
-  /** It was edited since. */
+  /** The file was edited after `recipe add` wrote it. */
   | 'edited'
-  /** No recipe wrote it. */
+  /** The file was not written by a recipe. */
   | 'foreign';
 
 export interface PlannedFile {
@@ -46,10 +46,10 @@ export interface InstallPlan {
 
 export interface InstallRequest {
   readonly recipe: Recipe;
-  /** How the recipe was named: its name, or its folder. */
+  /** The recipe's name or folder, as the user gave it. */
   readonly source: string;
   readonly name: string;
-  /** Absolute. */
+  /** The absolute path of the configuration directory. */
   readonly directory: string;
   readonly choice: Choice;
   /** Additional files for other programs, such as a systemd drop-in. */
@@ -117,7 +117,7 @@ export function planInstall(request: InstallRequest): InstallPlan {
   };
 }
 
-/** An unreadable record counts as none. */
+/** Like `readRecord`, but returns undefined for an unreadable record. */
 function readRecordIfGood(directory: string, name: string): Installed | undefined {
   try {
     return readRecord(directory, name);

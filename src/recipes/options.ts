@@ -19,7 +19,7 @@ const COMMAND: Grammar = {
   test: (text) => /^[^\s'"`$\\;|&<>*?()]+(?: [^\s'"`$\\;|&<>*?()]+)*$/.test(text),
 };
 
-/** Any path of printable characters: it goes into the configuration, and to programs as an argument. */
+/** Any absolute path of printable characters. It is used only in the configuration and as a program argument. */
 const PATH: Grammar = {
   means: 'the path of a file in printable text',
   test: (text) => /^\/[^\p{C}\p{Zl}\p{Zp}]+$/u.test(text),
@@ -105,7 +105,7 @@ export function installedPath(directory: string, name: string, file: string): st
 export interface FragmentRequest {
   readonly recipe: Recipe;
   readonly name: string;
-  /** The absolute path of the directory for its files. */
+  /** The absolute path of the directory in which the recipe's files are installed. */
   readonly directory: string;
   readonly choice: Choice;
 }

@@ -35,17 +35,20 @@ export interface RecipeOption {
   readonly default: string | undefined;
 }
 
-/** A sentence with `$option` where a value goes. Not shown if the option `unless` has a value. */
+/** A note for the operator, in which `$option` is replaced by its value. Hidden if the option `unless` is set. */
 export interface RecipeNote {
   readonly text: string;
   readonly unless: string | undefined;
 }
 
 export interface Checker {
-  /** `{staged}` is the rendered file, `{wrap}` the file `wrap`, `{work}` an empty directory, `{folder}` the recipe. */
+  /**
+   * The checker's command. Placeholders: `{staged}` (the rendered file), `{wrap}` (the `wrap` file), `{work}` (an empty
+   * directory) and `{folder}` (the recipe's folder).
+   */
   readonly argv: readonly string[];
   readonly package: string;
-  /** A file of the recipe that includes the rendered one. `{staged}` and `{work}` in it are filled in. */
+  /** A recipe file that includes the rendered file. It may use the placeholders `{staged}` and `{work}`. */
   readonly wrap: string | undefined;
   /** The file name that the program requires. Defaults to the target's name. */
   readonly name: string | undefined;
@@ -54,13 +57,13 @@ export interface Checker {
 export interface Recipe {
   readonly name: string;
   readonly folder: string;
-  /** One line, for lists. */
+  /** A one-line description for recipe lists. */
   readonly summary: string;
   readonly lists: { readonly statuses: readonly MemberStatus[]; readonly why: string };
   readonly options: ReadonlyMap<string, RecipeOption>;
   /** The files to install, keyed by the placeholder for their path in the configuration (`$template`). */
   readonly files: ReadonlyMap<string, string>;
-  /** The configuration it adds, with `$OPTION` and `$FILE` where values go. */
+  /** The configuration that the recipe adds, with `$OPTION` and `$FILE` placeholders. */
   readonly renderer: JsonObject | undefined;
   readonly handler: JsonObject | undefined;
   readonly duty: JsonObject | undefined;
@@ -109,7 +112,7 @@ export function readRecipe(folder: string): Recipe {
   return new Reader(wrong).recipe(name, folder, value);
 }
 
-/** Reads one recipe's fields. `wrong` makes the error for a bad one. */
+/** Parses and validates one recipe's fields. `wrong` creates the error for an invalid field. */
 class Reader {
   readonly #error: (why: string) => CodedError;
 
@@ -231,7 +234,7 @@ class Reader {
     throw this.#error(`'${where}' must be a list of strings`);
   }
 
-  /** A path in the recipe's folder. */
+  /** Validates that the value is a path inside the recipe's folder. */
   #inside(where: string, value: unknown): string {
     const path = this.#text(where, value);
     if (/^[A-Za-z0-9_][A-Za-z0-9_./-]*$/.test(path) && !path.split('/').includes('..')) return path;
@@ -240,9 +243,8 @@ class Reader {
 }
 
 /**
- * The names of the recipes in a directory, in order.
- *
- * @throws CodedError `ERR_RECIPE_UNKNOWN` where the directory is missing
+ * The sorted names of the recipes in a directory.
+ * @throws CodedError `ERR_RECIPE_UNKNOWN` if the directory is missing
  */
 export function recipeNames(directory: string): readonly string[] {
   if (!existsSync(directory)) {
@@ -263,9 +265,8 @@ export function isFolder(word: string): boolean {
 }
 
 /**
- * A recipe by its name in the directory, or any recipe by its folder.
- *
- * @throws CodedError `ERR_RECIPE_UNKNOWN`, or `ERR_RECIPE` when it cannot be read
+ * Finds a recipe by its name in `directory`, or by the path of its folder.
+ * @throws CodedError `ERR_RECIPE_UNKNOWN`, or `ERR_RECIPE` if the recipe cannot be read
  */
 export function findRecipe(directory: string, word: string): Recipe {
   if (isFolder(word)) {

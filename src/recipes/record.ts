@@ -15,7 +15,7 @@ const RECORD_EXTENSION = '.recipe';
 
 export interface Installed {
   readonly name: string;
-  /** The name of its recipe, or the path of the recipe's folder if it is not from the package. */
+  /** The recipe's name, or the path of its folder if it is not a bundled recipe. */
   readonly recipe: string;
   readonly choice: Choice;
   /** The generated file; empty for a handler. */
@@ -45,9 +45,8 @@ export function recordText({ recipe, choice, target, files }: Installed): string
 }
 
 /**
- * What is installed under a name, or undefined.
- *
- * @throws CodedError `ERR_RECIPE_RECORD` when its record cannot be read
+ * The record of the recipe installed under `name`, or undefined if there is none.
+ * @throws CodedError `ERR_RECIPE_RECORD` if the record cannot be read
  */
 export function readRecord(directory: string, name: string): Installed | undefined {
   const path = recordPath(directory, name);

@@ -16,7 +16,7 @@ import { editedFiles, type Installed, recordPath } from './record.ts';
 /** Removes a recipe from a configuration directory. */
 
 export interface RemovalPlan {
-  /** In the order they are removed: the configuration first. */
+  /** The files in removal order, starting with the configuration. */
   readonly files: readonly string[];
   readonly edited: readonly string[];
 }
@@ -62,7 +62,7 @@ export function remove({ files }: RemovalPlan): void {
 /** What is left in a target when its renderer is gone. */
 export type TargetState = 'no-file' | 'no-block' | 'block' | 'damaged' | 'whole-file';
 
-/** The state of a target. It is `damaged` if its markers are, or if it cannot be read. */
+/** The state of a target file. `damaged` means that its markers are invalid or it cannot be read. */
 export function targetState(target: string, block: ManagedBlock | undefined): TargetState {
   if (target === '' || !existsSync(target)) return 'no-file';
   if (block === undefined) return 'whole-file';
@@ -79,9 +79,8 @@ export function targetState(target: string, block: ManagedBlock | undefined): Ta
 }
 
 /**
- * Removes a managed block with its markers, as safely as a renderer writes it. Every other byte stays.
- *
- * @returns false when there was none
+ * Removes a managed block and its markers, with the same safeguards as a render. The rest of the file is unchanged.
+ * @returns false if the file had no block
  * @throws CodedError `ERR_RENDER_BLOCK`, `ERR_RENDER_TARGET`, `ERR_RENDER_LOCK`
  */
 export async function cleanBlock(

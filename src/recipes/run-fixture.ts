@@ -21,9 +21,8 @@ export interface Outcome {
 }
 
 /**
- * Renders a fixture as an agent does: filter, guards of a small view, template, block.
- *
- * @throws CodedError of the template or the block
+ * Renders a fixture as an agent would. Only the guards `allow_empty` and `min_members` apply.
+ * @throws CodedError if the template or the block is invalid
  */
 export function renderFixture(spec: RendererSpec, template: string, fixture: Fixture): Outcome {
   const { members, leftOut } = select(fixture.members, spec.policy.filter, fixture.self.name);
@@ -43,7 +42,7 @@ export function renderFixture(spec: RendererSpec, template: string, fixture: Fix
   return { bytes: composed.bytes, leftOut: [...leftOut, ...composed.leftOut], held: false };
 }
 
-/** The outcome with `…` for the parts that differ each time. */
+/** Replaces the parts of the outcome that differ between runs with `…`. */
 export function masked({ mask }: Fixture, outcome: Outcome): Outcome {
   if (mask === undefined) return outcome;
   return { ...outcome, bytes: Buffer.from(outcome.bytes.toString().replace(mask, '…')) };

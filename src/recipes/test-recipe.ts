@@ -29,7 +29,7 @@ export interface TestRequest {
   readonly path: string | undefined;
   /** Rewrites the golden files with the actual results instead of comparing. */
   readonly update?: boolean;
-  /** A user's own recipe need not have all required fixtures. */
+  /** True for a user's own recipe, which may omit required fixtures. */
   readonly isOwn?: boolean;
 }
 
@@ -66,7 +66,7 @@ interface FixtureRun {
   readonly problems: readonly string[];
 }
 
-/** Runs all fixtures of a recipe, and the program that reads such files on each result. */
+/** Runs all fixtures of a recipe, and validates each result with the recipe's checker program. */
 export async function testRecipe(request: TestRequest): Promise<TestReport> {
   const { recipe } = request;
   const run = (fixture: Fixture): FixtureRun => {
@@ -92,7 +92,7 @@ export async function testRecipe(request: TestRequest): Promise<TestReport> {
   };
 }
 
-/** What is installed under a name, as its files are now. */
+/** An installed recipe with the current content of its files. */
 export interface InstalledCopy extends Installed {
   readonly directory: string;
   readonly fragment: JsonObject;
@@ -101,8 +101,8 @@ export interface InstalledCopy extends Installed {
 }
 
 /**
- * Runs the fixtures on an installed copy, with its options and edits. It must render each of them, and its program must
- * accept the result. It may not list members that the recipe leaves out. Other differences are only shown.
+ * Runs the fixtures on an installed copy, with its options and edits. The copy must render every fixture, pass the
+ * checker, and not list members that the recipe excludes. Other differences are reported but do not fail the test.
  */
 export async function testInstalled(request: TestRequest, copy: InstalledCopy): Promise<TestReport> {
   const { recipe } = request;
@@ -147,7 +147,7 @@ export async function testOutdated(request: TestRequest, copy: InstalledCopy): P
   };
 }
 
-/** A copy with another name has other markers. It would otherwise add a second block to the fixture's file. */
+/** Rewrites the fixture's markers to match a renamed copy, which would otherwise add a second block to the file. */
 function withMarkersOf(copy: InstalledCopy, { recipe, load }: TestRequest, fixture: Fixture): Fixture {
   if (recipe.renderer === undefined || fixture.before === undefined) return fixture;
   const fragment = fragmentOf({ recipe, name: recipe.name, directory: FAKE_CONFIG_DIR, choice: copy.choice });
@@ -187,7 +187,7 @@ function asShipped(request: TestRequest, fixture: Fixture, choice: Choice, copy?
 function asInstalled({ recipe, load, path }: TestRequest, fixture: Fixture, copy: InstalledCopy): Outcome {
   if (recipe.renderer !== undefined) {
     const installed = load.renderer(copy.fragment, copy.name);
-    // With the recipe's own tags, because the fixtures do not have those of this cluster.
+    // Filter by the recipe's own tags, because the fixtures do not have this cluster's tags.
     const tags =
       copy.choice.tags === undefined ? installed.policy.filter.tags : shippedTags(recipe, load, copy);
     const filter = { ...installed.policy.filter, tags };

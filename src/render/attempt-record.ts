@@ -3,7 +3,7 @@ import { formatDuration } from '../base/duration.ts';
 import { plural } from '../base/text.ts';
 import type { Action, ActionReason } from '../policy/governor-types.ts';
 
-/** How many members a record names. The others are only counted. */
+/** The maximum number of members that a record lists by name. The rest are only counted. */
 const MAX_NAMES = 8;
 
 export interface AttemptStart {
@@ -72,7 +72,7 @@ export class AttemptRecord {
   }
 }
 
-/** `render 3 members, generation 7: +web-3 -web-1 ~web-2`. */
+/** Summarizes an action, such as `render 3 members, generation 7: +web-3 -web-1 ~web-2`. */
 function aboutText({ view, change }: Action): string {
   const names = [
     ...change.added.map(({ name }) => `+${name}`),

@@ -66,7 +66,7 @@ function marked(mark: string, lines: readonly string[]): string[] {
   return lines.map((line) => mark + line);
 }
 
-/** `3,2`; an empty range names the line before it. */
+/** Formats a hunk range, such as `3,2`. An empty range starts at the preceding line. */
 function formatRange(start: number, count: number): string {
   return count === 1 ? String(start) : `${count === 0 ? start - 1 : start},${count}`;
 }

@@ -13,7 +13,7 @@ export interface PreviewInput {
   readonly template: Template;
   readonly self: MemberInfo;
   readonly members: readonly MemberInfo[];
-  /** Members left out before. */
+  /** Members that were already excluded from the view. */
   readonly leftOut: readonly LeftOut[];
 }
 

@@ -3,7 +3,7 @@ import type { MemberInfo } from '../events/event.ts';
 
 /** Finds the members whose lines make a renderer's check fail, so that the file can be written for the others. */
 
-/** If the check rejects more members than this, the cause is unlikely to be a value of each member. */
+/** If the check rejects more members than this, their individual values are unlikely to be the cause. */
 export const MAX_REJECTED = 16;
 
 /** The limit while the check has not accepted any file yet: the program or the rest of its configuration may be broken. */
@@ -13,9 +13,8 @@ const MAX_REJECTED_BEFORE_SUCCESS = 4;
 export type Trial = (members: readonly MemberInfo[]) => Promise<string | undefined>;
 
 /**
- * Bisects `members`, which the check has rejected together. Returns undefined unless a few of them cause the failure.
- *
- * @param present the current file. The search starts from the members that it names, because other configuration may
+ * Bisects `members` to find those that make the check fail. Returns undefined unless only a few are responsible.
+ * @param present the current file. The search starts from the members that it lists, because other configuration may
  * refer to them, and the check would then reject every file without them.
  */
 export async function findRejected(

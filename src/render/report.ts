@@ -12,7 +12,7 @@ export interface ReportFacts {
   readonly spec: RendererSpec;
   readonly governor: Governor;
   readonly attempts: readonly RenderAttempt[];
-  /** Members that the last render left out of those in view. */
+  /** Members of the view that the last render excluded. */
   readonly leftOut: readonly LeftOut[];
   readonly now: Millis;
 }

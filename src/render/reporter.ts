@@ -12,7 +12,7 @@ const OUTCOME_LABELS = {
   'in-place': 'was written in place',
 } as const satisfies Record<Rendered['outcome'], string>;
 
-/** Logs the attempts of one renderer, without repeating itself. */
+/** Logs the attempts of one renderer, and suppresses repeated messages. */
 export class RendererReporter {
   readonly #spec: () => Pick<RendererSpec, 'name' | 'target'>;
   readonly #log: RenderContext['log'];
@@ -34,7 +34,7 @@ export class RendererReporter {
     for (const note of result.notes) this.#log('WARN', `renderer '${name}': ${note}`);
     if ('error' in result) {
       const { code, message } = result.error;
-      // Process ids and line numbers differ from one try to the next.
+      // Ignore numbers when comparing failures, because PIDs and line numbers differ between attempts.
       const failure = message.replaceAll(/\d+/g, '0');
       // A failure that repeats is logged once at ERR. `reeve render --list` counts the others.
       const [level, what] =

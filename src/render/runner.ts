@@ -44,7 +44,7 @@ export interface PreparedRenderer {
 export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRenderer> {
   // Loaded on first use, so that an agent without renderers starts faster.
   const { compileInSteps, MAX_TEMPLATE_LENGTH } = await import('./template/template.ts');
-  // A reload prepares all renderers at once.
+  // Yield, because a reload prepares all renderers at once and would otherwise block the event loop.
   await yieldToEventLoop();
   let text: string;
   try {
@@ -91,11 +91,11 @@ export class RendererRunner implements Governed {
   readonly #abortController = new AbortController();
   #prepared: PreparedRenderer;
   #running: Promise<void> | undefined;
-  /** Members that the last render left out of those in view. */
+  /** Members of the view that the last render excluded. */
   #leftOut: readonly LeftOut[] = [];
   readonly #reporter: RendererReporter;
   readonly #watch: TargetWatch;
-  /** The target with the number of its lines outside the block after the last render. */
+  /** The target's path, and its number of lines outside the block after the last render. */
   #foreign: SavedGuardState['foreign'];
   #overwritten: Rendered['overwritten'];
 
@@ -166,7 +166,7 @@ export class RendererRunner implements Governed {
   async renderNow(): Promise<RenderAttempt | undefined> {
     const { spec } = this;
     const prepared = await prepareRenderer(spec);
-    // A reload may have come in between.
+    // Skip this if a reload has replaced the spec in the meantime.
     if (spec === this.spec) this.#prepared = prepared;
     await this.#running;
     this.#loop.reload(true);

@@ -30,7 +30,7 @@ export interface ManagedBlock extends BlockSpec {
    * A member is left out if this field's value already appears as a word outside the block. Undefined disables this.
    */
   readonly unique: string | undefined;
-  /** Names are the same with and without this domain, for templates that write both. */
+  /** Treats names with and without this domain as equal. For templates that write both forms. */
   readonly domain?: string | undefined;
 }
 
@@ -38,7 +38,7 @@ export interface RendererSpec {
   readonly name: string;
   readonly template: string;
   readonly target: string;
-  /** Mode of a file that is new; an existing one keeps its own. */
+  /** The mode of a newly created file. An existing file keeps its mode. */
   readonly mode: number;
   /** The file is always written in place, because a container or another program has it open or mounted. */
   readonly inPlace: boolean;

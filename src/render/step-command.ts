@@ -42,7 +42,7 @@ export async function runStep(
   });
 }
 
-/** A timeout, a signal or a missing program is not a verdict on the file. */
+/** True if the command itself rejected the file. A timeout, a signal or a missing program does not count. */
 export function isRejection({ outcome }: CommandRecord): boolean {
   return outcome.startsWith('exit ');
 }

@@ -30,7 +30,7 @@ const NOTHING = new Uint8Array(0);
 
 /** Programs that write the same file without coordinating with reeve. */
 export interface OtherWriters {
-  /** Resolves when they appear to have finished, or with the reason why the file cannot be written yet. */
+  /** Waits for the other writers to finish. Resolves with a reason if the file cannot be written yet. */
   quiet(): Promise<string | undefined>;
   /** Whether one of them may have the file open and continue writing at its old offset. */
   mayBeContinued(): Promise<boolean>;
@@ -51,7 +51,7 @@ export interface Transaction {
   readonly overwritten?: Overwritten | undefined;
   /** The environment of commands, in addition to the values of this render. */
   readonly env: Readonly<Record<string, string>>;
-  /** Where helpers go when the target's directory cannot be written. */
+  /** The directory for helper files if the target's directory is not writable. */
   readonly spare?: string | undefined;
   /** Terminates commands early. Completed writes are kept, and the next start resumes from there. */
   readonly signal?: AbortSignal | undefined;
@@ -60,11 +60,11 @@ export interface Transaction {
 }
 
 export interface Rendered {
-  /** `confirmed`: the file was up to date, and the reload that an earlier run did not finish was done. */
+  /** `confirmed` means that the file was up to date, and this run completed an earlier run's unfinished reload. */
   readonly outcome: 'unchanged' | 'confirmed' | SwapKind;
   readonly leftOut: readonly LeftOut[];
   readonly foreignLines: number;
-  /** For the next render. */
+  /** Pass this to the next render as `Transaction.overwritten`. */
   readonly overwritten: Overwritten | undefined;
   /** The file after the render. */
   readonly stats: Stats | undefined;
@@ -208,7 +208,7 @@ class Run {
     return bytes;
   }
 
-  /** True if the check accepts the staged file, false if it would without the members now in `#rejected`. */
+  /** True if the check accepts the staged file. False if it failed only because of the members now in `#rejected`. */
   async #check(target: Target, known: FileState | undefined, present: Buffer | undefined): Promise<boolean> {
     const record = await this.#command('check', target);
     if (record === undefined || record.ok) return true;

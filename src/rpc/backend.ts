@@ -9,15 +9,15 @@ import type { History } from '../history/reader.ts';
 export interface RpcBackend {
   /** Every known member, failed and left ones included, sorted by name. */
   members(): readonly MemberInfo[];
-  /** Problems of this node's own network, in sentences. With any of them `members` may be out of date. */
+  /** Describes problems with this node's own network. If there are any, `members` may be out of date. */
   networkProblems(): readonly string[];
-  /** Contacts each address; returns how many answered. Throws a CodedError with Serf's text when none did. */
+  /** Contacts each address and returns how many answered. Throws a CodedError with Serf's message if none did. */
   join(
     addresses: readonly string[],
     replay: boolean,
     /** True for an unprivileged client. Other joins do not wait for this one. */
     isUnprivileged: boolean,
-    /** Called with problems that may still separate the agent from the nodes that answered. */
+    /** Called with each problem that may still keep the agent out of the cluster, such as a name conflict. */
     onWarning?: (text: string) => void,
   ): Promise<number>;
   /** Resolves when the graceful leave is over; the agent shuts down after `afterLeave` is called. */
@@ -26,20 +26,21 @@ export interface RpcBackend {
   afterLeave(): void;
   forceLeave(node: string, prune: boolean): Promise<void>;
   /**
-   * Waits briefly while the cluster is behind, then rejects. Rejects with Serf's messages if the event is too large.
+   * Broadcasts a user event. Under backpressure it waits briefly, then rejects. An oversized event is rejected with
+   * Serf's message.
    */
   userEvent(name: string, payload: Uint8Array | null, coalesce: boolean): Promise<void>;
   /** Starts a query; the iterable ends when the query does. Throws synchronously when it cannot start. */
   query(request: QueryParams): QueryRun;
-  /** Answers a query event by its id. Throws a CodedError with Serf's texts. */
+  /** Answers the query with this id. Throws a CodedError with Serf's error messages. */
   respond(queryId: number, payload: Uint8Array): void;
-  /** Replaces the configured tags as Serf does: minus `remove`, plus `set`. */
+  /** Updates the configured tags as Serf does: deletes those in `remove`, then applies `set`. */
   updateTags(set: ReadonlyMap<string, string>, remove: readonly string[]): Promise<void>;
   /** Serf's `stats` groups (agent.md 3.5). */
   stats(): ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** Events after coalescing, from now on, the newest dropped for a slow reader; internal queries never appear. */
+  /** Streams new events after coalescing, except internal queries. A slow reader loses the newest events. */
   events(options: BufferOptions<ClusterEvent>): AsyncIterable<ClusterEvent>;
-  /** Log lines: first the backlog, then live ones; bounded, oldest dropped. Ends when `signal` aborts. */
+  /** Streams the log backlog and then new lines, until `signal` aborts. A slow reader loses the oldest lines. */
   logs(options: BufferOptions<string>): AsyncIterable<string>;
   /** A Vivaldi coordinate, or undefined when the node is unknown. Throws when coordinates are disabled. */
   coordinate(node: string): Coordinate | undefined;

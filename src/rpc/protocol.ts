@@ -23,7 +23,7 @@ export type OthersMay = (typeof OTHERS_MAY)[number];
 export interface CommandShape {
   /** The request header is followed by a body. */
   readonly request: boolean;
-  /** Clients read a body after every answer, whatever its error, except `Authentication required`. */
+  /** True if the reply has a body. Clients read it after every error too, except `Authentication required`. */
   readonly answer: boolean;
   /** The lowest `rpc_others` level at which any client may run it. `never` means trusted clients only. */
   readonly others: OthersMay | 'never';
@@ -96,7 +96,7 @@ export const RPC_ERRORS = {
   clientClosed: 'client closed',
 } as const;
 
-/** The one internal query a client may ask, and only without a payload (agent.md 3.4). */
+/** The only internal query that a client may send. It must have no payload (agent.md 3.4). */
 export const PING_QUERY = '_serf_ping';
 export const INTERNAL_QUERY_PREFIX = '_serf_';
 
@@ -113,10 +113,10 @@ export type WireValue =
   | ReadonlyMap<WireValue, WireValue>
   | { readonly [field: string]: WireValue };
 
-/** A struct: a map whose keys are written in the order of the object, which is byte order. */
+/** A Go struct, encoded as a map in the object's key order. Declare the keys sorted by byte order. */
 export type WireStruct = { readonly [field: string]: WireValue };
 
-/** A query as a stream subscriber sees it: `id` belongs to the connection and goes back with `respond`. */
+/** A query as a stream subscriber sees it. `id` is valid only on this connection, and is passed to `respond`. */
 export type StreamedQuery = Omit<QueryEvent, 'sourceNode' | 'timeoutMs'>;
 
 /**
@@ -130,13 +130,13 @@ export interface StreamGap {
 
 export type StreamedEvent = MemberEvent | UserEvent | StreamedQuery | StreamGap;
 
-/** The `Event` of a `StreamGap`. No event of Serf has this name. */
+/** The `Event` field of a `StreamGap`. No Serf event has this name. */
 export const GAP_EVENT = 'gap';
 
-/** Which members `members-filtered` asks for: RE2 expressions, anchored without a group (agent.md 3.2). */
+/** The filter of `members-filtered`. Values are RE2 expressions, anchored without grouping (agent.md 3.2). */
 export interface MemberFilter {
   readonly tags?: ReadonlyMap<string, string>;
-  /** Empty or absent: any. */
+  /** If empty or absent, any status matches. */
   readonly status?: string;
   readonly name?: string;
   /** Also report which members run reeve. Serf does not support this field. */

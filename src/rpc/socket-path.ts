@@ -21,10 +21,10 @@ export const DEFAULT_RPC_ADDRESS = '127.0.0.1:7373';
 /** The name of the socket inside a state or runtime directory that belongs to one agent. */
 const SOCKET_NAME = 'rpc.sock';
 
-/** In the directories of the shipped service unit, where clients look by default. */
+/** The socket paths of the packaged systemd service. Clients try them by default. */
 const SERVICE_SOCKETS = [`/run/reeve/${SOCKET_NAME}`, `/var/lib/reeve/${SOCKET_NAME}`] as const;
 
-/** For agents running as root without their own directory. In `/tmp`, any user could take the name first. */
+/** The socket directory of a root agent without its own directory. In `/tmp`, any user could take the name first. */
 const ROOT_DIRECTORY = '/run/reeve-0';
 
 const OTHERS_MAY_WRITE = 0o022;
@@ -40,7 +40,7 @@ export interface SocketEnvironment {
   readonly XDG_RUNTIME_DIR?: string | undefined;
 }
 
-/** What decides an agent's default socket path. */
+/** The inputs that determine an agent's default socket path. */
 export interface SocketOwner {
   /** The agent's RPC TCP address, `host:port`. */
   readonly rpcAddress: string;
@@ -54,10 +54,10 @@ export interface SocketOwner {
 }
 
 /**
- * The default for `rpc_socket`. The socket is in the state directory, or else in systemd's runtime directory, or else
- * in a per-user directory, named after the RPC address and network namespace. A socket shared with a group prefers the
- * runtime directory, which other users may be allowed to traverse. A state directory never allows that, and systemd
- * resets its group at each reload.
+ * The default for `rpc_socket`. The order of preference is the state directory, systemd's runtime directory, then a
+ * per-user directory, where the socket is named after the RPC address and network namespace. A socket shared with a
+ * group prefers the runtime directory, because other users cannot traverse a state directory and systemd resets that
+ * directory's group at each reload.
  */
 export function defaultSocketPath({ rpcAddress, stateDir, env, uid, shared = false }: SocketOwner): string {
   const runtime = firstOf(env.RUNTIME_DIRECTORY);
@@ -78,14 +78,14 @@ export function socketCandidates(env: SocketEnvironment, uid: number): string[] 
   const own = [userDirectory(env, uid), `/run/user/${uid}`, userDirectory({}, uid)]
     .map((directory) => join(directory, name))
     .filter((path) => isSocketIn(path, uid, (directory) => ownedOnlyBy(directory, uid)));
-  // Their parent directories belong to root, so root chose their owner.
+  // These directories may have any owner: only root can create them, so root chose that owner.
   const service = [...SERVICE_SOCKETS, join(ROOT_DIRECTORY, name)].filter((path) =>
     isSocketIn(path, 0, closedToOthers),
   );
   return [...new Set([...own, ...service])].filter(isOfThisNetwork);
 }
 
-/** Checks the kernel's list of unix sockets in this network namespace. Returns true if the list is unavailable. */
+/** True if the socket is in this network namespace, or if the kernel's socket list is unavailable. */
 function isOfThisNetwork(path: string): boolean {
   try {
     const rows = readFileSync('/proc/net/unix', 'utf8');
@@ -118,7 +118,7 @@ function mayUse(path: string): boolean {
   }
 }
 
-/** The group that may use a socket; empty where there is none, or where this user may not see it. */
+/** The group that may use a socket. Empty if there is none or this user cannot inspect the socket. */
 function groupOf(path: string): string {
   try {
     const { gid, mode } = statSync(path);
@@ -187,7 +187,7 @@ function socketName(rpcAddress: string): string {
   return `reeve-${parts.join('-')}.sock`;
 }
 
-/** The number of the network namespace this process lives in; empty where there are none. */
+/** The id of this process's network namespace; empty on systems without namespaces. */
 export function networkNamespace(): string {
   try {
     return String(statSync('/proc/self/ns/net').ino);
@@ -196,7 +196,7 @@ export function networkNamespace(): string {
   }
 }
 
-/** systemd lists several directories separated by colons; the first is the one named in the unit first. */
+/** The first entry of a colon-separated directory list from systemd, which keeps the unit file's order. */
 function firstOf(list: string | undefined): string | undefined {
   const first = list?.split(':')[0];
   return first === undefined || first === '' ? undefined : first;

@@ -17,7 +17,7 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : '';
 }
 
-/** `address already in use` for EADDRINUSE, and so on. */
+/** The message for a system error, such as `address already in use` for EADDRINUSE. */
 export function systemText(error: unknown): string {
   const code = codeOf(error);
   const known = TEXTS.get(code);

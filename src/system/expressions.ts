@@ -16,7 +16,7 @@ export class Expressions {
   #costly = 0;
   #spentMs = 0;
 
-  /** As `matching`; undefined for an empty expression, which matches all. */
+  /** Like `matching`, but returns undefined for an empty expression, which matches everything. */
   optional(text: string): Matcher | undefined {
     return text === '' ? undefined : this.matching(text);
   }
@@ -34,7 +34,7 @@ export class Expressions {
     };
   }
 
-  /** Without a group, as Serf does: `a|b` is "starts with a" or "ends with b" (agent.md 3.2). */
+  /** Adds anchors without a group, as Serf does, so `a|b` means "starts with a" or "ends with b" (agent.md 3.2). */
   #anchored(text: string): RE2JS {
     this.#length += text.length;
     if (this.#length > MAX_LENGTH) {

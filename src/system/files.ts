@@ -31,9 +31,7 @@ import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './s
 /** Only the owner may read the agent's files, because they may contain keys. */
 const PRIVATE_MODE = 0o600;
 
-/**
- * Another user could plant a file of any size. The largest file the agent writes has two versions of a rendered file.
- */
+/** Limits reads, because another user could plant a huge file. Large enough for a journal, the agent's largest file. */
 const MAX_FILE_BYTES = 1 << 28;
 /** Keys and tags need a few hundred bytes each. */
 const MAX_SMALL_FILE_BYTES = 1 << 20;
@@ -51,7 +49,7 @@ export interface FileState {
   readonly stats: Stats;
 }
 
-/** False if either file does not exist. */
+/** True if both describe the same file. False if either file does not exist. */
 export function isSameFile(a: Stats | undefined, b: Stats | undefined): boolean {
   return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
 }
@@ -203,8 +201,8 @@ export function writeAll(file: number, bytes: Uint8Array, from?: number): void {
 }
 
 /**
- * The file of this name, or undefined if it does not exist. Fails as `locate`, `readState` and `refuseUntrustedPath` do,
- * because an agent running as root acts on what it reads here.
+ * Reads a file, or returns undefined if it does not exist. Throws the errors of `locate`, `readState` and
+ * `refuseUntrustedPath`. The path must be trusted because an agent running as root acts on the content.
  */
 export function readFile(path: string, limit = MAX_SMALL_FILE_BYTES): FileState | undefined {
   let place: PinnedPath | undefined;

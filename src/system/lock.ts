@@ -122,12 +122,12 @@ function release(descriptor: number, path: string | undefined): void {
   try {
     if (path !== undefined && isStillThere(path, descriptor)) unlinkSync(path);
   } catch {
-    // A file left behind is not locked.
+    // A leftover file is harmless, because it is no longer locked.
   }
   closeSync(descriptor);
 }
 
-/** Resolves with false when another process has the lock for longer than `waitMs`. */
+/** Resolves with false if another process holds the lock for longer than `waitMs`. */
 async function flock(descriptor: number, waitMs: number): Promise<boolean> {
   const { exit, stderr } = await runProgram({
     // Not every flock implementation supports a timeout.

@@ -6,7 +6,7 @@ import { readdirSync, readlinkSync } from 'node:fs';
 const MAX_PROCESSES = 4096;
 
 export interface OpenFile {
-  /** Its descriptor under `/proc`. */
+  /** The descriptor's path under `/proc`. */
   readonly at: string;
   /** A path, or a kernel name such as `socket:[4711]`. */
   readonly name: string;

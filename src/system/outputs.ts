@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 
 /** How long to wait for output after a program has exited. Its own output arrives well within this time. */
 export const OUTPUT_GRACE_MS = 300;
-/** Maximum number of abandoned outputs that are still drained. The oldest is closed for a new one. */
+/** The maximum number of abandoned outputs that are drained. Beyond this, the oldest is closed. */
 const MAX_LEFT = 64;
 
 const left = new Set<Readable>();

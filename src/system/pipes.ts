@@ -20,7 +20,7 @@ export interface Pipe {
 }
 
 export interface InputEnds {
-  /** For the script; blocking, as scripts expect. */
+  /** The script's read end. It is blocking, as scripts expect. */
   readonly reader: number;
   /** Discards unwritten input. */
   close(): void;
@@ -30,7 +30,7 @@ export interface InputEnds {
 
 export interface OutputEnds {
   readonly writer: number;
-  /** Non-blocking, for the agent's event loop. */
+  /** The agent's read end. It is non-blocking, for the event loop. */
   readonly reader: number;
 }
 
@@ -48,7 +48,7 @@ export class PipePool {
     }
   }
 
-  /** No process may still have the pipe open, or the data of two runs would mix. */
+  /** Returns a pipe to the pool. No process may still have it open, or the data of two runs would mix. */
   putBack(pipe: Pipe): void {
     if (!this.#closed && this.#idle.length < MAX_IDLE_PIPES) this.#idle.push(pipe);
     else discard(pipe);

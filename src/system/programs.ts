@@ -15,7 +15,7 @@ const KILL_GRACE_MS = 2_000;
 export type ProgramExit =
   | { readonly type: 'code'; readonly code: number }
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
-  /** It never started, or its exit status is unknown. */
+  /** The program never started, or its exit status is unknown. */
   | { readonly type: 'error'; readonly message: string };
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -27,7 +27,7 @@ export interface ProgramOptions {
   readonly timeoutMs: number;
   /** Terminates the program early, as a timeout would. */
   readonly signal?: AbortSignal | undefined;
-  /** Bytes kept of each output, the last ones. */
+  /** How many trailing bytes of each output are kept. */
   readonly keepBytes: number;
   /** The complete output is required, so a program that prints more than `keepBytes` is terminated. */
   readonly needsAll?: boolean;
@@ -123,7 +123,7 @@ function notStarted(program: string, path: string | undefined, error: Error): st
     : `cannot start: ${error.message}`;
 }
 
-/** Go's names, which Serf prints. */
+/** Go's signal names, which Serf prints. */
 export const GO_SIGNAL_NAMES: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
   SIGHUP: 'hangup',
   SIGINT: 'interrupt',

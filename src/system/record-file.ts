@@ -61,7 +61,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
       this.#stale = true;
     }
     if (found === undefined) {
-      // Nothing may be appended to a newer file. A stale file is rewritten instead, and a rewrite checks the version.
+      // Never append to a file from a newer release. Marking it stale forces a rewrite, which checks the version.
       this.#stale ||= this.#state.isNewer();
       return [];
     }

@@ -283,17 +283,17 @@ export function isTrustedUser(uid: number): boolean {
   return uid === 0 || uid === process.getuid?.() || uid === lstatSync('/').uid;
 }
 
-/** Many systems give each user a group of the same name, and let it write. */
+/** True for root's group and the agent's group. Many systems give each user a private group with write access. */
 function isOwnGroup(gid: number): boolean {
   return gid === 0 || gid === process.getgid?.();
 }
 
-/** Debian lets the group `staff` write in `/usr/local`; the group is empty. */
+/** Debian lets the group `staff` write to `/usr/local`, which is safe while that group has no members. */
 function isWritableOnlyByEmptyGroup({ mode, gid }: Stats): boolean {
   return (mode & OTHERS_WRITE) === 0 && isEmptyGroup(gid);
 }
 
-/** A group that this system knows, and that has no member but root. */
+/** True if the group exists and has no member other than root. */
 function isEmptyGroup(gid: number): boolean {
   try {
     const group = linesOf('/etc/group').find((fields) => fields[2] === `${gid}`);

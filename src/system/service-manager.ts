@@ -27,7 +27,7 @@ const MIN_PERIOD_MS = 200;
  */
 const VARIABLES = ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID'] as const;
 
-/** Whether a message has arrived when the command succeeds. */
+/** `reliable` if a successful `systemd-notify` guarantees that the message has arrived. */
 export type Delivery = 'reliable' | 'lossy';
 
 export interface ServiceManagerOptions {
@@ -67,9 +67,8 @@ export class ServiceManager {
   }
 
   /**
-   * Reports readiness, and pings the watchdog until the abort.
-   *
-   * @param onError called when systemd could not be notified
+   * Reports readiness, and pings the watchdog until `until` aborts.
+   * @param onError called if systemd could not be notified
    */
   async ready(onError: (text: string) => void, until: AbortSignal): Promise<void> {
     const { retryMs = RETRY_MS } = this.#options;

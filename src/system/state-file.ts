@@ -9,7 +9,7 @@ import { isSameFile, readFile, removeIfThere, replaceFile } from './files.ts';
  */
 export const STATE_VERSION = 1;
 
-/** More than the largest state file of a cluster with 100,000 members. */
+/** Large enough for any state file of a cluster with 100,000 members. */
 export const MAX_STATE_FILE_BYTES = 64 << 20;
 
 /** Only the agent's user may read state: it can contain the output of handlers. */
@@ -20,7 +20,7 @@ export interface NewerFile {
   readonly version: number;
 }
 
-/** The newer files that this process has found, by path. `stats` saves reading an unchanged file again before each write. */
+/** Files from a newer release, by path. `stats` avoids rereading an unchanged file before each write. */
 const newerFiles = new Map<string, NewerFile & { readonly stats: Stats }>();
 
 /** The state files that this process does not use because of their version. */
@@ -28,7 +28,7 @@ export function newerStateFiles(): readonly NewerFile[] {
   return [...newerFiles.values()].filter(({ path }) => statsOf(path) !== undefined);
 }
 
-/** The problem and its consequence, and the fix, for the log and for `health`. */
+/** Describes a file from a newer release, and the fix, for the log and for `health`. */
 export function describeNewerFile({ path, version }: NewerFile): { text: string; next: string } {
   return {
     text: `state file '${path}' has format version ${version}, but this release supports only version ${STATE_VERSION}; the agent leaves the file untouched and does not keep this state across restarts`,
@@ -60,8 +60,8 @@ export class StateFile {
   }
 
   /**
-   * The file's text and its values without their version; text that is not JSON gives the value undefined. Returns undefined
-   * if the file is missing or newer. Throws as `readFile` does.
+   * Returns the file's text and its values, without their `version` field. Invalid JSON yields an undefined value.
+   * Returns undefined if the file is missing or from a newer release. Throws as `readFile` does.
    */
   read(): { readonly text: string; readonly values: readonly unknown[] } | undefined {
     const { path } = this;
@@ -79,7 +79,7 @@ export class StateFile {
     return undefined;
   }
 
-  /** Checks the file as it is now: it may have been unreadable at startup, or restored from a backup since. */
+  /** True if a newer release wrote the file. Checks again, because it may have been restored or become readable. */
   isNewer(): boolean {
     const known = newerFiles.get(this.path)?.stats;
     const now = known && statsOf(this.path);
@@ -87,7 +87,7 @@ export class StateFile {
     try {
       this.read();
     } catch {
-      // The last finding stands. If the file is not known to be newer, the write that follows repairs it or reports the error.
+      // Keep the previous result. Unless the file is known to be newer, the next write repairs it or reports the error.
     }
     return newerFiles.has(this.path);
   }

@@ -7,14 +7,12 @@
 /** The longest delay that a single Node.js timer supports. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/**
- * Cancel it with `clearTimeout`. A short timer can be restarted with `refresh`, at a third of the cost of a new one.
- */
+/** A timer that `clearTimeout` cancels. `refresh` restarts a short timer at a third of the cost of a new one. */
 export type Timer = NodeJS.Timeout;
 
-/** Calls `action` once, after `ms`; `Infinity` is never. */
+/** Calls `action` once, after `ms`. With `Infinity`, it is never called. */
 export function startTimer(action: () => void, ms: number): Timer {
-  // 285,000 years; it keeps the number of parts finite.
+  // Cap the delay at 285,000 years, so that `Infinity` is split into a finite number of parts.
   const whole = Math.min(ms, Number.MAX_SAFE_INTEGER);
   const parts = Math.max(1, Math.ceil(whole / MAX_TIMER_MS));
   let left = parts;
@@ -33,7 +31,7 @@ export function startTimer(action: () => void, ms: number): Timer {
   return timer;
 }
 
-/** Calls `action` every `ms` until the abort; never keeps the process alive. */
+/** Calls `action` every `ms` until `until` aborts. Never keeps the process alive. */
 export function repeat(action: () => void, ms: number, until: AbortSignal): void {
   let timer: Timer | undefined;
   const next = (): void => {
@@ -54,7 +52,7 @@ export interface SleepOptions {
   readonly ref?: boolean;
 }
 
-/** Resolves after `ms`, or at once on the abort. */
+/** Resolves after `ms`, or as soon as `signal` aborts. */
 export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) {
@@ -86,10 +84,10 @@ export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> 
   });
 }
 
-/** The process's own clock, with timers that do not keep it alive. */
+/** The real clock. Its timers do not keep the process alive. */
 export const SYSTEM_CLOCK = {
   now: (): number => performance.now(),
-  /** Calls `wake` at `at`. The function that it returns cancels that. */
+  /** Calls `wake` at time `at`. Returns a function that cancels the call. */
   wakeAt: (at: number, wake: () => void): (() => void) => {
     const timer = startTimer(wake, Math.max(0, at - performance.now())).unref();
     return () => clearTimeout(timer);

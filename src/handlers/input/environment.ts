@@ -56,14 +56,14 @@ export function supervisedEnvironment(
   return variables;
 }
 
-/** Serf's variables about this node. */
+/** The variables that Serf sets to describe this node. */
 export function* selfVariables(self: HandlerSelf): Generator<readonly [string, string]> {
   yield ['SERF_SELF_NAME', self.name];
   yield ['SERF_SELF_ROLE', self.tags.get('role') ?? ''];
   for (const [tag, value] of self.tags) yield [`SERF_TAG_${tagVariable(tag)}`, value];
 }
 
-/** Serf's variables about an event. */
+/** The variables that Serf sets to describe an event. */
 export function* eventVariables(event: ClusterEvent): Generator<readonly [string, string]> {
   yield ['SERF_EVENT', event.type];
   switch (event.type) {

@@ -27,7 +27,7 @@ function escaped(text: string): string {
   return text.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }
 
-/** Formats an IP as Go does. If the length is invalid, the result is not an address. */
+/** Formats an IP as Go does: `<nil>` if it is empty, and `?` plus hex digits if its length is invalid. */
 function addressText(bytes: Uint8Array): string {
   const text = ipText(bytes);
   if (text !== undefined) return text;

@@ -15,7 +15,7 @@ import type { UnitParts } from '../unit.ts';
 import { EventUnit, type Job } from './event-unit.ts';
 import { runModuleHandler } from './module.ts';
 
-/** A supervised handler of kind `classic`: Serf's environment and input, and an answer to a query on stdout. */
+/** A supervised `classic` handler. It gets Serf's environment and input, and its stdout answers a query. */
 export function classicUnit(spec: SupervisedSpec, parts: UnitParts): EventUnit {
   return new EventUnit(
     {

@@ -22,9 +22,9 @@ export class Feed {
   readonly counts = {
     /** Events that were acknowledged, or written if acknowledgements are disabled. */
     delivered: 0,
-    /** Lost to a full queue. */
+    /** Events dropped because the queue was full. */
     dropped: 0,
-    /** Sent the maximum number of times and never acknowledged. */
+    /** Events sent the maximum number of times and never acknowledged. */
     givenUp: 0,
   };
   readonly #spec: SupervisedSpec;

@@ -27,12 +27,12 @@ export interface ModuleContext {
 type Handle = (event: ClusterEvent, context: ModuleContext) => unknown;
 
 export interface ModuleHandlerOptions {
-  /** Relative to the agent's working directory. */
+  /** The module's path, relative to the agent's working directory. */
   readonly path: string;
   readonly event: ClusterEvent;
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
-  /** True if the event is a query that awaits a response. A replayed query does not. */
+  /** True if the event is a query that awaits a response. False for a replayed query. */
   readonly isAsked: boolean;
 }
 
@@ -97,8 +97,8 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
 
 async function load(path: string): Promise<Handle> {
   refuseForeignProgram([resolve(path)]);
-  // Node caches where a symlink leads, and caches modules by URL. The URL must therefore identify the current file. A
-  // deployment may preserve the modification time, but not the change time.
+  // Node caches symlink targets, and caches modules by URL, so the URL must identify the current version of the file.
+  // It uses ctime, because a deployment may preserve mtime.
   const url = pathToFileURL(await realpath(path));
   const { ino, ctimeMs } = await stat(url);
   url.searchParams.set('version', `${ino}-${ctimeMs}`);

@@ -39,7 +39,7 @@ export class PersistentUnit implements HandlerUnit {
   #starts = 0;
   #failures = 0;
   #hasLoggedStray = false;
-  /** Runs while the process has input to read or events to acknowledge. */
+  /** A timer that is active while the process has input to read or events to acknowledge. */
   #watchdog: Timer | undefined;
   /** The delivery count when the watchdog was started. */
   #deliveredBefore = 0;
@@ -211,7 +211,7 @@ export class PersistentUnit implements HandlerUnit {
     });
   }
 
-  /** Writes events while the process accepts input and is allowed more. */
+  /** Writes events until the process stops accepting input or the feed has no more to send. */
   #pump(): void {
     const process = this.#process;
     if (process === undefined) {
@@ -262,7 +262,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#process?.stop(stopGraceMs);
   }
 
-  /** `{"ack": ID}`, with an `answer` when it was a query. Anything else is plain output. */
+  /** Handles a line of output. `{"ack": ID}` acknowledges an event, and its `answer` responds to a query. */
   #receiveLine(line: string): void {
     const ack = acknowledgementIn(line);
     if (ack === undefined) {

@@ -170,7 +170,7 @@ export class StateUnit implements HandlerUnit, Governed {
       if (ok) this.#applied = action.view.members;
       else this.#failures += 1;
       done(ok);
-      // A run that was requested in the meantime may be held.
+      // If a guard holds a run that was requested in the meantime, its callers must not keep waiting.
       if (this.#run === undefined) this.#settleWaiting();
     });
     for (const resolve of this.#waiting.splice(0)) resolve(run.done);

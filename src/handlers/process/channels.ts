@@ -18,11 +18,11 @@ import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 export interface StartedProgram {
   readonly exited: Promise<ProgramExit>;
-  /** Its process group. Undefined if it could not be started; `exited` then gives the reason. */
+  /** The program's process group. Undefined if the program could not be started; `exited` gives the reason. */
   readonly group: number | undefined;
   /** Stdout and stderr, or one stream that carries both. */
   readonly outputs: readonly Readable[];
-  /** Its standard input, if that stays open while it runs. */
+  /** The program's standard input, if it stays open during the run. */
   readonly input: Writable | undefined;
 }
 
@@ -52,7 +52,7 @@ export class ChannelPool {
     this.#onFallback = onFallback;
   }
 
-  /** Returns channels whose input contains `input`. If it is undefined, the caller writes while the program runs. */
+  /** Returns channels that feed `input` to the program. Without `input`, the caller writes while the program runs. */
   async acquire(input: Uint8Array | undefined, launch: SpawnSpec): Promise<Channels> {
     const taken: Pipe[] = [];
     try {

@@ -90,9 +90,9 @@ export function lastLine(errors: Uint8Array): string {
 
 export interface SupervisedWork {
   readonly input: Uint8Array;
-  /** Environment variables that describe the subject. */
+  /** Environment variables that describe what triggered the run. */
   readonly about: ReadonlyMap<string, string>;
-  /** A description for the log. */
+  /** What triggered the run, for the log. */
   readonly subject: string;
   readonly answer?: (output: Uint8Array) => void;
 }
@@ -132,7 +132,7 @@ export function launchOf(
   return supervisedLaunch(spec, environmentOf(spec, about, parts));
 }
 
-/** A supervised handler's environment without what it inherits. */
+/** A supervised handler's environment, excluding inherited variables. */
 export function supervisedVariables(
   spec: SupervisedSpec,
   about: ReadonlyMap<string, string>,

@@ -10,17 +10,17 @@ import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 /** How many trailing bytes of output are kept. A query response must fit in one packet (agent.md 14.2). */
 export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
-/** Node.js reports the exit of a process a moment after it is gone. */
+/** How long to wait for the exit event, which Node.js emits a moment after the process is gone. */
 const EXIT_WAIT_MS = 1_000;
 
 export interface ScriptResult {
   readonly exit: ProgramExit;
-  /** What ended the wait: the script itself, its timeout, or the stopping agent. */
+  /** Why the run ended: the script exited, it timed out, or the agent is stopping. */
   readonly why: 'finished' | 'timeout' | 'stopped';
-  /** The last bytes of stdout; where both outputs share a stream, of both in order of arrival. */
+  /** The last bytes of stdout. Includes stderr, in order of arrival, if both share a stream. */
   readonly output: Uint8Array;
   readonly outputBytes: number;
-  /** The last bytes of stderr, where it has a stream of its own. */
+  /** The last bytes of stderr, if it has its own stream. */
   readonly errors: Uint8Array;
   /** The script exited, but a process that it left running still has the output open. */
   readonly outputHeld: boolean;
@@ -49,13 +49,13 @@ export class ScriptProcess {
   readonly done: Promise<ScriptResult>;
   readonly #options: ScriptOptions;
   readonly #startedAt = performance.now();
-  /** One for each output stream. */
+  /** The last bytes of each output stream. */
   #tails: readonly OutputTail[] = [];
   readonly #timers: Timer[] = [];
   #settle: (result: ScriptResult) => void = () => {};
   #program: StartedProgram | undefined;
   #exit: ProgramExit | undefined;
-  /** The number of outputs still open, and whether the closed ones were read completely. */
+  /** The number of output streams that are still open. */
   #unclosed = 0;
   #isWhole = true;
   #why: ScriptResult['why'] = 'finished';

@@ -73,7 +73,7 @@ function isAgent(user: HandlerUser): boolean {
   return process.getuid?.() === user.uid && process.getgid?.() === user.gid;
 }
 
-/** Node drops all supplementary groups when it changes the user of a child; this keeps those of the new user. */
+/** The `setpriv` prefix that keeps the user's supplementary groups, which Node's own `uid` option would drop. */
 function asUser({ uid, gid }: HandlerUser): readonly string[] {
   return ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--init-groups', '--'];
 }

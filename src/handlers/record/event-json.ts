@@ -117,7 +117,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 
 /** What a state handler reads from its standard input, as one JSON object and a newline. */
 export interface StateInput {
-  /** `start`, `change`, `reload`, `resync`, `retry` after a failure, or `approve` by an operator. */
+  /** Why the handler runs: `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
   readonly reason: string;
   readonly self: { readonly name: string; readonly tags: Readonly<Record<string, string>> };
   /** The whole view, sorted by name. */

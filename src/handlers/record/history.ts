@@ -49,7 +49,7 @@ export class RunHistory {
   readonly #now: () => Date;
   readonly #onOver: RunHistoryOptions['onOver'];
   readonly #explain: RunHistoryOptions['explain'];
-  /** Key → runs, oldest first. In the order of their latest run. */
+  /** The runs for each key, oldest first. Keys are ordered by their latest run. */
   readonly #runs = new Map<string, RunRecord[]>();
   /** Runs that were interrupted when the previous agent process stopped, oldest first. */
   readonly interrupted: readonly RunRecord[];
@@ -111,7 +111,7 @@ export class RunHistory {
     if (begun === undefined) return;
     const [stdout, stderr] = [tailText(outcome.output), tailText(outcome.errors)];
     const hint = stdout === '' && stderr === '' ? undefined : this.#explain?.(`${stdout}\n${stderr}`);
-    // Ten times faster than spreading `begun` before the new fields.
+    // `Object.assign` is ten times faster here than spreading `begun`.
     const record: RunRecord = Object.assign({}, begun, {
       state: outcome.ok ? 'ok' : outcome.interrupted === true ? 'interrupted' : 'failed',
       duration_ms: Math.max(0, this.#now().getTime() - Date.parse(begun.started)),

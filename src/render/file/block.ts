@@ -72,7 +72,7 @@ export function joinBlock({ before, after, markers }: SplitFile, inside: string,
   return before + ended(begin) + ended(body) + ended(end) + after;
 }
 
-/** A marker of this block or a sibling that is a line of `inside`. The next render could not find that block. */
+/** Returns a marker of this block or a sibling if `inside` contains it as a line, which would corrupt the block. */
 export function markerInside(inside: string, block: BlockSpec): string | undefined {
   const markers = [block, ...(block.siblings ?? [])].flatMap(({ begin, end }) => [begin, end]);
   // The content never starts the file, so a byte order mark has no special meaning in it.
@@ -92,7 +92,7 @@ export function linesOutside({ before, after }: SplitFile, siblings: readonly Bl
   return count;
 }
 
-/** Yields each word outside the block in lower case, without comments. Host blocklists have hundreds of thousands. */
+/** Yields each word outside the block in lowercase, skipping comments. Lazy, because a hosts blocklist can be huge. */
 export function* foreignWords({ before, after }: SplitFile, comment: string): Generator<string> {
   const text = withoutBom(before + after);
   const parts = comment === '' ? [text] : text.split(comment);
@@ -118,7 +118,7 @@ interface Line {
   readonly next: number;
 }
 
-/** The first lines that hold only this marker. A marker that is not ASCII is recognised in UTF-8 and in Latin-1. */
+/** The first few lines that contain only this marker. A non-ASCII marker is recognised in UTF-8 and Latin-1. */
 function markerLines(text: string, marker: string): readonly Line[] {
   const start = text.length - withoutBom(text).length;
   const lines: Line[] = [];

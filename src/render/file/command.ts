@@ -1,11 +1,11 @@
 import type { CommandRecord } from '../../api/renderers.ts';
 import { type ProgramEnd, type ProgramOptions, runProgram } from '../../system/programs.ts';
 
-/** Bytes kept of each of stdout and stderr, the last ones. */
+/** How many trailing bytes are kept of stdout and of stderr. */
 export const OUTPUT_TAIL_BYTES = 8_192;
 
 export interface CommandRequest extends Omit<ProgramOptions, 'keepBytes' | 'needsAll' | 'realPipes'> {
-  /** What it is for, in records: `check`, `reload`, `verify`. */
+  /** The step's name in records: `check`, `reload` or `verify`. */
   readonly step: string;
 }
 

@@ -157,7 +157,7 @@ export function holdsContent(
   }
 }
 
-/** How many lines outside the block there are. In a file with a damaged block every line counts. */
+/** The number of lines outside the block. If the block is damaged, all lines count. */
 export function foreignLines(
   { target, block }: Pick<RendererSpec, 'target' | 'block'>,
   present: Uint8Array | undefined,
@@ -180,7 +180,7 @@ function refuseNothing({ spec, emptyApproved }: ComposeInput, next: string, befo
   );
 }
 
-/** Each byte as one character. */
+/** Decodes each byte as one character. */
 function latin1(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? '' : asBuffer(bytes).toString('latin1');
 }

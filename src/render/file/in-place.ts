@@ -56,7 +56,7 @@ export function writeInPlace(target: Target, before: Buffer, after: Buffer): voi
   try {
     overwriteFile(target.place, after, known?.stats);
   } catch (error) {
-    // If this cannot be undone either, the journal stays for the next render.
+    // If the rollback failed too, keep the journal for the next render.
     if (isUndone(target, before)) removeIfThere(target.journal);
     throw error;
   }
@@ -90,7 +90,7 @@ export function recover(target: Target): Recovery {
   return outcome;
 }
 
-/** True when a write was interrupted here. */
+/** True if an in-place write of this target was interrupted. */
 export function isInterrupted({ journal }: Target): boolean {
   return isOurs(journal);
 }

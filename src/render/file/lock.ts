@@ -2,7 +2,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { type Lock, lockFile } from '../../system/lock.ts';
 import type { Target } from './target.ts';
 
-/** How long another writer of the same file is waited for. */
+/** How long to wait for another writer to release the lock. */
 const LOCK_WAIT_MS = 30_000;
 
 /**

@@ -11,8 +11,8 @@ const MAX_TRIAL_RENDERS = 1_024;
 type Render = (members: readonly MemberInfo[]) => Steps<string>;
 
 /**
- * Renders `members`, without those that cause a `BadValueError` when rendered alone. The error is the template's own, and is
- * thrown, if it also occurs without members or with every member.
+ * Renders `members`, excluding each member that causes a `BadValueError` when rendered alone. If the error also occurs
+ * with no members, or with every member, the template is at fault and the error is thrown.
  */
 export function* withoutOddMembers(
   members: readonly MemberInfo[],

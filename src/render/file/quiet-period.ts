@@ -16,15 +16,15 @@ const CUT_QUIET_MS: Millis = 30_000;
 const MAX_WAIT_MS: Millis = 5 * 60_000;
 
 export interface FileSample {
-  /** Differs after each change. */
+  /** A value that changes whenever the file does. */
   readonly identity: string;
-  /** How long ago it was changed. */
+  /** The time since the file last changed. */
   readonly ageMs: Millis;
   /** Lines outside the block. */
   readonly lines: number;
-  /** Another program has it open for writing; undefined if that cannot be determined. */
+  /** True if another program has the file open for writing; undefined if that cannot be determined. */
   readonly isOpen: boolean | undefined;
-  /** It is a new file that replaced the previous one. */
+  /** True if the file was replaced by a new file. */
   readonly isNew: boolean;
 }
 

@@ -9,7 +9,7 @@ import { fileOf, identityOf } from './target.ts';
 /** Every replacement makes a new file, so older records are dropped. */
 const MAX_REMEMBERED_FILES = 1_024;
 
-/** The spec with the blocks of its siblings among `all`. Symlinks may give the shared file several paths. */
+/** Adds the blocks of the renderers in `all` that write the same file, possibly through a different symlink. */
 export function withSiblings(spec: RendererSpec, all: readonly RendererSpec[]): RendererSpec {
   if (spec.block === undefined) return spec;
   const file = realPath(spec.target);

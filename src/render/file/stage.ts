@@ -10,7 +10,7 @@ const COPY_TIMEOUT_MS = 10_000;
 
 /** A new version that is ready to take the target's place. */
 export interface Staged {
-  /** The staged file has the mode and owner of the one it replaces, so that it may take its place. */
+  /** True if the staged file has the target's mode and owner, so it can replace the target. */
   readonly sameAttributes: boolean;
   /** Set if extended attributes may be missing, with the reason. */
   readonly warning: string | undefined;
@@ -62,8 +62,8 @@ async function copyAttributes(
   // The file may have been replaced with a FIFO in the meantime.
   const source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
-    // The content comes from the file that was read. A substituted file could be setuid, or have an owner who must not
-    // see that content.
+    // Copy attributes only from the file that was read. A substituted file could be setuid, or have an owner who must
+    // not see the content.
     if (!isSameFile(await source.stat(), known)) throw new Error('another process has just replaced it');
     return await runCommand({
       step: 'stage',

@@ -13,12 +13,12 @@ const MAX_FILE_BYTES = 64 << 20;
 export interface Target {
   /** The path with all symlinks resolved, for messages and commands. */
   readonly path: string;
-  /** The new version until it is swapped in, for commands. */
+  /** The path of the staged file, as passed to commands. */
   readonly stagedPath: string;
   readonly place: PinnedPath;
   /** The location of the helper files: next to the target, or elsewhere if its directory is not writable. */
   readonly helpers: PinnedPath;
-  /** The file itself. This path and those below work in this process only. */
+  /** The path of the file itself. This path and those below are valid only in this process. */
   readonly file: string;
   readonly staged: string;
   /** The last version known to be good, while a newer one is not yet verified. */
@@ -113,8 +113,7 @@ export function requireHelpers({ path, file, place, helpers }: Target): void {
 }
 
 /**
- * The file as it is, or undefined when there is none.
- *
+ * Reads the target. Returns undefined if it does not exist.
  * @throws CodedError `ERR_RENDER_TARGET`
  */
 export function readTarget({ path, place }: Target): FileState | undefined {

@@ -33,7 +33,7 @@ export class TargetWatch {
     if (identity !== identityOf(before) && identity !== this.#left) this.#onChange();
   };
   #watched: Watched | undefined;
-  /** The file's identity after the last render, and its number of unmanaged lines. */
+  /** The file's identity after the last render. */
   #left = '';
   #leftFile = '';
   #lines = 0;
@@ -80,7 +80,7 @@ export class TargetWatch {
     this.#quietPeriod = new QuietPeriod(lines);
   }
 
-  /** This renderer has just written the file. */
+  /** Records that this renderer has just written the file. */
   wrote(stats: Stats): void {
     this.#ownWrites.add(stats);
   }
@@ -100,7 +100,7 @@ export class TargetWatch {
     );
     if (signal.aborted) return 'the agent is stopping, or the target has changed';
     if (isQuiet === true) return undefined;
-    // No other signal indicates that the writer has closed the file.
+    // Report a change when the wait ends, because nothing else signals that the writer has closed the file.
     const again = (): void => (signal.aborted ? undefined : this.#onChange());
     void this.#quiet?.then(again, again);
     return this.#why;

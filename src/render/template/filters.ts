@@ -5,7 +5,7 @@ import { compareText } from '../../base/text.ts';
 import type { MemberStatus } from '../../events/event.ts';
 import { addressAndPort } from './values.ts';
 
-/** Filters that templates have in addition to Liquid's: addresses, order, quoting. A wrong use is an error. */
+/** Template filters for addresses, sorting and quoting, in addition to Liquid's. Invalid input is an error. */
 
 interface HasAddress {
   readonly addr: string;
@@ -37,7 +37,7 @@ export const FILTERS = {
     [...listOf('sort_by_addr', value)].sort(
       (a, b) => compareText(addressKey(a.addr), addressKey(b.addr)) || compareText(a.name, b.name),
     ),
-  /** By a tag, then by name; members without it first. */
+  /** Sorts by a tag's value, then by name. Members without the tag come first. */
   sort_by_tag: (value: unknown, tag: unknown): readonly HasAddress[] =>
     [...listOf('sort_by_tag', value)].sort(
       (a, b) => compareText(tagOf(a, textOf(tag)), tagOf(b, textOf(tag))) || compareText(a.name, b.name),

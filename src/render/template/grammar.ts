@@ -123,7 +123,7 @@ export function grammarOf(field: string, text: string): Grammar {
   }
 }
 
-/** Why a member is left out, or undefined when all its fields fit. */
+/** Why a member is excluded, or undefined if all its fields are valid. */
 export function exclusionReason(rules: readonly FieldRule[], member: MemberInfo): string | undefined {
   for (const { field, optional, means, test } of rules) {
     const value = fieldOf(member, field);
@@ -166,12 +166,12 @@ export function fieldOf(member: MemberInfo, field: string): string | undefined {
 function isHostName(text: string): boolean {
   const labels = text.split('.');
   if (text.length > 253 || !labels.every((label) => LABEL.test(label))) return false;
-  // With only digits in its last label it would be read as an address.
+  // A name whose last label is all digits would be parsed as an IP address.
   return !/^\d+$/.test(labels.at(-1) ?? '');
 }
 
 function isHostIp(text: string): boolean {
-  // A zone has a meaning on one host only.
+  // An IPv6 zone (`%eth0`) is meaningful only on one host.
   const bytes = text.includes('%') ? undefined : ipBytes(text);
   return bytes?.some((byte) => byte !== 0) === true;
 }

@@ -3,7 +3,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../events/event.ts';
 import { readText } from '../../system/read-text.ts';
 
-/** Members in a file, as `members -format=json` prints them. */
+/** Reads a member list in the format of `members -format=json`. */
 
 /** A list takes a few hundred bytes for each member. */
 const MAX_MEMBERS_BYTES = 64 << 20;

@@ -112,7 +112,7 @@ function newEngine(): Liquid {
   return engine;
 }
 
-/** Liquid silently ignores a filter after `for … in …`. That is an error here. */
+/** Rejects a filter after `for … in …`, which Liquid would silently ignore. */
 function refuseFilteredLoops(name: string, text: string): void {
   const loop = /\{%-?\s*for\s[^%|]*\|/.exec(text);
   if (loop === null) return;
@@ -170,7 +170,7 @@ function valueError(error: CodedError): BadValueError {
   return new BadValueError(error, `the template fails on its values: ${error.message}`);
 }
 
-/** Keeps the start and the end, which has the line and column. */
+/** Shortens a long message by cutting its middle, because the end has the line and column. */
 function shortened(text: string): string {
   const half = MAX_MESSAGE_LENGTH / 2;
   return text.length <= MAX_MESSAGE_LENGTH ? text : `${text.slice(0, half)}…${text.slice(-half)}`;

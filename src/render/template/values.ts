@@ -16,7 +16,7 @@ export interface MemberValues {
   readonly port: number;
   /** 4 or 6; 0 without an address. */
   readonly family: number;
-  /** Is this the node the agent runs on? */
+  /** True for the local node. */
   readonly self: boolean;
   readonly tags: Readonly<Record<string, string | null>>;
 }
@@ -75,10 +75,7 @@ export function addressAndPort(addr: string, port: string | number): string {
   return addr.startsWith('[') ? `${addr}:${port}` : `${hostPort({ ip: addr, port: 0 }).slice(0, -1)}${port}`;
 }
 
-/**
- * Tags, sorted by name. A missing one is null and not an error: one member without a tag must not stop the file for all
- * others.
- */
+/** A member's tags, sorted by name. A missing tag reads as null, so that one untagged member cannot fail the render. */
 function tagValues(tags: ReadonlyMap<string, string>): Readonly<Record<string, string | null>> {
   const sorted = [...tags].sort(([a], [b]) => compareText(a, b));
   const values: Record<string, string | null> = bare(Object.fromEntries(sorted));

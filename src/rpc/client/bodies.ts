@@ -6,7 +6,7 @@ import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts'
 
 const NANOSECONDS_PER_MS = 1e6;
 
-/** What a query asks; everything but the name has a default. */
+/** The parameters of a query. Only the name is required. */
 export type ClientQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
 
 export function queryBody(query: ClientQuery): WireStruct {

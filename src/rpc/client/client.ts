@@ -49,7 +49,7 @@ type EventStream = { offer(item: WithAnyTime<StreamedEvent>): void } & Subscript
 
 export interface ConnectOptions {
   readonly address: RpcAddress;
-  /** Absent or empty: no authentication is tried. */
+  /** If absent or empty, the client does not authenticate. */
   readonly authKey?: string;
   /**
    * Called after the handshake and before the first key is sent; rejects if this agent must not receive a key. Intended
@@ -57,7 +57,7 @@ export interface ConnectOptions {
    */
   readonly beforeKeys?: (socket: Socket) => Promise<void>;
   readonly timeoutMs?: number;
-  /** For join, leave, force-leave, tags and keys. */
+  /** The timeout for join, leave, force-leave, tags and keys. */
   readonly longTimeoutMs?: number;
   /** Aborting cancels the connection attempt, or closes the client once it is connected. */
   readonly signal?: AbortSignal;
@@ -136,8 +136,8 @@ export class RpcClient {
   }
 
   /**
-   * Returns how many of the addresses answered. `onWarning` is called first with any problems that may still separate
-   * the agent from them, such as a name conflict. Serf agents only log these.
+   * Returns how many of the addresses answered. `onWarning` is called first with each problem that may still keep the
+   * agent out of the cluster, such as a name conflict. Serf agents only log these problems.
    */
   async join(
     addresses: readonly string[],
@@ -178,7 +178,7 @@ export class RpcClient {
     return members;
   }
 
-  /** Changes the agent's tags: minus `remove`, plus `set`. */
+  /** Updates the agent's tags: deletes those in `remove`, then applies `set`. */
   async updateTags(set: ReadonlyMap<string, string>, remove: readonly string[] = []): Promise<void> {
     await this.#call('tags', { DeleteTags: wireTexts(remove), Tags: wireTextMap(set) });
   }
@@ -218,12 +218,12 @@ export class RpcClient {
     return this.#ask(command, body, jsonField<T>);
   }
 
-  /** Undefined when the agent does not know the node. */
+  /** A node's network coordinate, or undefined if the agent does not know the node. */
   async coordinate(node: string): Promise<Coordinate | undefined> {
     return this.#ask('get-coordinate', { Node: wireText(node) }, coordinateOf);
   }
 
-  /** A key change that failed on some nodes is a report with `error`, not a rejection. */
+  /** Runs a key operation. If it fails on some nodes, the call still resolves, and the report has `error` set. */
   async keys(request: KeyRequest): Promise<KeyReport> {
     if (request.action !== 'list') await this.#verifyPeerForKeys();
     const answer =
@@ -246,7 +246,7 @@ export class RpcClient {
     );
   }
 
-  /** The agent's log at `level` and above, recent lines first; one per client. */
+  /** Streams the agent's log at `level` and above, starting with the backlog. A client can have only one monitor. */
   async monitor(level: string): Promise<Subscription<string>> {
     return this.#subscribe('monitor', { LogLevel: level }, (stream, fields) =>
       stream.offer(textField(fields, 'Log')),
@@ -307,7 +307,7 @@ export class RpcClient {
   }
 }
 
-/** Reads an answer. One that cannot be read is `ERR_RPC_PROTOCOL`. */
+/** Decodes a reply. Throws `ERR_RPC_PROTOCOL` if it is invalid. */
 function readAnswer<T>(read: () => T): T {
   try {
     return read();

@@ -7,7 +7,7 @@ import { type Fields, fieldsOf, NO_FIELDS, textField, uint64Field } from '../wir
 import { AGENT_LIMITS, FrameReader } from '../wire/framing.ts';
 
 export interface Answer {
-  /** The agent's error text; empty is success. */
+  /** The agent's error message; empty on success. */
   readonly error: string;
   /** Empty for commands whose reply has no body. */
   readonly body: Fields;
@@ -63,8 +63,8 @@ export class Connection {
   }
 
   /**
-   * Sends a request and waits for its answer. Rejects with `ERR_RPC_TIMEOUT`, `ERR_RPC_CLOSED` (`client closed`) or
-   * `ERR_RPC_PROTOCOL`; an error of the agent is part of the answer.
+   * Sends a request and waits for the reply. Rejects with `ERR_RPC_TIMEOUT`, `ERR_RPC_CLOSED` (`client closed`) or
+   * `ERR_RPC_PROTOCOL`. An error from the agent is returned in the reply instead.
    */
   request(
     command: CommandName,
@@ -184,7 +184,7 @@ export class Connection {
   }
 }
 
-/** The agent sent bytes or fields that this client cannot read. */
+/** The error for bytes or fields from the agent that this client cannot decode. */
 export function protocolError(cause: unknown): CodedError {
   return new CodedError(
     'ERR_RPC_PROTOCOL',
@@ -195,7 +195,7 @@ export function protocolError(cause: unknown): CodedError {
   );
 }
 
-/** No body of this protocol has both fields of a header. */
+/** A header is recognised by its two fields, because no body in this protocol has both. */
 function isHeader(value: unknown): boolean {
   return value instanceof Map && value.has('Seq') && value.has('Error');
 }

@@ -33,7 +33,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
 ];
 
-/** The next steps after a join that failed with this text, one line each. */
+/** Advice for a join that failed with this error message, one line per step. */
 export function joinAdvice(text: string): readonly string[] {
   const lower = text.toLowerCase();
   return ADVICE.filter(([words]) => lower.includes(words)).map(([, advice]) => advice);

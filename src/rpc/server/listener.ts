@@ -23,8 +23,8 @@ const NO_V6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL'];
 const PROBE_TIMEOUT_MS = 1000;
 
 /**
- * Starts listening. A unix socket file left by a dead agent is replaced; one that answers is not. Throws a CodedError:
- * `ERR_RPC_IN_USE` when another process has the address, else `ERR_RPC_LISTEN`.
+ * Starts listening. A stale unix socket file is replaced, but not one that is in use. Throws a CodedError:
+ * `ERR_RPC_IN_USE` if another process has the address, otherwise `ERR_RPC_LISTEN`.
  */
 export async function openListener(address: RpcAddress, onSocket: (socket: Socket) => void): Promise<Server> {
   // Half-open: a client may shut its side after the last request and still read every answer.

@@ -4,7 +4,7 @@ import { startTimer } from '../../system/timers.ts';
 /** Above this much unread output a client counts as slow: its next request and its event streams wait. */
 export const SLOW_CLIENT_BYTES = 1024 * 1024;
 
-/** Above this much unread output a client is disconnected. Only records that cannot be dropped lead to this. */
+/** A client with more unread output than this is disconnected. Only undroppable records can reach this limit. */
 export const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
 /** Bursts are batched into writes of this size. */
@@ -15,7 +15,7 @@ export class ClientOutput {
   readonly #socket: Socket;
   readonly #onStuck: () => void;
   readonly #waiting: (() => void)[] = [];
-  /** Pieces of frames that wait for the end of this turn. */
+  /** Frame pieces that are written at the end of this turn of the event loop. */
   #gathered: Uint8Array[] = [];
   #gatheredBytes = 0;
 

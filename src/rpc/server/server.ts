@@ -33,11 +33,11 @@ export interface RpcServerOptions {
   readonly authKey?: string;
   /** What other local users and remote hosts may do over TCP without a key. Defaults to `use`. */
   readonly others?: OthersMay;
-  /** The user at the other end of a connection, where that can be known. */
+  /** Looks up the uid at the other end of a connection; undefined if it cannot be determined. */
   readonly userOf?: (socket: Socket) => Promise<number | undefined>;
-  /** Log lines, `text` with Serf's component in front (`agent.ipc: …`). Must not throw. */
+  /** Writes a log line. `text` starts with Serf's component prefix (`agent.ipc: …`). Must not throw. */
   readonly log: (level: TraceLevel, text: string) => void;
-  /** Called for each client and each command, under Serf's names. */
+  /** Called for each accepted client and each command, with Serf's metric name. */
   readonly onMeasured?: ((name: 'agent.ipc.accept' | 'agent.ipc.command') => void) | undefined;
   readonly handshakeTimeoutMs?: number;
   readonly maxClients?: number;
@@ -69,8 +69,8 @@ export class RpcServer {
   #closing = false;
 
   /**
-   * Listens on every address or on none. Throws a CodedError: `ERR_RPC_IN_USE` when another process has an address,
-   * `ERR_RPC_LISTEN` when it cannot be used.
+   * Listens on all addresses, or on none if any fails. Throws a CodedError: `ERR_RPC_IN_USE` if another process has an
+   * address, or `ERR_RPC_LISTEN` if an address is unusable.
    */
   static async listen(options: RpcServerOptions): Promise<RpcServer> {
     const server = new RpcServer(options);
@@ -107,7 +107,7 @@ export class RpcServer {
     return this.#remote.size + this.#local.size;
   }
 
-  /** Since the start: clients refused, records lost to slow ones, requests that could not be read, by reason. */
+  /** Counts of refused clients, records dropped for slow clients, and unreadable requests, keyed by reason. */
   get counters(): ReadonlyMap<string, number> {
     return this.#counters.values;
   }
@@ -232,7 +232,7 @@ export class RpcServer {
   }
 }
 
-/** `127.0.0.1:53220`, or the socket's path and a number because its clients have no address. */
+/** A client's name in the log: `127.0.0.1:53220`, or the path plus a number for a unix socket client. */
 function clientName(socket: Socket, address: RpcAddress, number: number): string {
   const bytes = socket.remoteAddress === undefined ? undefined : ipBytes(socket.remoteAddress);
   const ip = bytes === undefined ? undefined : ipText(bytes);

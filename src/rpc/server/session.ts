@@ -36,7 +36,7 @@ const MAX_LAST_REQUESTS = 16;
 /** Maximum pipelined requests served per turn of the event loop, so that other clients are not starved. */
 const REQUESTS_PER_TICK = 4;
 
-/** How long `leave` waits for its answer to reach the system. */
+/** How long `leave` waits for its reply to be flushed. */
 const FLUSH_MS = 1000;
 
 export interface SessionOptions {
@@ -51,7 +51,7 @@ export interface SessionOptions {
   readonly isTrusted: () => Promise<boolean>;
   /** Shared by all clients of a server. */
   readonly turns: UnprivilegedThrottle;
-  /** The agent's unix socket, to name in refusals. */
+  /** The path of the agent's unix socket, which "Permission denied" errors suggest. */
   readonly socketPath?: string | undefined;
   readonly log: (level: TraceLevel, text: string) => void;
   readonly now: () => Millis;
@@ -86,7 +86,7 @@ export class Session {
   #hasReportedLogDrops = false;
   #header: { readonly seq: bigint; readonly bytes: Uint8Array } | undefined;
   #trusted: Promise<boolean> | undefined;
-  /** Undefined while a request is carried out. A client that sends half a request, or reads no answer, is idle. */
+  /** Undefined while a request is being served. A client that stalls mid-request or reads no replies counts as idle. */
   #idleSince: Millis | undefined;
 
   constructor(options: SessionOptions) {
@@ -157,7 +157,7 @@ export class Session {
     return { command: textField(header, 'Command'), seq: uint64Field(header, 'Seq') };
   }
 
-  /** Answers one request. False when the connection must end. */
+  /** Serves one request. Returns false if the connection must be closed. */
   async #handle({ command, seq }: Request): Promise<boolean> {
     this.#options.onCommand();
     await this.#options.turns.wait(this.#needNotWait);
@@ -320,8 +320,8 @@ export class Session {
 }
 
 /**
- * True for a map, or an empty array in its place, that cannot be a header. Old clients send a body, mostly an empty one, even
- * with commands that take none. Serf decodes it over the header before it and repeats the request. Here it is skipped.
+ * True for a map (or an empty array standing for one) that cannot be a header. Old clients send a body, usually empty,
+ * even with commands that take none. Serf decodes it into the previous header and repeats that request; reeve skips it.
  */
 function isStrayBody(value: unknown): boolean {
   if (Array.isArray(value)) return value.length === 0;

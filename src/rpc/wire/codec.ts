@@ -10,7 +10,7 @@ import type { WireStruct, WireValue } from '../protocol.ts';
 
 /** Encodes and decodes the RPC protocol with msgpackr, and adds the three things that msgpackr cannot express. */
 
-/** Encoded msgpack, written as it is. */
+/** Pre-encoded msgpack, which is written unchanged. */
 class Encoded {
   readonly bytes: Uint8Array;
 
@@ -21,10 +21,10 @@ class Encoded {
 
 type Allocate = (size: number) => { readonly target: Uint8Array; readonly position: number };
 
-/** msgpackr wants a number for a class it does not know; nothing with this number is ever written. */
+/** msgpackr requires an extension type for each custom class. This type never appears on the wire. */
 const UNWRITTEN_EXTENSION_TYPE = 0x7e;
 
-/** The second argument is how msgpackr's own extensions reserve room and write without an extension header. */
+/** Writes the bytes without an extension header, using the `allocate` callback as msgpackr's built-in types do. */
 function writeEncoded(value: Encoded, allocate: Allocate): void {
   const { target, position } = allocate(value.bytes.length);
   target.set(value.bytes, position);
@@ -185,7 +185,7 @@ export function wireFloat(value: number): WireValue {
   return new Encoded(bytes);
 }
 
-/** Lone surrogates only: with the `u` flag a pair never matches. */
+/** Matches only lone surrogates, because with the `u` flag a surrogate pair never matches. */
 const NOT_UTF8 = /[\udc80-\udcff]/u;
 
 /** Text from a peer. Bytes that are not UTF-8 (base/bytes.ts) are written unchanged. */
@@ -210,7 +210,7 @@ export function wireTextMap(map: ReadonlyMap<string, string>): WireValue {
   return new Map([...map].map(([key, value]) => [wireText(key), wireText(value)]));
 }
 
-/** The 8-, 16- or 32-bit header of a family whose first token is `token` (0xc4 bytes, 0xd9 text). */
+/** The header with an 8-, 16- or 32-bit length. `token` is the 8-bit type byte: 0xc4 for bin, 0xd9 for str. */
 function lengthHeader(token: number, length: number): Uint8Array {
   if (length <= 0xff) return Uint8Array.of(token, length);
   if (length <= 0xffff) return Uint8Array.of(token + 1, length >> 8, length & 0xff);
@@ -228,7 +228,7 @@ export function decodeValue(bytes: Uint8Array, texts: readonly TextSpan[]): unkn
   const raw = texts.filter((span) => !isUtf8(bytes.subarray(span.content, span.content + span.length)));
   const sound = raw.length === 0 ? bytes : textsAsBytes(bytes, raw);
   try {
-    // A plain view, so that bytes come back as plain arrays whatever they arrived in.
+    // Pass a plain Uint8Array, so that binary values never decode as Buffers.
     return unpackr.unpack(new Uint8Array(sound.buffer, sound.byteOffset, sound.byteLength));
   } catch (error) {
     throw new WireError('ERR_RPC_FRAME', `malformed frame: ${messageOf(error)}`);

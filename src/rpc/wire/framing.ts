@@ -34,7 +34,7 @@ const NOTHING = new Uint8Array(0);
 export class FrameReader {
   #limits: FrameLimits;
   #scan: ValueScan;
-  /** What has not been read of the last chunk. */
+  /** The unread part of the last chunk. */
   #rest: Uint8Array = NOTHING;
   /** The first `#used` bytes hold the start of a value that spans several chunks. */
   #partial = NOTHING;

@@ -101,7 +101,7 @@ async function counting<C extends LimitedClient>(client: C): Promise<CountedClie
   return { client, owner, isTrusted: isOurs(user), idleSince: client.idleSince };
 }
 
-/** Root and the user of the agent need no key. */
+/** True for root and the agent's user, who need no key. */
 export function isOurs(user: number | undefined): boolean {
   return user === 0 || (user !== undefined && user === process.getuid?.());
 }
@@ -109,7 +109,7 @@ export function isOurs(user: number | undefined): boolean {
 export interface CountedClient {
   /** The client's owner: a local user or a remote host. */
   readonly owner: string;
-  /** Root, or the user of the agent. */
+  /** True for root and the agent's user. */
   readonly isTrusted: boolean;
   /** Undefined for a client that is being served or has streams. */
   readonly idleSince: Millis | undefined;

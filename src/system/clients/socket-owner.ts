@@ -42,7 +42,7 @@ export async function peerUser(socket: Socket): Promise<number | undefined> {
 
 type Ends = readonly [peer: SocketEnd, own: SocketEnd];
 
-/** An address with its port, as the table of IPv4 and that of IPv6 show it. */
+/** An address and port in the formats of the kernel's IPv4 and IPv6 socket tables. */
 interface SocketEnd {
   readonly v4: string | undefined;
   readonly v6: string;
@@ -101,7 +101,7 @@ function endText(ip: string, port = 0): SocketEnd {
   return { v4: tableAddress(v4, port), v6: tableAddress(mapped, port) };
 }
 
-/** An address and its port, as the kernel's tables of sockets show them. */
+/** Formats an address and port as in the kernel's socket tables. */
 export function tableAddress(bytes: Uint8Array, port: number): string {
   return `${kernelHex(bytes)}:${port.toString(16).toUpperCase().padStart(4, '0')}`;
 }

@@ -85,7 +85,7 @@ const writersOfFile = remembered((path: string, user: number | undefined): Write
   return { text, isOwner };
 });
 
-/** More than handlers normally use. Beyond this, the cache is cleared. */
+/** The cache is cleared above this size, which is more than handlers normally use. */
 const MAX_CACHED_FILES = 256;
 
 /** Memoizes a pure function of a string. */

@@ -6,14 +6,14 @@ import type { StreamTable } from '../streams/table.ts';
 
 export interface CommandContext {
   readonly backend: RpcBackend;
-  /** The request's number, under which streams send their records. */
+  /** The request's sequence number. Stream records carry it too. */
   readonly seq: bigint;
   readonly streams: StreamTable;
   /** Completes the handshake. Returns false if it was already completed. */
   handshake(): boolean;
   /** If `key` matches the agent's key, marks the connection as authenticated and returns true. */
   authenticate(key: string): boolean;
-  /** False for a client that may not see what handlers and renderers run and print. */
+  /** True if the client may see the commands and output of handlers and renderers. */
   maySeeAll(): Promise<boolean>;
   log(level: 'INFO' | 'ERR', text: string): void;
   /** Resolves when the replies so far are flushed, the client has disconnected, or a short timeout expires. */
@@ -28,10 +28,10 @@ export interface Reply {
   readonly afterReply?: () => void | Promise<void>;
 }
 
-/** One RPC command. A WireError thrown while reading the body ends the connection; any other error is the answer. */
+/** One RPC command. A WireError while reading the body closes the connection. Other errors are sent as the reply. */
 export interface Command {
   run(context: CommandContext, body: Fields): Reply | Promise<Reply>;
-  /** The body after an error, for commands whose answer always has one. */
+  /** The body to send with an error, for commands whose reply always has a body. */
   readonly emptyBody?: WireStruct;
 }
 

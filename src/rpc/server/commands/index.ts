@@ -30,7 +30,7 @@ const leave: Command = {
       error = messageOf(thrown);
       log('ERR', `agent.ipc: leave failed: ${error}`);
     }
-    // The client that began the first leave stops the agent.
+    // Another client's leave is in progress, and that request will stop the agent.
     if (error === RPC_ERRORS.leaveInProgress) return { error };
     return {
       error,
@@ -43,8 +43,8 @@ const leave: Command = {
 };
 
 /**
- * Contacts other agents. Clients read `Num` even after an error. `Warn` is a reeve extension that Serf ignores: if set,
- * the reply's `Warnings` lists problems that may still separate the agent from those that answered.
+ * Contacts other agents. Clients read `Num` even after an error. `Warn` is a reeve extension that Serf ignores. If it
+ * is set, the reply's `Warnings` lists problems that may still keep the agent out of the cluster.
  */
 const join: Command = {
   emptyBody: { Num: 0 },
@@ -122,7 +122,7 @@ export const COMMAND_TABLE = {
   ),
   stream,
   monitor,
-  /** Ends the stream or monitor of a Seq. An unknown one is a success. */
+  /** Stops the stream or monitor with the given Seq. Succeeds even if the Seq is unknown. */
   stop: plain(({ streams }, body) => streams.stop(uint64Field(body, 'Stop'))),
   query,
   /**

@@ -4,7 +4,7 @@ import { wireInteger, wireText, wireTextMap } from '../../wire/codec.ts';
 import { boolField, textField } from '../../wire/fields.ts';
 import type { Command } from './command.ts';
 
-/** One of the four key commands; clients read the body also after an error. */
+/** Builds one of the four key commands. Clients read the reply body even after an error. */
 export function keyCommand(action: KeyRequest['action']): Command {
   return {
     emptyBody: { Keys: null, Messages: new Map(), NumErr: 0, NumNodes: 0, NumResp: 0 },
@@ -17,7 +17,7 @@ export function keyCommand(action: KeyRequest['action']): Command {
   };
 }
 
-/** Only `list` has keys; for the others Go's map is nil. */
+/** Only `list` returns keys. The other actions send nil, as Go does. */
 function reportBody(report: KeyReport, action: KeyRequest['action']): WireStruct {
   const keys = new Map([...report.keys].map(([key, nodes]) => [wireText(key), wireInteger(nodes)]));
   return {

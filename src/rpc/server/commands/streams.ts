@@ -14,7 +14,7 @@ import { parseLogLevel } from '../streams/monitor.ts';
 import { MAX_STREAMS } from '../streams/table.ts';
 import { type Command, refusal } from './command.ts';
 
-/** The commands that are followed by records of the request's Seq. */
+/** The commands whose reply is followed by a stream of records with the request's Seq. */
 
 const NANOSECONDS_PER_MS = 1e6;
 
@@ -28,7 +28,7 @@ export const stream: Command = {
   },
 };
 
-/** Subscribes to the agent's log; one per connection. The level is checked before that. */
+/** Subscribes to the agent's log. A connection can have only one monitor. */
 export const monitor: Command = {
   run({ seq, streams }, body) {
     const text = textField(body, 'LogLevel');

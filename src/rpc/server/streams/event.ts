@@ -59,14 +59,14 @@ function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct | U
 
 export interface StreamHost {
   readonly backend: RpcBackend;
-  /** Sends one record of the stream `seq`; it may be encoded already. */
+  /** Sends one record of the stream `seq`. The body may already be encoded. */
   record(seq: bigint, body: WireStruct | Uint8Array): void;
   /**
-   * Await this before each record. It returns a promise only while the client is not reading, which resolves when the
-   * client reads or disconnects.
+   * Await this before each record. If the client is not reading, it returns a promise that resolves when the client
+   * reads or disconnects.
    */
   ready(): Promise<void> | void;
-  /** One record was lost because the client is slow. This is counted and logged, but not in a way that makes more log records. */
+  /** Counts and logs a record dropped for a slow client. Dropped log lines are reported only once per stall. */
   dropped(what: 'event' | 'logs'): void;
   failed(error: unknown): void;
 }
@@ -92,7 +92,7 @@ export class Gaps {
     else this.#gaps.push({ behind, dropped: 1 });
   }
 
-  /** One more item was taken out of the buffer. */
+  /** Records that one item was taken from the buffer. */
   take(): void {
     this.#taken += 1;
   }

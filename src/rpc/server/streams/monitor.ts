@@ -9,7 +9,7 @@ export function parseLogLevel(text: string): TraceLevel | undefined {
   return TRACE_LEVELS.find((level) => level === upper);
 }
 
-/** True when the line is at `minimum` or above; a line whose first `[…]` is no known level passes (agent.md 4.2). */
+/** True if the line's level (its first `[…]`) is at least `minimum`, or is unknown (agent.md 4.2). */
 export function passesLevel(line: string, minimum: TraceLevel): boolean {
   const open = line.indexOf('[');
   const close = line.indexOf(']', open);
@@ -50,7 +50,7 @@ function gapBody(dropped: number): WireStruct {
   return { Dropped: dropped, Log: text };
 }
 
-/** The text of a record, or undefined for an empty one, which `serf monitor` takes for the end of the stream. */
+/** A record's text. Undefined if it is empty, because `serf monitor` treats that as the end of the stream. */
 function wanted(line: string): string | undefined {
   const text = line.endsWith('\n') ? line.slice(0, -1) : line;
   return text === '' ? undefined : text;

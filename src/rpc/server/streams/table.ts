@@ -42,7 +42,7 @@ export class StreamTable {
     return this.#monitor !== undefined && this.#streams.has(this.#monitor);
   }
 
-  /** True when nothing is sent to the client unless it asks. */
+  /** True if the connection has no active streams or queries. */
   get isEmpty(): boolean {
     return this.#streams.size === 0;
   }
@@ -51,7 +51,7 @@ export class StreamTable {
     return this.#streams.size - (this.hasMonitor ? 1 : 0) >= MAX_STREAMS;
   }
 
-  /** The backend's id of a query that was streamed to this connection, unless it is over. */
+  /** The backend's id for a query that was streamed to this connection; undefined if the query has expired. */
   pendingQuery(id: bigint): number | undefined {
     return this.#pending.find(id);
   }
@@ -75,7 +75,7 @@ export class StreamTable {
     this.#start('query', seq, (signal) => pumpQuery({ host: this.#host, seq, records, counted, signal }));
   }
 
-  /** Ends the monitor and the event stream of that number, if any; queries cannot be stopped (agent.md 4.5). */
+  /** Stops the monitor or event stream with this `seq`, if any. Queries cannot be stopped (agent.md 4.5). */
   stop(seq: bigint): void {
     for (const stream of this.#streams) {
       if (stream.kind === 'query' || stream.seq !== seq) continue;
