@@ -138,8 +138,9 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
 }
 
 /** Counts live members by agent version, to track an upgrade. `other` covers Serf and reeve's first release. */
-function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string> {
-  const counts = new Map<string, number>();
+export function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string> {
+  // Scripts written for 0.1.0 read this field, so it stays and reports 0 when the upgrade is complete.
+  const counts = new Map([[`${PROGRAM} 0.1.0`, 0]]);
   for (const { agent = 'other', status } of members) {
     if (status === 'alive') counts.set(agent, (counts.get(agent) ?? 0) + 1);
   }
