@@ -59,7 +59,7 @@ export class CoordinateClient {
     return this.#shown;
   }
 
-  /** This node's coordinate without a copy. The next update modifies it. */
+  /** This node's coordinate. It is not a copy, so the next update modifies it. */
   get current(): Readonly<Coordinate> {
     return this.#own;
   }
@@ -99,7 +99,7 @@ export class CoordinateClient {
     this.#peers.delete(node);
   }
 
-  /** Resets the coordinate and the recent errors. One infinite error would invalidate every update in its window. */
+  /** Resets the coordinate, and clears the recent errors because an infinite error would corrupt later updates. */
   #reset(): void {
     const { vec, ...rest } = this.#origin;
     Object.assign(this.#own, rest);
@@ -155,7 +155,7 @@ export class CoordinateClient {
     this.#own.adjustment = sum / (2 * size);
   }
 
-  /** A weak pull keeps the whole cluster from drifting away from the origin. */
+  /** Pulls the coordinate weakly towards the origin, so that the whole cluster does not drift away. */
   #gravitate(): void {
     const far = distance(this.#origin, this.#own) / this.#config.gravityRho;
     push(this.#config, this.#random, this.#own, -(far * far), this.#origin);

@@ -4,9 +4,9 @@ export interface CoordinateConfig {
   readonly dimensionality: number;
   /** The initial and maximum error of a coordinate. */
   readonly vivaldiErrorMax: number;
-  /** Largest weight of one sample in the error estimate. */
+  /** The maximum weight of one round-trip sample when the error estimate is updated. */
   readonly vivaldiCE: number;
-  /** Largest weight of one sample in a move. */
+  /** The maximum weight of one round-trip sample when the position is updated. */
   readonly vivaldiCC: number;
   readonly adjustmentWindowSize: number;
   /** The minimum height, in seconds. */

@@ -11,7 +11,7 @@ export interface Coordinate {
   readonly vec: readonly number[];
   /** The unitless error estimate. 0 means full confidence. */
   readonly error: number;
-  /** Seconds added to every estimate, to make up for what positions cannot express. */
+  /** Seconds added to every round-trip estimate, to correct for latency that positions alone cannot model. */
   readonly adjustment: number;
   /** The latency of this node's access link, in seconds. It is part of every path. */
   readonly height: number;
@@ -35,7 +35,6 @@ export function originCoordinate(config: CoordinateConfig): Coordinate {
   };
 }
 
-/** True when every number is finite. */
 export function isFiniteCoordinate(coordinate: Coordinate): boolean {
   const { vec, error, adjustment, height } = coordinate;
   for (let i = 0; i < vec.length; i += 1) if (!Number.isFinite(at(vec, i))) return false;

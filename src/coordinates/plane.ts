@@ -1,9 +1,9 @@
 /** Projects network coordinates onto a plane, approximately preserving their distances. */
 
-/** Iterations per drawing: enough to track the coordinates, and few enough that the picture does not jump. */
+/** The number of axis adjustments per drawing. It is small so that the picture changes gradually. */
 const ITERATIONS = 8;
 
-/** A length below any measurable distance. */
+/** Vectors shorter than this are treated as having zero length. */
 const NOTHING = 1e-12;
 
 type Axis = readonly number[];

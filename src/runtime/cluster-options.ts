@@ -22,7 +22,7 @@ const DEFAULT_PORT = 7946;
 /** The label's length must fit in one byte (memberlist.md 1.9). */
 const MAX_LABEL_BYTES = 255;
 
-/** Twice the size of a member with the longest name and tags, so that half of the heap is free at the member limit. */
+/** The heap budget per member: twice the largest member's size, so that a full table uses at most half the heap. */
 const HEAP_BYTES_PER_MEMBER = 8 * 1024;
 
 export interface EventsOptions {
@@ -32,7 +32,6 @@ export interface EventsOptions {
   readonly filter?: string | undefined;
 }
 
-/** The options for starting a node. */
 export interface ClusterOptions {
   /** Must be unique in the cluster. */
   readonly nodeName: string;
@@ -40,7 +39,7 @@ export interface ClusterOptions {
   readonly bind?: { readonly ip: string; readonly port?: number };
   /** The address that peers use, if it differs from the bind address. The port defaults to the bound port. */
   readonly advertise?: { readonly ip: string; readonly port?: number } | undefined;
-  /** Timings for a data centre (the default), the internet, or one machine. */
+  /** Selects the timing presets: `lan` (the default), `wan` for the internet, or `local` for one machine. */
   readonly profile?: ProfileName;
   readonly tags?: ReadonlyMap<string, string>;
   /** Encryption keys of 16, 24 or 32 bytes. The first is the primary key. Without keys, gossip is not encrypted. */

@@ -25,7 +25,7 @@ import { systemRandom } from './system.ts';
 /** The number of events buffered for a reader of `events()`. Beyond that, the oldest are dropped. */
 const EVENT_CAPACITY = 1_024;
 
-/** How long an event waits for the cluster to catch up, and the polling interval. */
+/** How long `pacedUserEvent` waits for the event backlog to shrink, and how often it checks. */
 const BACKPRESSURE_WAIT_MS = 2_000;
 const BACKPRESSURE_POLL_MS = 10;
 
@@ -35,7 +35,7 @@ const MAX_CONCURRENT_REACHES = 64;
 export interface JoinOptions {
   /** Also delivers user events that were sent before the join. The default is false. */
   readonly replay?: boolean;
-  /** Marks a join requested by an unprivileged client. Other joins do not wait for it. The default is false. */
+  /** True if an unprivileged client requested the join. Other joins then do not wait for it. The default is false. */
   readonly isGuest?: boolean;
   /** Receives a description of each problem that may still separate this node from the nodes that answered. */
   readonly onWarning?: (text: string) => void;
@@ -67,12 +67,10 @@ export class Cluster {
     this.#node = node;
   }
 
-  /** Where this node listens. */
   get bindAddress(): Address {
     return this.#node.bindAddress;
   }
 
-  /** This node's lifecycle state. */
   get state(): SerfState {
     return this.#node.isClosing ? 'shutdown' : this.#node.serf.state;
   }
@@ -175,7 +173,7 @@ export class Cluster {
     }
   }
 
-  /** Like `userEvent`, but for bursts. It waits while the cluster is behind, and rejects after two seconds. */
+  /** Like `userEvent`, but waits up to two seconds for an event backlog to shrink before it rejects. */
   async pacedUserEvent(...event: Parameters<Cluster['userEvent']>): Promise<void> {
     const hasCapacity = (): boolean => this.#node.run((now, serf) => serf.canSendEvent(now));
     for (let ms = 0; ms < BACKPRESSURE_WAIT_MS && !hasCapacity(); ms += BACKPRESSURE_POLL_MS)

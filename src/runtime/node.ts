@@ -46,7 +46,7 @@ export class SerfNode {
   readonly #outbox: (() => void)[] = [];
   readonly #closed: Promise<void>;
   #resolveClosed: () => void = () => {};
-  /** Suspends delivery of the outbox until the owner can subscribe, and while a delivery is in progress. */
+  /** True while the outbox must not be delivered: before the owner can subscribe, and during another delivery. */
   #isHolding = true;
   #isClosing = false;
 
@@ -66,7 +66,6 @@ export class SerfNode {
     });
   }
 
-  /** Where this node listens. */
   get bindAddress(): Address {
     return { ip: this.#bind.ip, port: this.#transport.localPort };
   }
@@ -154,7 +153,7 @@ export class SerfNode {
   /** Starts a query; throws when it cannot start. */
   query(params: QueryParams): QueryReplies {
     const operation = this.#operations.nextId();
-    // The buffer is bounded by the query, which accepts one reply of each kind per member.
+    // This buffer needs no limit, because a query accepts only one reply of each kind per member.
     const replies = new Subscription<QueryReply>({ capacity: Number.POSITIVE_INFINITY });
     const query = Object.assign(replies, { tally: undefined });
     this.#queries.set(operation, query);

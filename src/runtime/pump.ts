@@ -7,11 +7,11 @@ import { startTimer, type Timer } from '../system/timers.ts';
 import type { Ingress, Transport } from './network/transport.ts';
 import type { Clock } from './system.ts';
 
-/** The maximum number of event loop turns that a due tick waits while sockets are drained. */
+/** The maximum number of event loop turns for which a due tick is postponed to read pending socket input. */
 const MAX_DRAIN_TURNS = 8;
 /** A timer that fires later than this suggests that the process was stalled. */
 const ON_TIME_MS = 3;
-/** After this long without an input, the sockets have no backlog. */
+/** If no input has arrived for this long, the sockets are assumed to hold no unread data. */
 const QUIET_MS = 50;
 /** How much of an input is logged when it breaks an invariant. A whole gossip datagram fits. */
 const MAX_SHOWN_BYTES = 1_400;
@@ -22,7 +22,7 @@ export interface PumpedMachine extends Machine {
   lagged?(now: Millis, lateMs: Millis): void;
 }
 
-/** One timer and one turn of the event loop; replaced in tests. */
+/** The timer and event loop functions that the pump uses. Tests replace them. */
 export interface Scheduler {
   setTimer(action: () => void, delayMs: Millis): unknown;
   clearTimer(timer: unknown): void;
@@ -64,7 +64,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   #armedFor: Millis = Number.POSITIVE_INFINITY;
   /** When the timer should have fired. For a deadline that was already past, this is the time when it was set. */
   #dueAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Counts inputs, so that draining can detect a turn without any. */
+  /** The number of inputs so far. `#drain` uses it to detect an event loop turn in which no input arrived. */
   #inputs = 0;
   #lastInputAt: Millis = Number.NEGATIVE_INFINITY;
   #draining = false;

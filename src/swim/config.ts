@@ -20,7 +20,7 @@ export interface SwimProfile {
   /** 0 turns failure detection off. */
   readonly probeIntervalMs: number;
   readonly probeTimeoutMs: number;
-  /** The health score stays below this (Lifeguard's saturation limit). */
+  /** The exclusive upper limit of the local health score (Lifeguard's saturation limit). */
   readonly awarenessMaxMultiplier: number;
   /** 0 turns gossip off. */
   readonly gossipIntervalMs: number;
@@ -124,7 +124,7 @@ export interface SwimConfig extends SwimProfile {
   readonly port: number;
   /** The listening port. It also replaces port 0 in received messages. */
   readonly bindPort: number;
-  /** memberlist protocol spoken, 1..5; 1 means encryption version 0. */
+  /** The memberlist protocol version in use, 1..5. Protocol 1 selects encryption version 0. */
   readonly protocolVersion: number;
   /** The Serf protocol versions. */
   readonly delegateVersion: readonly [min: number, max: number, current: number];
@@ -145,7 +145,7 @@ export interface SwimConfig extends SwimProfile {
   readonly skipInboundLabelCheck: boolean;
   /** Empty allows every address. */
   readonly cidrsAllowed: readonly Cidr[];
-  /** Age after which a dead name may move to a new address; 0 for never. */
+  /** How long a member must be dead before another address may take its name; 0 for never. */
   readonly deadNodeReclaimTimeMs: number;
   /** Bounds the memory that a bad peer can consume by announcing members. */
   readonly membersLimit: number;
@@ -177,7 +177,7 @@ export const SWIM_DEFAULTS = {
   skipInboundLabelCheck: false,
   cidrsAllowed: [],
   deadNodeReclaimTimeMs: 30_000,
-  // Peers refuse a push/pull that lists more.
+  // Peers refuse a push/pull that lists more members than this.
   membersLimit: MAX_PUSH_PULL_NODES,
   lifeguard: { localHealth: true, dynamicSuspicion: true, buddySystem: true },
   deaths: { asksBack: true, inquests: true },

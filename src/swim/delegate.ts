@@ -74,13 +74,13 @@ export type SwimOutcome =
 
 export interface StateSource {
   readonly address: Address;
-  /** This node requested the state. Unsolicited state may come from any host. */
+  /** True if this node requested the state. Unsolicited state may come from any host. */
   readonly isAsked: boolean;
 }
 
 /** The Serf layer as SWIM sees it. It is called synchronously and never re-entered. */
 export interface SwimDelegate {
-  /** Our metadata, at most `limit` bytes. */
+  /** Returns this node's metadata, which is at most `limit` bytes long. */
   meta(limit: number): Uint8Array;
   /**
    * Handles a user message; `payload` is borrowed. If further copies only need to be counted, returns the broadcast
@@ -89,7 +89,6 @@ export interface SwimDelegate {
   receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined;
   /** Reports that the messages for which `receive` returned these broadcasts have arrived again. */
   echoed(broadcasts: readonly Broadcast[]): void;
-  /** False if no user messages are queued. */
   hasBroadcasts(): boolean;
   /** True while a queued broadcast has a deadline or an operation waits for it. No gossip round is skipped then. */
   hasUrgentBroadcasts(): boolean;
@@ -115,7 +114,7 @@ export interface SwimDelegate {
   /** Returns a reason to refuse the whole merge (if `merging`) or one alive message, or undefined to accept it. */
   admit(members: readonly MemberFacts[], merging: boolean): string | undefined;
   notice(now: Millis, notice: SwimNotice): void;
-  /** Ends a join, leave or update exactly once. */
+  /** Reports the outcome of a join, leave or update. It is called exactly once per operation. */
   settled(now: Millis, operation: OperationId, outcome: SwimOutcome): void;
 }
 

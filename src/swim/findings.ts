@@ -36,7 +36,7 @@ export type SwimFinding =
       readonly unanswered?: Unanswered | undefined;
     }
   | { readonly type: 'refute'; readonly node: string }
-  /** This process did not run for this long: the host is overloaded, or the process or host was paused. */
+  /** This process was stalled for `lateMs`, because the host is overloaded or the process or host was paused. */
   | { readonly type: 'stalled'; readonly lateMs: Millis }
   /** A member is considered dead, but its datagrams still arrive. */
   | { readonly type: 'speaks'; readonly node: string }

@@ -6,7 +6,7 @@ import type { SwimContext } from './context.ts';
 import { receivesGossip } from './members/table.ts';
 import type { Sender } from './sender.ts';
 
-/** Expedited rounds run after this share of an interval, by which time eagerly pushed messages have arrived. */
+/** The fraction of the gossip interval used after `expedite`. It leaves time for eager pushes to arrive first. */
 const EXPEDITED_SHARE = 0.25;
 
 /**
@@ -21,10 +21,10 @@ export class Gossiper {
   /** The time of the last round, even if it was skipped; undefined while gossip is off. */
   #lastRoundAt: Millis | undefined;
   #awake = false;
-  /** The share of an interval between two rounds. */
+  /** The time between rounds, as a fraction of the gossip interval. It is below 1 only after `expedite`. */
   #intervalShare = 1;
   /**
-   * The first round to run after a message is queued: the next one, or with eager push the one after it. Until then,
+   * Which upcoming round first gossips a newly queued message: 1 (the next round), or 2 with eager push. Until then,
    * pings and acks piggyback some of the messages, which saves datagrams.
    */
   readonly #firstRound: number;
@@ -76,7 +76,7 @@ export class Gossiper {
       return;
     }
     this.#wakeAt(now + this.#intervalShare * config.gossipIntervalMs);
-    // At a low event rate, pings and acks piggyback the retransmissions at no cost.
+    // At a low event rate, skip the round, because pings and acks can carry the retransmissions.
     if (this.#eagerPush.isLowTraffic(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));
     for (const target of targets) {

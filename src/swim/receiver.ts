@@ -161,7 +161,7 @@ export class Receiver {
     }
   }
 
-  /** Messages that a quiet cluster does not send. */
+  /** Handles the message types that do not occur in an idle cluster. */
   #rareMessage(now: Millis, from: Address, type: number | undefined, body: Uint8Array): void {
     const { membership, pings, prober, fastFailure } = this.#parts;
     switch (type) {

@@ -1,7 +1,7 @@
 import { log2, log10 } from '../base/math.ts';
 import { type SwimConfig, usesEagerPush } from './config.ts';
 
-/** Transmissions that are reserved for periodic gossip. */
+/** The number of transmissions of each broadcast that eager push leaves to periodic gossip. */
 const KEPT_FOR_ROUNDS = 2;
 
 /** Timeouts and limits that scale with the cluster size N, which includes this node and dead and left members. */
@@ -13,7 +13,7 @@ export function retransmitLimit(mult: number, n: number): number {
 
 /**
  * The number of times this node sends a broadcast, including the `eagerFanout` immediate copies. Eager push leaves
- * fewer members to reach, so the limit is one less than memberlist's, provided that periodic gossip keeps its share.
+ * fewer members to reach, so with it, a memberlist limit above 4 is reduced by one.
  */
 export function transmitLimit(config: SwimConfig, n: number): number {
   const limit = retransmitLimit(config.retransmitMult, n);
@@ -31,7 +31,7 @@ export function eagerFanout(config: SwimConfig, n: number): number {
   return n - 1 <= config.gossipNodes ? Math.max(atOnce, n - 1) : atOnce;
 }
 
-/** Anti-entropy slows down above 32 nodes: ⌈log2 N − 5⌉ + 1 (memberlist.md 4.1). */
+/** The multiplier for the push/pull interval: 1 up to 32 nodes, then ⌈log2 N − 5⌉ + 1 (memberlist.md 4.1). */
 export function pushPullScale(n: number): number {
   return n <= 32 ? 1 : Math.ceil(log2(n) - 5) + 1;
 }

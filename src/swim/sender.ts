@@ -75,7 +75,6 @@ export class Sender {
     }
   }
 
-  /** True when messages wait to be gossiped. */
   get hasBroadcasts(): boolean {
     const { queue, delegate } = this.#context;
     return queue.size > 0 || delegate.hasBroadcasts();
@@ -120,14 +119,14 @@ export class Sender {
     const parts = this.#pack(this.#budget, MAX_COMPOUND_PARTS);
     const [first] = parts;
     if (first === undefined) return false;
-    // The queue keeps the message to send it again, so the effect gets a copy.
+    // Send a copy, because the queue keeps the original message for retransmission.
     const message = parts.length === 1 ? copyBytes(first) : encodeCompound(parts);
     const crc = protocolMax(target.facts.vsn) >= FEATURE.crc;
     this.#emitGossip(now, target, sealPacket(message, envelope, { crc, owned: true }, random));
     return true;
   }
 
-  /** Bytes for the messages of one datagram. */
+  /** The number of bytes available for messages in one datagram. */
   get #budget(): number {
     const { config, envelope } = this.#context;
     return config.udpBufferSize - COMPOUND_HEADER_BYTES - packetOverhead(envelope, 'any-key');

@@ -128,19 +128,19 @@ export class Swim implements Machine {
     return this.#context.members;
   }
 
-  /** Live members that do not answer our pings. */
+  /** Live members that do not answer direct UDP pings, and how each is still reached. */
   get detours(): ReadonlyMap<string, Detour> {
     return this.#prober.detours;
   }
 
-  /** Our own record; only after `start`. */
+  /** This node's own record. It is available only after `start`. */
   get self(): SwimMember {
     const self = this.#membership.self;
     assert(self !== undefined, 'self is known after start');
     return self;
   }
 
-  /** 0 is healthy. */
+  /** Lifeguard's local health score. 0 is healthy, and higher is worse. */
   get healthScore(): number {
     return this.#context.awareness.score;
   }

@@ -38,7 +38,7 @@ function clearTexts(): void {
   takenCount = 0;
 }
 
-/** The worst case: a 12-bit code per byte, a clear code per 3838 codes, the initial clear code and the end code. */
+/** Returns the maximum output size: a 12-bit code per byte, a clear code per 3838 codes, and start and end codes. */
 function maxOutputBytes(length: number): number {
   return Math.ceil(((length + Math.floor(length / 3838) + 4) * MAX_WIDTH) / 8);
 }

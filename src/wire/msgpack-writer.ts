@@ -4,7 +4,7 @@ import { bytesOfText, copyBytes } from '../base/bytes.ts';
 const FIRST_CAPACITY = 65_536;
 /** A buffer larger than this is released after use. */
 const KEPT_CAPACITY = 1_048_576;
-/** Up to this length, a loop is faster than `set`. */
+/** Up to this length, copying bytes in a loop is faster than `Uint8Array.set`. */
 const SHORT_RAW = 128;
 const PAGE_BYTES = 8_192;
 const WORD = 0x1_0000_0000;
@@ -94,7 +94,7 @@ export class Writer {
     this.#at = at + 1 + size;
   }
 
-  /** An integer too large for `integer`. */
+  /** Writes a 64-bit integer that is too large for `integer`. */
   word(value: bigint): void {
     this.#reserve(9);
     this.#buffer[this.#at] = 0xcf;
@@ -102,7 +102,7 @@ export class Writer {
     this.#at += 9;
   }
 
-  /** Always eight bytes, as Go writes a float64. */
+  /** Writes a float. It always takes eight bytes, like a float64 in Go. */
   float(value: number): void {
     this.#reserve(9);
     this.#buffer[this.#at] = 0xcb;
@@ -132,7 +132,7 @@ export class Writer {
     this.bytes(bytesOfText(value));
   }
 
-  /** Bytes with a raw header. */
+  /** Writes a byte array, preceded by a header in msgpack's legacy raw format. */
   bytes(value: Uint8Array): void {
     this.#header(value.length, 0xa0, 32, 0xda);
     this.raw(value);

@@ -18,7 +18,7 @@ export interface Kind<T> {
   readonly zero: T;
   read(from: Reader): T;
   write(to: Writer, value: T): void;
-  /** True when an omit-empty field is left out. */
+  /** True if the value counts as empty, so that an omit-empty field is not written. */
   isEmpty(value: T): boolean;
 }
 
@@ -36,7 +36,7 @@ export const text: Kind<string> = {
   isEmpty: (value) => value === '',
 };
 
-/** Bytes, nil read as empty; empty is written as `a0`. */
+/** A byte array. Nil is read as empty, and empty is written as a zero-length string (0xa0). */
 export const bytes: Kind<Uint8Array> = {
   zero: NO_BYTES,
   read: (from) => from.bytes() ?? NO_BYTES,
@@ -162,7 +162,7 @@ export function mapOf<T>(kind: Kind<T>): Kind<ReadonlyMap<string, T>> {
   };
 }
 
-/** `null` for nil, else `kind`. It represents pointers and unused array slots. */
+/** Wraps `kind` so that nil maps to `null`. It represents Go pointers and unused array slots. */
 export function nullable<T>(kind: Kind<T>): Kind<T | null> {
   return {
     zero: null,

@@ -22,7 +22,7 @@ const PRIVATE = [
 /** The private blocks that routers do not forward. */
 const UNROUTED = ['2001:db8::/32', '2001:10::/28'];
 
-/** Bridges for local containers and virtual machines. Other hosts use the same addresses on their bridges. */
+/** Matches names of local container and VM bridges, whose addresses are not unique across hosts. */
 const OWN_BRIDGE =
   /^(br-[0-9a-f]{12}|docker_gwbridge|(cni|cni-podman|docker|incusbr|lxcbr|lxdbr|nerdctl|podman|virbr)\d+)$/;
 
@@ -33,7 +33,7 @@ export function isPrivate(ip: string): boolean {
   return isIP(ip) !== 0 && isWithin(PRIVATE, ip) && !isWithin(UNROUTED, ip);
 }
 
-/** The list is built on demand, because an agent with a configured address never needs it. */
+/** True if the IP is in one of the blocks. They are parsed on demand, because many agents never need them. */
 function isWithin(blocks: readonly string[], ip: string): boolean {
   const kindOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4');
   const list = new BlockList();
@@ -70,7 +70,7 @@ export function containerBridgeOf(
     ?.name;
 }
 
-/** Orders lists by their first difference. */
+/** Compares two lists lexicographically. */
 function compare(a: readonly number[], b: readonly number[]): number {
   return a.map((value, at) => value - (b[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
 }

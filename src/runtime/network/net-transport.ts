@@ -10,7 +10,7 @@ import { TcpListener } from './tcp-listener.ts';
 import type { Ingress, Transport } from './transport.ts';
 import { type SocketFamily, UdpSocket } from './udp-socket.ts';
 
-/** Allows for memberlist's 127 concurrent push/pulls, plus pings and streams that are closing. */
+/** The inbound connection limit. It allows for 127 push/pulls (as in memberlist), plus pings and closing streams. */
 export const MAX_INBOUND_STREAMS = 512;
 /** Attempts to find a port that is free for both protocols (memberlist.md 6.1). */
 const PORT_ATTEMPTS = 10;
@@ -134,7 +134,7 @@ export class NetTransport implements Transport {
   }
 
   #accept(socket: Socket): void {
-    // Between the two binds there is no receiver yet, and a peer would wait indefinitely for an answer.
+    // TCP is bound before UDP. Refuse connections until both are ready, or the peer would wait forever for an answer.
     if (this.#ingress === undefined) socket.destroy();
     else this.#streams.accept(socket);
   }

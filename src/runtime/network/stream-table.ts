@@ -18,9 +18,9 @@ export const MAX_LINGERING_STREAMS = 128;
 
 interface Entry {
   readonly socket: Socket;
-  /** True once connected. A later failure is reported as a reset. */
+  /** True once the connection is established. A failure after that is reported as a connection reset. */
   open: boolean;
-  /** The state machine still receives this stream's events. */
+  /** True while this stream's events are still delivered to the state machine. */
   live: boolean;
   /** The flush timeout, set when the state machine closes the stream. */
   grace: Timer | undefined;
@@ -127,8 +127,8 @@ export class StreamTable {
   }
 
   /**
-   * Evicts the oldest socket whose data the kernel has accepted. The kernel still delivers it; only the peer's close is
-   * pending.
+   * Tracks a socket that is closing. If there are too many, destroys the oldest socket whose write buffer is empty. No
+   * data is lost, because the kernel still delivers it.
    */
   #linger(socket: Socket): void {
     this.#lingering.add(socket);

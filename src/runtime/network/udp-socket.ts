@@ -9,7 +9,7 @@ import { datagramFailure } from './transport.ts';
 
 /** The requested size of each kernel buffer. It fits the burst of gossip after a stall (memberlist.md 1.11). */
 const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
-/** A smaller buffer would be no better than the system's default. */
+/** The smallest buffer size to request. Anything smaller would be no better than the system's default. */
 const MIN_SOCKET_BUFFER_BYTES = 64 * 1024;
 /** The limit on datagrams waiting to be sent. Further datagrams are dropped, because stale gossip has little value. */
 const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
@@ -61,7 +61,7 @@ export class UdpSocket {
     const socket = createSocket({
       type: family === 'v4' ? 'udp4' : 'udp6',
       ipv6Only: family === 'v6',
-      // The state machine uses only IP addresses. A real lookup would cost an event loop turn per datagram.
+      // Skip DNS: destinations are always IP addresses, and a lookup would cost an event loop turn per datagram.
       lookup: (host, _options, done) => done(null, host, family === 'v4' ? 4 : 6),
     });
     return new Promise((resolve, reject) => {
@@ -125,7 +125,7 @@ export class UdpSocket {
     this.#burstStart = now;
   }
 
-  /** Only the kernel's count reveals datagrams that arrived faster than they were read. */
+  /** Updates the count of datagrams lost to a full receive buffer. Only the kernel knows this number. */
   async #countOverflow(): Promise<void> {
     this.#overflowTimer = undefined;
     const { address: ip, port } = this.#socket.address();

@@ -6,10 +6,10 @@ import { codeOf, systemText } from '../../system/errors.ts';
 import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
 import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
 
-/** Member names and addresses are not secret. An existing file keeps its mode. */
+/** A new file is world-readable, because member names and addresses are not secret. Existing files keep their mode. */
 const NEW_FILE_MODE = 0o644;
 
-/** Only the end of a larger file is read. A snapshot of a full member table is a few megabytes. */
+/** If the file is larger than this, only its end is read. A full member table takes only a few megabytes. */
 const MAX_READ_BYTES = 64 * 1024 * 1024;
 const READ_CHUNK_BYTES = 64 * 1024;
 
@@ -60,7 +60,7 @@ export function refuseNoSnapshot(path: string): void {
 }
 
 function isConfigError(path: string, error: unknown): boolean {
-  // A file planted by another user must not prevent the agent from starting.
+  // Ignore a file that another user placed at this path, so that it cannot prevent the agent from starting.
   if (isPlanted(path)) return false;
   return NO_FILE.has(codeOf(error)) || (codeOf(error) === 'ENOENT' && couldHoldFolders(dirname(path)));
 }

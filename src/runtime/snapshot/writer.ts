@@ -15,7 +15,7 @@ import { startTimer, type Timer, within } from '../../system/timers.ts';
 import type { Clock } from '../system.ts';
 import type { LineStore } from './disk.ts';
 
-/** If more lines wait for the disk, the file is rewritten instead (Serf's buffer, serf.md 15.1). */
+/** If more lines than this are queued, the whole file is rewritten instead (Serf's buffer size, serf.md 15.1). */
 export const MAX_SNAPSHOT_QUEUE = 2_048;
 
 /** Lines about members are collected for at most this long and then written together (serf.md 16.2). */
@@ -43,10 +43,10 @@ export interface SnapshotWriterParts {
 export class SnapshotWriter {
   readonly #parts: SnapshotWriterParts;
   #queue: string[] = [];
-  /** The file lacks lines that are no longer queued, so it must be rewritten. */
+  /** True if some lines are neither in the file nor in the queue, so the file must be rewritten. */
   #isBehind = false;
   #needsSync = false;
-  /** The queue holds the time of an event or query. Its write starts at once, because a handler is about to run. */
+  /** True if an event's or query's Lamport time is queued. It is written at once, because a handler is about to run. */
   #isUrgent = false;
   #isClosed = false;
   #flushedAt: Millis = Number.NEGATIVE_INFINITY;

@@ -1,9 +1,9 @@
 import { copyBytes, equalBytes } from '../../base/bytes.ts';
 import type { Broadcast } from './queue.ts';
 
-/** About one second of a fast event stream. */
+/** The number of datagrams cached, which covers about one second at a high event rate. */
 const DATAGRAMS = 16;
-/** No peer sends larger datagrams. */
+/** Larger datagrams are not cached, because no regular peer sends them. */
 const MAX_DATAGRAM_BYTES = 1_500;
 
 /**

@@ -10,7 +10,7 @@ import { SendBudget } from './send-budget.ts';
 
 /** A datagram that is this full is sent without waiting for more messages. */
 const FULL_SHARE = 0.9;
-/** The maximum number of full datagrams sent to each successor per input. */
+/** The maximum number of full datagrams that one `afterInput` call sends to each successor. */
 const MAX_AT_ONCE = 4;
 
 /**
@@ -64,7 +64,7 @@ export class EagerPush {
     this.#wake.cancel();
     this.#budget.spend(now, targets.length, this.#isFull(bytes));
     if (!this.#isFull(bytes)) this.#lowTrafficUntil = now + this.#budget.pauseMs(targets.length);
-    // A batch also contains messages from other peers, so no peer is skipped.
+    // The source peer is normally skipped, but a batch may also contain messages that it has not seen.
     const skipPeer = hasWaited ? undefined : source;
     this.#sender.sendEager(now, targets, skipPeer);
     for (let sent = 1; sent < MAX_AT_ONCE && this.#isFull(this.#sender.newBytes); sent += 1)
@@ -73,7 +73,7 @@ export class EagerPush {
     if (this.#waitedBytes > 0) this.#wake.set(now + 1);
   }
 
-  /** True if eager push has used this gossip interval's datagrams without filling them. */
+  /** True if traffic is low: the last eager datagram was only partly full, and the pause after it has not ended. */
   isLowTraffic(now: Millis): boolean {
     return now <= this.#lowTrafficUntil;
   }
@@ -83,9 +83,9 @@ export class EagerPush {
   }
 
   /**
-   * Returns the successors, plus random members if several rings lead to the same successor. With a small fanout, all
-   * copies would go to reeve agents, and the remaining periodic gossip would miss a Serf agent one time in ten. A Serf
-   * agent may therefore take the unused copies, or one extra copy if none is left.
+   * Returns this node's successors on the rings, plus random members if several rings have the same successor. With a
+   * small fanout, Serf agents among the successors are included in addition to the reeve agents. Periodic gossip alone
+   * would miss a Serf agent one time in ten.
    */
   #targets(now: Millis): MemberRecord[] {
     const { config, members, rings } = this.#context;

@@ -9,25 +9,25 @@ export interface Broadcast extends Ranked {
   readonly name: string | undefined;
   readonly finished: (() => void) | undefined;
   transmits: number;
-  /** How often peers have sent this message to this node since it was queued. The caller of `enqueue` counts. */
+  /** The number of copies received from peers since the message was queued. The caller of `enqueue` updates it. */
   echoes: number;
   gone: boolean;
-  /** The message is in the eager queue and has not been sent yet. */
+  /** True if the message is waiting for eager push and has not been sent yet. */
   isNew: boolean;
 }
 
-/** Superseded entries that may stay in the tiers before all of them are removed. */
+/** The number of superseded entries that may accumulate in the tiers before they are removed together. */
 const SWEEP_SLACK = 64;
 
 /**
- * A message that was received this many times is no longer retransmitted: two copies came along the rings, and the rest
- * show that repair gossip has already reached this node. Under loss, fewer copies arrive and more messages are
- * retransmitted.
+ * A message is no longer retransmitted after peers have sent it to this node this many times. Eager push accounts for
+ * two copies, and further copies show that periodic gossip is already spreading it. Under packet loss, fewer copies
+ * arrive, so more messages are retransmitted.
  */
 const ENOUGH_ECHOES = 4;
 /** The lower echo threshold during a backlog, when retransmissions would delay new messages. */
 const ENOUGH_ECHOES_IN_BACKLOG = 2;
-/** A queue of this length is a backlog: it holds more small events than a ping and an ack can carry. */
+/** The queue length that counts as a backlog. A ping and its ack cannot carry this many events, even small ones. */
 const BACKLOG_THRESHOLD = 64;
 
 const FRAME_BYTES = 3;

@@ -4,21 +4,24 @@ import { phaseOf } from '../members/rings.ts';
 
 /** The number of eager datagrams that may be sent back to back. */
 const BURST = 5;
-/** An event stream uses this share of periodic gossip's datagrams. The rest covers its first burst and last repair. */
+/**
+ * Under sustained load, eager push sends at this fraction of periodic gossip's datagram rate. The remainder allows for
+ * the initial burst and the final retransmissions.
+ */
 const STREAM_SHARE = 0.9;
-/** The maximum pause in a stream, in gossip intervals, regardless of how many successors are Serf agents. */
+/** The maximum pause between two eager datagrams, in gossip intervals, however many members receive each one. */
 const MAX_PAUSE_INTERVALS = 2;
-/** After this many datagrams without batching, a member only forwards, at the pace of the stream's source. */
+/** This node counts as batching until it has sent this many datagrams since a message last joined a waiting batch. */
 const GATHERING = 5;
 
 type SendBudgetConfig = Pick<SwimConfig, 'name' | 'gossipIntervalMs' | 'gossipNodes'>;
 
 /**
  * A token bucket that decides when the next eager datagram may be sent (memberlist.md 4.12). The budget is counted in
- * milliseconds and refills in real time. During a stream all members exhaust it at the same moment. With equal budgets
- * they would then send in lockstep, and each hop would take a whole send interval. A batching member's budget therefore
- * shrinks with its position on the first ring: each member sends just after its predecessor, and a message circles the
- * ring in one interval.
+ * milliseconds and refills in real time. Under sustained load, all members exhaust it together. With equal budgets they
+ * would then send simultaneously, and each hop would take a whole send interval. While a member batches messages, its
+ * budget is therefore reduced according to its position on the first ring. Each member then sends just after its
+ * predecessor, and a message circles the ring in one interval.
  */
 export class SendBudget {
   readonly #config: SendBudgetConfig;
@@ -36,9 +39,7 @@ export class SendBudget {
     return this.#fullAt - (this.#gathers ? BURST - this.#phase : BURST) * this.#config.gossipIntervalMs;
   }
 
-  /**
-   * The interval between two datagrams of a stream: slightly longer than periodic gossip takes for `copies` datagrams.
-   */
+  /** Returns the pause between eager datagrams: slightly longer than periodic gossip takes to send `copies`. */
   pauseMs(copies: number): Millis {
     const { gossipIntervalMs, gossipNodes } = this.#config;
     return gossipIntervalMs * Math.min(copies / gossipNodes / STREAM_SHARE, MAX_PAUSE_INTERVALS);
@@ -50,9 +51,9 @@ export class SendBudget {
   }
 
   /**
-   * Charges for one datagram: at most one gossip interval, unless the budget is low. A full datagram is charged only if
-   * this node is batching and its next datagram is due soon. Otherwise it is free, so that this node keeps its phase or
-   * the pace of the source.
+   * Deducts the cost of one datagram, which is at most one gossip interval unless the budget is low. A full datagram
+   * costs nothing, unless this node is batching and its next datagram is due soon. Forwarding full datagrams therefore
+   * neither shifts this node's send schedule nor slows the events down.
    */
   spend(now: Millis, copies: number, isFull: boolean): void {
     const { gossipIntervalMs } = this.#config;

@@ -5,7 +5,7 @@ export interface Ranked {
   readonly id: number;
 }
 
-/** Empty runs are removed only when there are more runs than this. */
+/** Empty runs (groups of entries with the same length) are removed only when there are more runs than this. */
 const IDLE_RUNS = 32;
 
 /**

@@ -35,7 +35,7 @@ export class Dialer {
     this.#parts = parts;
   }
 
-  /** Returns the ID of the first stream, which identifies the whole exchange. */
+  /** Starts a push/pull. Returns the ID of its first stream, which identifies the whole exchange. */
   open(now: Millis, target: JoinTarget, joining: boolean): StreamId {
     const done: Done = (at, failure) => {
       this.#context.counters.metrics?.sample('memberlist.pushPullNode', at - now);

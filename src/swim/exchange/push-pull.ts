@@ -10,10 +10,10 @@ import { pushPullScale } from '../scaling.ts';
 import type { ExchangeFailure, OpenExchange } from './joins.ts';
 import { encodeState, type RemoteMember, type RemoteState, STATE_NUMBERS } from './state-codec.ts';
 
-/** Counts push/pulls that listed other members. Applications that need the full member list wait for the first. */
+/** The counter of push/pulls that listed other members. Code that needs all members waits until it is nonzero. */
 export const EXCHANGES = 'push-pull-completed';
 
-/** A joining node contacts its other seeds at the same time, and knows their members after this delay. */
+/** The delay before the first push/pull after a node joins this one, so that it can first contact its other seeds. */
 const JOINER_HEAD_START_MS = 500;
 
 /** Anti-entropy: at intervals, a push/pull with one random member (memberlist.md 2.2, 4.1). */
@@ -33,7 +33,7 @@ export class AntiEntropy {
     if (config.pushPullIntervalMs > 0) this.#arm(now + config.pushPullIntervalMs * random.float());
   }
 
-  /** The table was filled by `preload`. The next push/pull comes at a random point of the interval for its size. */
+  /** Reschedules the next push/pull after `preload`, at a random time within the interval for the new cluster size. */
   restart(now: Millis): void {
     const { config, random, members, deadlines } = this.#context;
     if (config.pushPullIntervalMs <= 0) return;
@@ -147,9 +147,9 @@ export class StateExchange {
     const hadNoPeers = !membership.hasOthers();
     for (const member of remote.members) this.#mergeMember(now, member);
     if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
-    // A single new member is a joiner and is new to all peers. Several new members are already known elsewhere, so
-    // peers would not forward them along the rings. This node's own return is still pushed eagerly: no peer knows of
-    // it, and it must arrive before later messages such as another leave.
+    // One new member has probably just joined, so eager push announces it. Several new members are already known to
+    // other peers, who would not forward them, so periodic gossip takes over. A message about this node is still pushed
+    // eagerly, because no peer has it yet and it must arrive before this node's later messages.
     if (queue.newCount > 1) queue.settleEager(config.name);
     const left = remote.members
       .filter(({ state }) => state === STATE_NUMBERS.left)
@@ -198,7 +198,7 @@ function incompatibility(remote: readonly RemoteMember[], members: MemberView): 
   let last: Uint8Array | undefined;
   let lastNarrows = false;
   const intersectVersions = (vsn: Uint8Array, narrows: boolean): void => {
-    // Most members share one version array, and repeating it cannot change the result.
+    // Skip a version array that was just checked. Most members share the same array.
     if (vsn === last && narrows === lastNarrows) return;
     last = vsn;
     lastNarrows = narrows;

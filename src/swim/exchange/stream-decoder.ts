@@ -44,7 +44,7 @@ export class StreamDecoder {
   readonly #config: EnvelopeConfig;
   readonly #side: StreamSide;
   #bytes: Uint8Array = NO_BYTES;
-  /** The buffer still belongs to the caller. Most messages arrive in one chunk and need no copy. */
+  /** True while the buffer still belongs to the caller. Most messages arrive in one chunk and need no copy. */
   #isBorrowed = false;
   #length = 0;
   #phase: StreamPhase;

@@ -7,7 +7,7 @@ import { StreamDecoder } from './stream-decoder.ts';
 
 /** Beyond this limit, the oldest inbound stream is evicted. */
 const MAX_INBOUND = 256;
-/** Requests that are being received at one time; memberlist silently closes the 128th push/pull. */
+/** The limit on partly received requests. It matches memberlist, which silently closes the 128th push/pull. */
 const MAX_UNFINISHED_REQUESTS = 127;
 /** An unfinished request this old is evicted by a new one, so that stalled peers cannot block others. */
 const STALLED_MS = 1_000;
@@ -17,7 +17,7 @@ const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 /** Why a stream ended without a complete message. */
 export interface StreamError {
   readonly type: StreamFailure | 'timeout' | 'ended' | 'garbage' | 'overload';
-  /** The connection had been made. */
+  /** True if the connection was established before the error. */
   readonly opened: boolean;
   /** For invalid data: the decoding error. */
   readonly error?: WireError;
@@ -53,7 +53,7 @@ interface Entry {
   readonly decoder: StreamDecoder;
   readonly inbound: boolean;
   opened: boolean;
-  /** The exchange is complete; the stream stays open only to detect that the peer has closed it. */
+  /** True if the exchange is complete and the stream stays open only to detect when the peer closes it. */
   isHeld: boolean;
   buffered: number;
 }
@@ -132,7 +132,7 @@ export class Streams {
   #accept(now: Millis, id: StreamId, from: Address): void {
     const { counters, config } = this.#context;
     if (this.#inbound >= MAX_INBOUND) {
-      // The oldest stream has had the most time to send its request; a normal exchange takes milliseconds.
+      // Evict the oldest stream: it has had the most time to send its request, which normally takes milliseconds.
       counters.add('drop:stream-limit');
       this.#closeOldestInbound();
     }

@@ -7,7 +7,7 @@ import type { Death, Unanswered } from '../findings.ts';
 import { decodeAlive } from '../messages/messages.ts';
 import { knownVersions, ownVersions } from './versions.ts';
 
-/** "This member is alive", from a datagram or a push/pull. */
+/** A claim that a member is alive, received in a datagram or a push/pull. */
 export interface AliveClaim {
   readonly facts: MemberFacts;
   readonly incarnation: number;
@@ -82,7 +82,7 @@ interface Decoded {
  * faster than decoding.
  */
 const decoded = new Array<Decoded | undefined>(4_096).fill(undefined);
-/** The first bytes contain the address and the incarnation, which vary the most. */
+/** The number of leading bytes that are hashed. They contain the address and incarnation, which vary the most. */
 const HASHED_BYTES = 32;
 const MAX_DECODED_BYTES = 1_024;
 
@@ -97,12 +97,12 @@ function slotOf(body: Uint8Array): number {
 export function readAlive(body: Uint8Array, config: PortConfig): AliveClaim {
   const place = slotOf(body);
   const known = decoded[place];
-  // Protocol 1 ignores the port in the message.
+  // Bypass the cache under protocol 1, which replaces the port in the message with this node's own port.
   if (known !== undefined && config.protocolVersion >= 2 && equalBytes(known.body, body)) return known.claim;
   const alive = decodeAlive(body);
   const facts = factsOf(alive, alive.node, config);
   const claim = { facts, incarnation: alive.incarnation, bootstrap: false };
-  // Port 0 means our own port, which other nodes of this process may not share.
+  // Do not cache a claim whose port was replaced by this node's port: all nodes in the process share the cache.
   if (alive.port === facts.port && body.length <= MAX_DECODED_BYTES) {
     decoded[place] = { body: Buffer.from(body), claim };
   }

@@ -4,11 +4,11 @@ import type { SwimContext } from '../context.ts';
 import type { Death } from '../findings.ts';
 import type { FailureClaim } from './claims.ts';
 
-/** For this long after its return, a member may still spread claims that it formed while partitioned. */
+/** How long a member's failure claims are distrusted after it was suspect or dead, as it may have been cut off. */
 const DISTRUST_MS = 120_000;
 /** The health score after one failed probe to which no relay responded (memberlist.md 4.3). */
 const ALONE_SCORE = 3;
-/** Fewer missing members do not indicate that this node is isolated: in a small cluster, two hosts may be half of it. */
+/** The minimum number of suspect or dead members that suggests a partition. Fewer may be ordinary failures. */
 export const MANY_MISSING = 8;
 /** Beyond this limit, the member that went missing first is evicted. */
 const MAX_RETURNED_MEMBERS = 1_024;

@@ -4,7 +4,7 @@ import type { SwimContext } from '../context.ts';
 
 /** Beyond this limit, the member that died first is evicted. */
 const MAX_DEAD_SENDERS = 1_024;
-/** Datagrams in this period are ignored: they were in flight when the member died, or they announce its return. */
+/** How long a dead member must keep sending to be reported. Its first datagrams may be late or announce a return. */
 const GRACE_MS = 3_000;
 /** The minimum interval between two reports about the same member. */
 const REPEAT_MS = 60_000;
@@ -22,7 +22,7 @@ interface DeadSender {
  */
 export class DeadSenders {
   readonly #context: SwimContext;
-  /** By address. */
+  /** Dead members, keyed by IP address and port. */
   readonly #dead = new Map<string, DeadSender>();
 
   constructor(context: SwimContext) {

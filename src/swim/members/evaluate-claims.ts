@@ -18,9 +18,9 @@ export type Verdict =
 
 export interface LocalNode {
   readonly name: string;
-  /** The node has begun to leave and no longer refutes claims about itself. */
+  /** True once this node has begun to leave. It then no longer refutes claims about itself. */
   readonly leaving: boolean;
-  /** Age after which a dead name may move to another address; 0 for never. */
+  /** How long a member must be dead before another address may take its name; 0 for never. */
   readonly reclaimMs: Millis;
 }
 
@@ -78,7 +78,7 @@ export function evaluateDead(claim: FailureClaim, known: SwimMember | undefined,
   return adopt(claim.name === claim.from ? 'left' : 'dead');
 }
 
-/** A name moves to a new address once its old owner left, or has been dead for long enough (3.2 row 7b). */
+/** True if another address may take the name: its owner left or has been dead long enough (3.2 row 7b). */
 function mayMove(known: SwimMember, local: LocalNode, now: Millis): boolean {
   if (known.status === 'left') return true;
   return known.status === 'dead' && local.reclaimMs > 0 && now - known.since > local.reclaimMs;

@@ -50,7 +50,7 @@ export class Membership {
     this.#suspicions = new Suspicions(context, questions, (now, claim) => this.dead(now, claim));
   }
 
-  /** True while this node withholds the deaths that it detects. */
+  /** True while this node appears to be partitioned, and therefore does not broadcast the deaths that it detects. */
   get isCutOff(): boolean {
     return this.#credibility.isCutOff;
   }
@@ -77,7 +77,7 @@ export class Membership {
     this.alive(now, { facts, incarnation, bootstrap: true }, finished);
   }
 
-  /** Announces this node to new peers. Its earlier announcements had no audience, and random gossip may miss a peer. */
+  /** Broadcasts this node's alive message again once it has peers, because nobody received the earlier broadcasts. */
   introduce(): void {
     const { self } = this;
     if (self !== undefined && isLive(self)) this.#broadcastAlive(self.facts, self.incarnation);
@@ -192,8 +192,8 @@ export class Membership {
     const suspicion = this.#suspicions.forget(claim.name, now);
     const death: Death = { proof: 'told', by: claim.from, ...suspicion, ...claim.death };
     counters.metrics?.count('memberlist.msg.dead', 1);
-    // A leave with an unknown incarnation may stem from an earlier run of the member, and left members receive no
-    // gossip.
+    // The leave may come from an earlier run of the member, because the incarnation differs. Notify the member directly
+    // so that it can refute the leave; members that left receive no gossip.
     if (verdict.status === 'left' && claim.incarnation !== known.incarnation)
       this.#suspicionRepeater.notify(now, { facts: known.facts, incarnation: claim.incarnation });
     known.incarnation = claim.incarnation;
@@ -205,7 +205,7 @@ export class Membership {
     }
     if (verdict.status === 'dead' && this.#credibility.withholds(claim, death)) {
       counters.add('deaths:withheld');
-      // This node no longer probes the member, but the others on its side of the partition need confirmations.
+      // Broadcast a suspicion instead, because members on this side of the partition still need confirmations.
       this.#broadcastSuspect({ ...claim, from: this.#context.config.name });
     } else this.#broadcast(encodeDead({ ...claim, node: claim.name }), claim.name, finished);
     delegate.notice(now, { type: verdict.status === 'left' ? 'left' : 'failed', member: known, death });
@@ -310,9 +310,7 @@ export class Membership {
   }
 }
 
-/**
- * Serf agents drop the release bytes when they relay a reeve member, so a later copy of the same claim may supply them.
- */
+/** Fills in a member's reeve release from a later claim, because claims relayed by Serf agents may lack it. */
 function learnRelease(known: MemberRecord, { facts, incarnation }: AliveClaim): void {
   const { vsn, meta } = known.facts;
   if (incarnation !== known.incarnation || facts.vsn.length <= vsn.length) return;

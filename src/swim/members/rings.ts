@@ -2,7 +2,7 @@ import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 
 /** The number of rings. With three, a broadcast reaches 1,000 members in about seven hops. */
 export const RINGS = 3;
-/** The limit on gaps (Serf agents) tracked per ring. It exceeds every transmit limit. */
+/** The maximum number of Serf agents listed as successors per ring. No broadcast is sent to that many members. */
 const MAX_GAPS = 16;
 
 /** Added to a name's hash before it is mixed again, so that each ring has a different order. */

@@ -65,7 +65,7 @@ export class Suspicion {
     return Math.max(this.#confirmations, this.#confirmers.size - 1);
   }
 
-  /** True the first time that `from` suspects the member, up to a limit, even if the timeout no longer shrinks. */
+  /** Records that `from` suspects the member. Returns false if it was already recorded or the list is full. */
   isNewConfirmer(from: string): boolean {
     if (this.#confirmers.size > MAX_NAMED_CONFIRMERS || this.#confirmers.has(from)) return false;
     this.#confirmers.add(from);

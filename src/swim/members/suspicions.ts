@@ -59,7 +59,7 @@ export class Suspicions {
     return { confirmations: suspicion.confirmers, tookMs: now - suspicion.startedAt };
   }
 
-  /** True the first time that a node suspects this member, up to a limit on the number of nodes. */
+  /** Records the node that made the claim. Returns false if it was already recorded or the list is full. */
   isNewConfirmer({ name, from }: FailureClaim): boolean {
     return this.#byName.get(name)?.isNewConfirmer(from) === true;
   }
@@ -75,7 +75,7 @@ export class Suspicions {
       if (isAnswered) {
         if (suspicion !== undefined) this.#arm(name, at + suspicion.minMs, at);
       } else if (suspicion !== undefined) this.#expired(at, name);
-      // This node observed the silence itself, so its peers need not verify the claim again.
+      // Declare the death in this node's name: it observed the silence itself, so peers need not verify it again.
       else {
         const death = { proof: 'silent', by: from } as const;
         this.#declare(at, { name, incarnation, from: this.#context.config.name, death });

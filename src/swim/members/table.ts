@@ -37,7 +37,7 @@ export function isLive(member: SwimMember): boolean {
   return member.status === 'alive' || member.status === 'suspect';
 }
 
-/** Recently dead members still get gossip, so that a live one can refute its death. Members that left get none. */
+/** True if a member is sent gossip. Recently dead members are, so that they can refute; members that left are not. */
 export function receivesGossip(member: SwimMember, config: SwimConfig, now: Millis): boolean {
   if (member.facts.name === config.name) return false;
   if (member.status === 'dead') return now - member.since <= config.gossipToTheDeadTimeMs;
@@ -92,7 +92,7 @@ export class MemberTable implements MemberView {
     this.#lastReceivedAt = now;
   }
 
-  /** False if no member's name could be an IP address. */
+  /** True if any member's name could be an IP address. */
   get hasAddressNames(): boolean {
     return this.#addressNames > 0;
   }
@@ -106,7 +106,7 @@ export class MemberTable implements MemberView {
     return row < 0 ? undefined : new Row(this.#columns, row);
   }
 
-  /** In probe order. */
+  /** Iterates over the records in probe order. */
   *values(): Iterable<MemberRecord> {
     for (let i = 0; i < this.size; i += 1) yield this.#at(i);
   }

@@ -20,9 +20,9 @@ export interface LastKnown {
  */
 export class Tombstones {
   readonly #context: SwimContext;
-  /** Names without a record in the table, the oldest first, and how long each is kept. */
+  /** The expiry times of tombstones whose members have no record in the table, by name, oldest first. */
   readonly #names = new Map<string, Millis>();
-  /** When each name was last suspected. Claims come in many copies, and one answer is enough. */
+  /** When a suspicion was last broadcast for each name, so that copies of one claim do not each trigger a broadcast. */
   readonly #suspected = new Map<string, Millis>();
 
   constructor(context: SwimContext) {

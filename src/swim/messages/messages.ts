@@ -22,12 +22,12 @@ import { Reader } from '../../wire/msgpack-reader.ts';
 
 export { MessageType };
 
-/** A push/pull with more nodes must average MIN_NODE_BYTES per node, because tiny nodes decode into large objects. */
+/** A push/pull that lists more nodes than this must average MIN_NODE_BYTES per node, which bounds decoding memory. */
 const FREE_NODES = 1024;
-/** A real node takes at least 50 bytes. */
+/** The minimum average size of an encoded node. A real node takes at least 50 bytes. */
 const MIN_NODE_BYTES = 8;
 
-/** Nodes one push/pull may announce (memberlist.md 1.11). */
+/** The maximum number of nodes in one push/pull (memberlist.md 1.11). */
 export const MAX_PUSH_PULL_NODES = 1_048_576;
 /** Bytes of user state in a push/pull, and of a user message on a stream (memberlist.md 1.11). */
 export const MAX_USER_BYTES = 20 * 1024 * 1024;
@@ -48,7 +48,7 @@ export interface IndirectPing {
   readonly target: Uint8Array;
   readonly port: number;
   readonly node: string;
-  /** The asker wants a nack when the target does not answer. */
+  /** True if the requester wants a nack when the target does not answer. */
   readonly nack: boolean;
   readonly sourceAddr: Uint8Array;
   readonly sourcePort: number;
@@ -93,7 +93,7 @@ export interface Alive {
   readonly port: number;
   /** Peers treat nil and empty alike. Both are decoded as empty, and empty is encoded as nil. */
   readonly meta: Uint8Array;
-  /** Protocol min, max, current, delegate min, max, current; possibly shorter from a hostile peer. */
+  /** Version bytes: min, max and current for the protocol, then for the delegate. A hostile peer may send fewer. */
   readonly vsn: Uint8Array;
 }
 

@@ -12,7 +12,7 @@ import { encodeDead, encodeIndirectPing, encodePing } from '../messages/messages
 import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
 
-/** Members beyond this limit are left to the regular probes. */
+/** The limit on concurrent failure checks. Further members are left to the regular probes. */
 const MAX_CONCURRENT_CHECKS = 32;
 /** An agent that returns within this time is not reported as failed. */
 const GRACE_MS = 1_250;
@@ -27,13 +27,13 @@ const SILENCE_SHARE = 0.7;
 const LESS_PROBES = 0.8;
 /** If this many members fall silent together, the likely cause is a switch or router, which often recovers soon. */
 const SILENT_TOGETHER = 3;
-/** The number of pings during a check; one ack is enough. */
+/** The number of pings sent during a check. A single ack proves that the member is alive. */
 const TRIES = 12;
 /** The number of relays asked with each ping, while there is still time for their reply. */
 const RELAYS = 2;
 /** A relay replies within this many probe timeouts. */
 const ANSWER_TIMEOUTS = 1.25;
-/** With fewer nacks than this, the network is too lossy for silence to indicate a failure. */
+/** The number of relay nacks needed to confirm a failure. With fewer, packet loss could explain the silence. */
 const REQUIRED_NACKS = 5;
 /** If a smaller share of the relays responds, this node is probably in a small partition. */
 const MIN_NACK_SHARE = 0.5;
@@ -107,13 +107,13 @@ export class FastFailureDetector {
     return check !== undefined;
   }
 
-  /** A relay could not reach the member either. */
+  /** Records a nack, which means that a relay could not reach the member either. */
   nack(seq: number): void {
     const check = this.#find(seq);
     if (check !== undefined) check.confirmations += 1;
   }
 
-  /** With many members missing, a partition is more likely than failures, so the full suspicion timeout applies. */
+  /** True if so many members are suspect or dead that a partition is likely. Suspicions then do not end early. */
   get #areManyMissing(): boolean {
     const { suspect, dead } = this.#context.members.counts;
     return suspect >= SILENT_TOGETHER || suspect + dead >= MANY_MISSING;

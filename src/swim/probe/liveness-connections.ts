@@ -5,7 +5,7 @@ import type { StreamPing } from '../exchange/stream-roles.ts';
 import type { StreamHandle } from '../exchange/streams.ts';
 import { isReeve } from '../members/versions.ts';
 
-/** On average, a node accepts as many liveness connections as it opens. */
+/** The number of liveness connections that this node opens. On average, it accepts the same number. */
 const OUTBOUND_CONNECTIONS = 2;
 /** A connection that closes sooner was an ordinary TCP ping, or its peer does not keep liveness connections. */
 const HELD_MS = 1_000;

@@ -115,7 +115,7 @@ export interface Relayed {
   readonly wantsNack: boolean;
 }
 
-/** Pings relayed at one time; a flood of indirect pings beyond it is dropped and counted. */
+/** The limit on pings being relayed at once. Further requests are dropped and counted. */
 const MAX_RELAYED = 4096;
 
 /** Sequence numbers, and the relayed pings waiting for their ack (memberlist.md 4.4). */
@@ -167,8 +167,8 @@ export const MAX_CONTACTS = 1_024;
 const CONTACT_MS = 10_000;
 
 /**
- * Pings outside of the probes, such as those to failed members. Each is one small datagram, and only an answer has an effect.
- * Every memberlist node answers a ping for its own name, and ignores one for another name.
+ * Sends pings that are not part of a probe, for example to failed members. An unanswered ping has no effect. Every
+ * memberlist node answers a ping for its own name, and ignores a ping for another name.
  */
 export class Contacts {
   readonly #config: SwimConfig;

@@ -45,7 +45,7 @@ interface Probe {
 /** How a member that ignores direct UDP pings is still reached: through relays, or only over TCP. */
 export type Detour = 'others' | 'tcp';
 
-/** More than this indicates a broken link between two sites, where tracking single members is of no use. */
+/** The limit on entries in `detours`. More would indicate a broken link between sites, not problems of members. */
 const MAX_FALLBACK_PATHS = 1_024;
 
 /**
@@ -143,7 +143,7 @@ export class Prober {
     return true;
   }
 
-  /** A relay could not reach the target either. The relay answered, so our own network is less likely to blame. */
+  /** Records a nack: a relay responded but could not reach the target, so this node's network is probably working. */
   nack(seq: number): void {
     if (this.#probe?.seq === seq) this.#probe.nacks += 1;
   }

@@ -10,16 +10,16 @@ import { encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import type { SuspectPings } from './suspect-pings.ts';
 
-/** The average number of partitioned nodes that notify the same member. */
+/** The average number of nodes that notify each dead member when a partition heals. */
 const NOTIFIERS = 5;
 /** Gossip about a death stops after this many probe intervals. */
 const SPREAD_PROBES = 2;
-/** With this many deaths, and this share of all members, gossip loses enough messages to miss a live member. */
+/** Suspicions are repeated only if at least MANY_DEAD members, and DEAD_SHARE of all members, are dead. */
 const MANY_DEAD = 3;
 const DEAD_SHARE = 1 / 8;
 /** Beyond this limit, the least recently reported leave is evicted. */
 const MAX_LEAVES = 1_024;
-/** The number of members that would notify a member of its old leave, if all ran reeve and knew of the leave. */
+/** The average number of nodes that notify a rejoining member of its old leave, if all run reeve and saw it. */
 const LEAVE_NOTIFIERS = 32;
 
 interface Leave {
@@ -69,9 +69,9 @@ export class SuspicionRepeater {
   }
 
   /**
-   * Called when a member joins. Serf 0.9.4 never forgets a leave: unless the member's incarnation exceeds it, such an
-   * agent ignores the member, and its next push/pull makes the member fail cluster-wide. The member is therefore
-   * notified of that leave first.
+   * Tells a rejoining member about its old leave, so that it refutes the leave with a higher incarnation. Serf 0.9.4
+   * never forgets a leave. Without the refutation, such an agent would ignore the member, and its next push/pull would
+   * make the whole cluster mark the member as failed.
    */
   joined(now: Millis, { facts, incarnation }: AliveClaim): void {
     const { config, members, random } = this.#context;
@@ -105,9 +105,9 @@ export class SuspicionRepeater {
   }
 
   /**
-   * Called for a death that preceded the confirmation of its suspicion, and so spread in one wave of gossip instead of
-   * four. After many deaths, much of that wave goes to dead members, and a missed node would have to detect the death
-   * alone. The suspicion is therefore repeated to this node's successors.
+   * Records a death whose suspicion no peer had confirmed, so that the suspicion is later repeated to this node's
+   * successors. Such a death is gossiped only once, and when many members are dead, much of that gossip goes to them. A
+   * node that missed it would otherwise have to detect the death alone.
    */
   diedSuddenly(now: Millis, name: string): void {
     const { config, deadlines } = this.#context;
@@ -119,7 +119,7 @@ export class SuspicionRepeater {
     this.#sudden.add(name);
   }
 
-  /** Each member is the successor of three others, which gives enough confirmations for the minimum suspicion timeout. */
+  /** Repeats the suspicions to this node's successors. Each gets three confirmations, which minimizes its timeout. */
   #notifySuccessors(): void {
     const { config, members, rings } = this.#context;
     const names = [...this.#sudden];
