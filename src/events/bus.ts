@@ -7,7 +7,7 @@ export interface SubscribeOptions<E = ClusterEvent> extends BufferOptions<E> {
   readonly filter?: readonly EventFilter[] | undefined;
 }
 
-/** What the library exports as `SubscribeOptions`. */
+/** The library exports this type as `SubscribeOptions`. */
 export type PublicSubscribeOptions = SubscribeOptions<WithAnyTime<ClusterEvent>>;
 
 /** Totals since the bus was created, except `subscribers`, which is the current number. */
@@ -18,8 +18,8 @@ export interface BusStats {
 }
 
 /**
- * Gives events to any number of readers, each with its own bounded buffer. A reader that is slow or gone does not affect the
- * others. Publishing never waits.
+ * Delivers events to any number of readers, each with its own bounded buffer. A slow or departed reader does not affect
+ * the others, and publishing never blocks.
  */
 export class EventBus {
   /** Maps each subscription to its filters; undefined means all events. */

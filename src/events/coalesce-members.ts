@@ -1,7 +1,7 @@
 import { byName } from '../base/text.ts';
 import type { MemberEvent, MemberEventType, MemberInfo } from './event.ts';
 
-/** Beyond this many held transitions they are released early, which bounds memory in a huge cluster. */
+/** The most member status changes that are held. Beyond it they are released early, to bound memory. */
 export const MAX_HELD_TRANSITIONS = 8192;
 
 interface Transition {
@@ -10,8 +10,8 @@ interface Transition {
 }
 
 /**
- * The member transitions of one window, in order per member. Consecutive transitions of the same type are merged into
- * the latest. `take` clears the window, so nothing is reported twice.
+ * Holds the member status changes of one coalescing window, in order per member. Of consecutive changes of the same
+ * type, only the latest is kept. `take` clears the window, so nothing is reported twice.
  */
 export class HeldMembers {
   readonly #byName = new Map<string, Transition[]>();
@@ -37,8 +37,8 @@ export class HeldMembers {
   }
 
   /**
-   * Empties the window into as few events as possible. Round n holds every member's nth transition, with one event per
-   * type. Types are ordered by first appearance in the round, and members by name.
+   * Empties the window into as few events as possible. Every member's first change is emitted, then every member's
+   * second, and so on. Each round has one event per type, in order of first appearance, with members sorted by name.
    */
   take(): MemberEvent[] {
     const histories = [...this.#byName.values()];

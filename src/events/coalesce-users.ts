@@ -1,12 +1,12 @@
 import { compareTimes } from '../base/lamport-time.ts';
 import { exactTimeOf, type UserEvent } from './event.ts';
 
-/** Beyond this many held user events they are released early. Each may have a payload of several kilobytes. */
+/** The most user events that are held. Beyond it they are released early, because each can take several KiB. */
 export const MAX_HELD_USER_EVENTS = 1024;
 
 /**
- * Keeps, for each name, the window's coalescing user events with the highest Lamport time (serf.md 15.3). Events with
- * equal times are distinct, so all of them are kept.
+ * Holds the user events of one coalescing window. For each name, only the events with the highest Lamport time are kept
+ * (serf.md 15.3). Several distinct events can share that time.
  */
 export class HeldUserEvents {
   readonly #byName = new Map<string, UserEvent[]>();

@@ -35,7 +35,7 @@ export class Coalescer {
   readonly #userWindow: QuietWindow;
   readonly #members = new HeldMembers();
   readonly #users = new HeldUserEvents();
-  /** False while both windows are closed. That is nearly always the case, and every input checks it. */
+  /** True while any event is held. Cached because every input checks it, and it is nearly always false. */
   #isHolding = false;
 
   constructor(options: CoalescerOptions) {
@@ -44,7 +44,7 @@ export class Coalescer {
     this.#userWindow = new QuietWindow(options.userPeriodMs, options.userQuiescentMs);
   }
 
-  /** Takes one event. Windows that have ended by `now` are released before it. */
+  /** Releases the events whose window has ended by `now`, then holds or emits the new event. */
   accept(now: Millis, event: ClusterEvent): void {
     this.tick(now);
     switch (event.type) {

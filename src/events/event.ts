@@ -1,6 +1,6 @@
 import type { LamportTime } from '../base/lamport-time.ts';
 
-/** The events that a node gives to handlers, RPC streams and users of the library. */
+/** The events that a node delivers to handlers, RPC streams and library users. */
 
 /** Member statuses. The index of each status is its number in Serf. */
 export const MEMBER_STATUSES = ['none', 'alive', 'leaving', 'left', 'failed'] as const;
@@ -14,7 +14,7 @@ export const VIEW_STATUSES = [
   'failed',
 ] as const satisfies readonly MemberStatus[];
 
-/** One member at the time of an event or a listing. It is never changed afterwards. */
+/** An immutable copy of a member's state, taken for an event or a member listing. */
 export interface MemberInfo {
   /** Cluster-unique name; may hold lone surrogates for bytes that are not UTF-8 (see base/bytes.ts). */
   readonly name: string;
@@ -31,9 +31,9 @@ export interface MemberInfo {
   readonly delegateMin: number;
   readonly delegateMax: number;
   readonly delegateCur: number;
-  /** Set in listings for reeve agents: `reeve 0.2.0`, or `reeve` if the release is unknown. */
+  /** `reeve 0.2.0`, or `reeve` if the release is unknown. Set only in member listings, for reeve agents. */
   readonly agent?: string;
-  /** Set in listings on request: when the member entered this status (ISO 8601), and which node reported it. */
+  /** When the member entered this status (ISO 8601), and which node reported it. Only in listings that ask for it. */
   readonly since?: string;
   readonly reportedBy?: string;
 }
@@ -56,15 +56,15 @@ export interface MemberEvent {
 
 /** The Lamport time of a user event or a query. Serf allows 64 bits, which is more than a number holds exactly. */
 export interface EventTime {
-  /** Rounded above 2^53 - 1, which no cluster reaches by counting. */
+  /** The Lamport time. It is rounded above 2^53 - 1, which no cluster reaches in normal operation. */
   readonly ltime: number;
   /** The exact time. Present only if `ltime` is above 2^53 - 1. */
   readonly exactLtime?: bigint;
 }
 
 /**
- * An event in a position where a program may pass either kind of `ltime`. One release typed it `number | bigint` and the others
- * `number`, and only `any` lets a program both pass a bigint and calculate with the value.
+ * An event type whose `ltime` is `any`, for backward compatibility. One release typed `ltime` as `number | bigint` and
+ * the others as `number`. Only `any` lets a program both pass a bigint and do arithmetic with the value.
  */
 // biome-ignore lint/suspicious/noExplicitAny: no other type is compatible with both releases
 export type WithAnyTime<E> = E extends EventTime ? Omit<E, 'ltime'> & { readonly ltime: any } : E;
@@ -77,7 +77,7 @@ export function exactTimeOf({ ltime, exactLtime }: EventTime): LamportTime {
   return exactLtime ?? ltime;
 }
 
-/** A broadcast message. `payload` null is Serf's nil. */
+/** A user event, broadcast to all members. A null `payload` corresponds to nil in Serf. */
 export interface UserEvent extends EventTime {
   readonly type: 'user';
   readonly name: string;

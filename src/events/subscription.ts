@@ -8,7 +8,7 @@ interface DropListener<T> {
 
 /** The size of a reader's buffer and its overflow behaviour. */
 export interface BufferOptions<T> {
-  /** Items held for a slow reader, at least 1. */
+  /** The maximum number of items buffered for a slow reader; at least 1. */
   readonly capacity: number;
   /** Which item is dropped when the buffer is full; the oldest by default. */
   readonly overflow?: 'drop-oldest' | 'drop-newest' | undefined;
@@ -37,7 +37,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   #failure: Error | undefined;
   #dropped = 0;
 
-  /** @param onEnd called once, when the subscription stops accepting items; `byReader` is true if the reader left */
+  /** @param onEnd called once when no more items are accepted; `byReader` is true if the reader unsubscribed */
   constructor(
     options: BufferOptions<T>,
     onEnd: (byReader: boolean) => void | Promise<void> = () => undefined,

@@ -8,17 +8,17 @@ import type { SwimConfig } from '../swim/config.ts';
 import { isAllowed, MAX_NAME_LENGTH } from '../swim/members/admission.ts';
 import type { LastTimes } from './clocks/lamport.ts';
 
-/** Serf protocol versions spoken (serf.md 4.3). */
+/** The range of supported Serf protocol versions (serf.md 4.3). */
 export const MIN_PROTOCOL = 2;
 export const MAX_PROTOCOL = 5;
 
 /** The memberlist protocol version that all Serf protocol versions use (serf.md 4.3). */
 export const SWIM_PROTOCOL = 2;
 
-/** Encoded tags, magic byte included, must fit SWIM's metadata. */
+/** The maximum size of the encoded tags, including the magic byte. They must fit in SWIM's node metadata. */
 export const MAX_TAGS_BYTES = 512;
 
-/** No configuration may allow larger user events: 9 KiB. */
+/** The upper bound for the configurable user event size limit: 9 KiB. */
 export const MAX_USER_EVENT_BYTES = 9216;
 
 /** The characters allowed in a validated node name. */
@@ -40,7 +40,7 @@ export interface RememberedFailure extends PreviousNode {
   /** Its encoded tags and protocol versions; both are empty if the snapshot lacks them. */
   readonly meta: Uint8Array;
   readonly vsn: Uint8Array;
-  /** This node has left the cluster since the failure. */
+  /** True if this node has left the cluster since the member failed. */
   readonly isDormant: boolean;
 }
 
@@ -48,12 +48,11 @@ export interface RememberedFailure extends PreviousNode {
 export interface SerfConfig {
   /** Gossip layer settings, including the node name and advertised address. */
   readonly swim: SwimConfig;
-  /** Tags at start. */
   readonly tags: ReadonlyMap<string, string>;
   readonly protocolVersion: number;
   /** How long a leave, forced leave or tag update waits for its broadcast to be sent. */
   readonly broadcastTimeoutMs: number;
-  /** How long a leaving node still answers after its last broadcast. */
+  /** How long a leaving node keeps running after its last broadcast, so that the leave can propagate. */
   readonly leavePropagateDelayMs: number;
   /** The size of the event ring buffer, which is also the maximum age of an event in Lamport ticks. */
   readonly eventBuffer: number;
@@ -61,16 +60,13 @@ export interface SerfConfig {
   readonly reapIntervalMs: number;
   readonly recentIntentTimeoutMs: number;
   readonly reconnectIntervalMs: number;
-  /** Age at which a failed member is forgotten. */
+  /** How long a failed member stays listed before it is reaped. */
   readonly reconnectTimeoutMs: number;
-  /** Age at which a left member is forgotten. */
+  /** How long a member that left stays listed before it is reaped. */
   readonly tombstoneTimeoutMs: number;
   /** A failed member that returns within this time counts as a flap. */
   readonly flapTimeoutMs: number;
-  /**
-   * How long a flapping member must stay alive before its join event is emitted. Only simulations set it to 0, as in
-   * Serf.
-   */
+  /** How long a flapping member must stay alive before its join is emitted. 0 (simulations only) acts like Serf. */
   readonly steadyMs: number;
   readonly queueCheckIntervalMs: number;
   readonly queueDepthWarning: number;
@@ -104,9 +100,9 @@ export interface SerfConfig {
   };
   /** Members to list as failed again, the oldest failure first. */
   readonly rememberedFailures?: readonly RememberedFailure[];
-  /** Whether snapshot lines are passed to `record`. */
+  /** True if snapshot lines are passed to `effects.record`. */
   readonly recordSnapshot: boolean;
-  /** Vetoes a merge or one alive message by returning a reason (serf.md 14). */
+  /** The merge hook. It rejects a peer's member list or an alive message by returning a reason (serf.md 14). */
   readonly admit: ((members: readonly MemberInfo[], merging: boolean) => string | undefined) | undefined;
   /** Overrides how long a failed or left member is kept before it is reaped. */
   readonly reconnectTimeoutOverride: ((member: MemberInfo, timeoutMs: number) => number) | undefined;

@@ -85,7 +85,7 @@ export class SerfContext {
     });
   }
 
-  /** Logs a line. `message` is constant, and `text` is the line as Serf prints it. */
+  /** Logs a line. `message` is a fixed string without variable parts, and `text` is the line as Serf prints it. */
   log(level: TraceLevel, message: string, text = message, fields: TraceRecord['fields'] = {}): void {
     this.trace?.note({ level, source: 'serf', message, text, fields });
   }

@@ -44,7 +44,7 @@ export interface DelegateParts {
   readonly flapping: FlappingMembers;
 }
 
-/** The Serf layer as SWIM sees it: decodes messages and dispatches them (serf.md 2). */
+/** Receives SWIM's callbacks, decodes Serf messages and dispatches them to the Serf layer's parts (serf.md 2). */
 export class SerfDelegate implements SwimDelegate {
   readonly #context: SerfContext;
   readonly #parts: DelegateParts;
@@ -180,7 +180,7 @@ export class SerfDelegate implements SwimDelegate {
     this.#context.operations.settled(now, operation, outcome);
   }
 
-  /** Emits Serf's metrics for the messages packed after the first `earlier` ones. */
+  /** Records the `serf.msgs.sent` metric for each message in the datagram, skipping the first `earlier` messages. */
   #measure(packer: Packer, earlier: number, copies: number): void {
     const { metrics } = this.#context.counters;
     if (metrics === undefined) return;

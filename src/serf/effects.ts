@@ -49,10 +49,10 @@ export interface SerfEffects extends NetworkEffects {
   publish(event: ClusterEvent): void;
   /** Ends a join, leave, force-leave, tag update or key operation exactly once. */
   settle(operation: OperationId, outcome: Outcome): void;
-  /** Delivers an ack or response to a local query. The last call passes `undefined` and the tally. */
+  /** Delivers an ack or response to a local query. When the query ends, it is called with only the tally. */
   answer(query: OperationId, answer: QueryAnswer | undefined, tally?: QueryTally): void;
-  /** One snapshot line, without its newline. */
+  /** Appends one line, given without its newline, to the snapshot. */
   record(line: string): void;
-  /** The name-conflict vote was lost: the host must shut this node down without a leave. */
+  /** Called when this node loses a name conflict vote. The caller must shut the node down without leaving. */
   evict(reason: string): void;
 }

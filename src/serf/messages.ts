@@ -119,7 +119,7 @@ export const queryCodec = codec(
     /** The address to send responses to. */
     addr: ['Addr', bytes],
     port: ['Port', u16],
-    /** Empty from peers older than 0.9. */
+    /** Empty if the sender runs a Serf version older than 0.9. */
     sourceNode: ['SourceNode', text],
     filters: ['Filters', arrayOf(bytes)],
     flags: ['Flags', u32],
@@ -168,10 +168,10 @@ const conflictMember = structOf({
   delegateCur: ['DelegateCur', u8],
 });
 export type ConflictMember = typeof conflictMember.zero;
-/** null: the responder does not know the name. */
+/** The response to a name conflict query: the member with that name, or null if the responder knows none. */
 export const conflictCodec = codec(SerfType.conflictResponse, nullable(conflictMember));
 
-/** The raw key; empty for a listing. */
+/** A key query's payload: the raw key, which is empty when listing keys. */
 export const keyRequestCodec = codec(SerfType.keyRequest, structOf({ key: ['Key', bytes] }));
 
 export const keyResponseCodec = codec(
@@ -179,7 +179,7 @@ export const keyResponseCodec = codec(
   structOf({
     result: ['Result', bool],
     message: ['Message', text],
-    /** Base64. */
+    /** The keys, in base64. */
     keys: ['Keys', arrayOf(text)],
     primaryKey: ['PrimaryKey', text],
   }),

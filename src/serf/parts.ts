@@ -20,7 +20,6 @@ import { NameConflict } from './queries/conflict.ts';
 import { InternalQueries } from './queries/internal.ts';
 import { Recorder } from './snapshot/recorder.ts';
 
-/** The parts of the Serf layer, wired together. */
 export type SerfParts = ReturnType<typeof buildParts>;
 
 /**

@@ -198,7 +198,7 @@ export class Serf implements Machine {
     this.#context.swim.afterInput(now);
   }
 
-  /** False while `userEvent` would throw because too many earlier events are unacknowledged. */
+  /** True if `userEvent` can send now; false while too many earlier events are unacknowledged. */
   readonly canSendEvent = (now: Millis): boolean => this.#parts.userEvents.backpressure.hasCapacity(now);
 
   /**
@@ -253,7 +253,7 @@ export class Serf implements Machine {
     return serfStats(this.#context, this.#parts);
   }
 
-  /** The size and limit of every queue and table, and early signs of trouble with peers. */
+  /** Returns the size and limit of every queue and table, and what is known about the peers' health. */
   readonly loads = (): ReturnType<typeof serfLoads> => serfLoads(this.#context, this.#parts);
   readonly peerHealth = (): PeerHealth => peerHealthOf(this.#context, this.#parts);
 

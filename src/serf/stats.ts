@@ -26,7 +26,7 @@ export function serfStats(
   ]);
 }
 
-/** How full every queue and table of both layers is. */
+/** Returns the size and limit of every queue and table in the SWIM and Serf layers. */
 export function serfLoads({ swim }: SerfContext, parts: SerfParts): QueueUsage[] {
   const { queues, outgoing, incoming, joins, keyManager, wanted } = parts;
   const own = [outgoing, incoming, joins, keyManager].map(({ load }) => load);

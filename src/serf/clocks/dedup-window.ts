@@ -1,7 +1,7 @@
 import { compareTimes, type LamportTime, laterOf, movedBy, slotOf } from '../../base/lamport-time.ts';
 import { isNear } from './lamport.ts';
 
-/** The number of separate ranges of Lamport times; the least recently used range is evicted. */
+/** How many far-apart ranges of Lamport times are tracked at once. The least recently used range is evicted. */
 const STRETCHES = 4;
 
 interface Timed {
@@ -14,9 +14,9 @@ interface Stretch<T> {
 }
 
 /**
- * Deduplicates messages by their Lamport time, like Serf's ring buffer, with one difference. After this node's clock
- * jumps far ahead, other members keep counting from the old value. Their times are not stale, so the old range keeps
- * its own slots.
+ * Deduplicates messages by Lamport time, using one slot per time like Serf's ring buffer. Unlike Serf, it keeps a
+ * separate ring for each range of times. After this node's clock jumps far ahead, other members may still send valid
+ * messages with times in the old range.
  */
 export class DedupWindow<T extends Timed> {
   readonly #size: number;
@@ -33,17 +33,14 @@ export class DedupWindow<T extends Timed> {
     this.#dropped = dropped;
   }
 
-  /** Call this before the clock jumps, because other members may keep counting from its current value. */
+  /** Keeps the current range of times valid. Call it before the clock jumps, because peers may still use them. */
   beforeJump(clock: LamportTime): void {
     const latest = movedBy(clock, -1);
     const stretch = this.#stretchOf(latest) ?? this.#begin(latest);
     stretch.latest = laterOf(stretch.latest, latest);
   }
 
-  /**
-   * True if `ltime` is too far behind the clock to deduplicate. `times` is the allowed distance, at most the window
-   * size.
-   */
+  /** True if `ltime` is too old to deduplicate: more than `times` (at most the window size) behind the clock. */
   isOld(ltime: LamportTime, clock: LamportTime, times = this.#size): boolean {
     if (isNear(ltime, clock)) return ltime < movedBy(clock, -times);
     const stretch = this.#stretchOf(ltime);

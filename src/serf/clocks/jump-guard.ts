@@ -7,31 +7,31 @@ import type { ClockName } from './lamport.ts';
 
 /** The minimum interval between two requests for a member's clocks. */
 const ASK_EVERY_MS = 1_000;
-/** How long the address index is cached, so that a packet flood does not cause a scan of all members per packet. */
+/** How long `#names` is cached, so that a packet flood does not cause a scan of all members per packet. */
 const LIST_MS = 200;
 
 /**
- * The highest time that a clock follows. It leaves room for any cluster to keep counting, and a margin for a node that
- * joins a cluster whose clocks were pushed this far.
+ * The highest Lamport time to which a local clock may jump. It is half the 64-bit range, so the clock cannot overflow
+ * afterwards. A new node may jump `CLOCK_HEADROOM` further, so that it can join a cluster that has passed this limit.
  */
 const LAST_FOLLOWED: LamportTime = 1n << 63n;
 const CLOCK_HEADROOM: bigint = 1n << 62n;
 
 /**
- * Guards against out-of-range Lamport times. One such message would make clocks jump, and members that missed it would
- * have their messages ignored as old. At the maximum time, all messages would be ignored. This node therefore drops and
- * logs the message. Serf agents accept it and then ignore lower times, so this node requests the clocks of the
- * forwarding member and follows them.
+ * Drops and logs messages whose Lamport time is far ahead of the local clock. Accepting one would make the clock jump,
+ * and later messages from members that missed the jump would be ignored as old (at the maximum time, all messages
+ * would). Serf agents do accept such a message, and then ignore lower times. To stay compatible with them, this node
+ * requests the clocks of the member that forwarded the message, and advances its own clocks to match.
  */
 export class ClockJumpGuard {
   readonly #context: SerfContext;
   readonly #onJump: (clock: ClockName) => void;
   #askFrom: Millis = Number.NEGATIVE_INFINITY;
-  /** Live members by address, as they were at `#listedAt`. */
+  /** The names of live members, keyed by address. Last rebuilt at `#listedAt`. */
   #names: ReadonlyMap<string, string> = new Map();
   #listedAt: Millis = Number.NEGATIVE_INFINITY;
 
-  /** @param leaping called before a local clock jumps */
+  /** @param onJump called just before a local clock jumps far ahead to match a peer's clock */
   constructor(context: SerfContext, onJump: (clock: ClockName) => void) {
     this.#context = context;
     this.#onJump = onJump;
@@ -48,7 +48,7 @@ export class ClockJumpGuard {
     if (now >= this.#askFrom) this.#ask(now, this.#gossiper(now, from));
   }
 
-  /** Follows a peer's clock. Returns true if the local clock is then within range of it. */
+  /** Advances a local clock to a peer's time. Returns false if the jump is too large and was refused. */
   follow(now: Millis, name: ClockName, last: LamportTime, from: StateSource, isNew: boolean): boolean {
     const clock = this.#context.clocks[name];
     const isFar = !clock.reaches(last);
@@ -67,7 +67,7 @@ export class ClockJumpGuard {
     return true;
   }
 
-  /** Reports times in a peer's state that lie far beyond the peer's own clock. */
+  /** Counts and logs Lamport times in a peer's state that are far ahead of that peer's own clock. */
   unexplained(count: number, from: StateSource): void {
     if (count === 0) return;
     const where = hostPort(from.address);
@@ -116,8 +116,8 @@ export class ClockJumpGuard {
   }
 
   /**
-   * Finds a member that may have opened a stream. The source port is arbitrary, and the host may have several
-   * addresses.
+   * Guesses which member opened a TCP stream from this IP address. An exact match is impossible, because the source
+   * port is arbitrary and a host may have several addresses.
    */
   #caller(now: Millis, { ip }: Address): SwimMember | undefined {
     const others = this.#others();

@@ -1,12 +1,12 @@
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 
 /**
- * How far a received time may be ahead of the local clock. A partition causes a lag of only thousands. A node with a
- * larger lag catches up in a push/pull.
+ * How far a received Lamport time may be ahead of the local clock. A network partition leaves a clock only thousands of
+ * ticks behind. A node that is further behind than this limit catches up in a push/pull.
  */
 export const CLOCK_REACH = 2 ** 20;
 
-/** True if two times are close enough to belong to the same range. */
+/** True if two Lamport times are within `CLOCK_REACH` of each other. */
 export function isNear(a: LamportTime, b: LamportTime): boolean {
   return a <= movedBy(b, CLOCK_REACH) && b <= movedBy(a, CLOCK_REACH);
 }
@@ -24,12 +24,12 @@ export class LamportClock {
     return this.#time;
   }
 
-  /** Moves past a time seen in a message; smaller times change nothing. */
+  /** Advances the clock past a time seen in a message. An earlier time changes nothing. */
   witness(seen: LamportTime): void {
     if (seen >= this.#time) this.#time = movedBy(seen, 1);
   }
 
-  /** False for a time too far ahead to have been reached by counting. */
+  /** True if `time` is plausible, meaning at most `CLOCK_REACH` ahead of this clock. */
   reaches(time: LamportTime): boolean {
     return time <= this.#time || time <= movedBy(this.#time, CLOCK_REACH);
   }

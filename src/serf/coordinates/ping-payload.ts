@@ -12,7 +12,7 @@ const coordinate = struct<Coordinate>({
   height: ['Height', f64],
 });
 
-/** The dimension that all known agents use. Other dimensions go through the general codec. */
+/** The number of coordinate dimensions that all known agents use. Any other number needs the general codec. */
 const DIMENSIONS = 8;
 
 /** A template of the payload. Only its numbers vary; each takes eight bytes at a fixed offset. */
@@ -78,7 +78,7 @@ export function decodePingPayload(payload: Uint8Array): Coordinate {
   return decode(coordinate, payload, 1);
 }
 
-/** True for a coordinate of eight dimensions as Go writes it. */
+/** True if the payload matches `template`: an eight-dimensional coordinate, encoded as Serf encodes it. */
 function isUsual(payload: Uint8Array): boolean {
   if (payload.length !== template.length) return false;
   for (let i = 0; i < fixed.length; i += 1) {

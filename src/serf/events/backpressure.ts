@@ -3,12 +3,12 @@ import type { Millis } from '../../base/machine.ts';
 import type { SwimMember } from '../../swim/delegate.ts';
 import type { SerfContext } from '../context.ts';
 
-/** A receipt is requested after this many events, or this many bytes. */
+/** A batch ends after this many events or bytes. A member is then pinged, and its ack is the batch's receipt. */
 const BATCH_EVENTS = 64;
 const BATCH_BYTES = 8 * 1024;
-/** The limit on unacknowledged batches: about one socket buffer, and half of a member's window for late events. */
+/** The most unacknowledged batches. Their events fill about one socket buffer, or half a peer's event history. */
 const OPEN_BATCHES = 16;
-/** After this time, a receipt is considered lost. */
+/** How long to wait for a batch's receipt before it is considered lost. */
 const RECEIPT_MS = 5_000;
 
 /** A pending receipt: the member that was pinged, and when. */
@@ -23,7 +23,7 @@ interface Receipt {
  */
 export class EventBackpressure {
   readonly #context: SerfContext;
-  /** The oldest first. */
+  /** The pending receipts, oldest first. */
   #open: Receipt[] = [];
   #events = 0;
   #bytes = 0;
@@ -32,7 +32,7 @@ export class EventBackpressure {
     this.#context = context;
   }
 
-  /** False while so many receipts are outstanding that another event would probably be lost. */
+  /** True if another event may be sent. With too many unacknowledged batches, it would probably be lost. */
   hasCapacity(now: Millis): boolean {
     if (this.#open.length < OPEN_BATCHES) return true;
     const { members } = this.#context.swim;
@@ -60,10 +60,7 @@ export class EventBackpressure {
     if (this.#events >= BATCH_EVENTS || this.#bytes >= BATCH_BYTES) this.#askForReceipt(now);
   }
 
-  /**
-   * Picks a reachable member with fewer than `fewerThan` outstanding receipts, so that a silent member cannot hold them
-   * all.
-   */
+  /** Picks a member to ping. It must owe fewer than `fewerThan` receipts, so one silent member cannot block all. */
   #reader(fewerThan: number): SwimMember | undefined {
     const { swim, self } = this.#context;
     return swim.members.pick(1, ({ status, facts: { name } }) => {

@@ -3,11 +3,11 @@ import type { Millis } from '../../base/machine.ts';
 import type { MemberEvent, MemberInfo } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 
-/** If more than this share of all members flap, the problem is the network or this node, and no event is held. */
+/** If more than this share of members flap, the network or this node is at fault, so held events are released. */
 const FEW_SHARE = 0.2;
 /** The limit on tracked members. Only a partition makes more members fail at once. */
 const MAX_WATCHED = 1_024;
-/** A node that has received nothing for this many probe intervals is isolated itself. */
+/** If this node has received nothing for this many probe intervals, it assumes that it is the isolated one. */
 const SILENT_PROBES = 2;
 
 /** A member that failed or came back a short time ago. */
@@ -15,13 +15,13 @@ interface Watched {
   /** The member as reported in its last event. */
   member: MemberInfo;
   isUp: boolean;
-  /** The member was up while its events were held, so a member listing may have shown it alive. */
+  /** True if the member was alive while its events were held, so a member listing may have shown it as alive. */
   wasSeen: boolean;
 }
 
 /**
- * Damps the events of a flapping member (serf.md 15.4). A member that fails, returns and fails again stays failed in
- * events until it has been alive for `steadyMs`. The member table always shows the current status.
+ * Suppresses the events of flapping members (serf.md 15.4). If a member fails, returns and fails again, its next join
+ * event is held until it has been alive for `steadyMs`. The member table always shows the current status.
  */
 export class FlappingMembers {
   readonly #context: SerfContext;
@@ -40,7 +40,7 @@ export class FlappingMembers {
     return this.#held;
   }
 
-  /** Takes an event about a single member, before coalescing. */
+  /** Emits an event about a single member, or holds it if the member is flapping. Runs before coalescing. */
   accept(now: Millis, event: MemberEvent): void {
     const { type, members } = event;
     const [member] = members;
@@ -52,7 +52,7 @@ export class FlappingMembers {
     if (!isOver) this.#follow(now, member, type !== 'member-failed');
   }
 
-  /** Emits the held events and resets the flap history, because the member is stable or its link is not the cause. */
+  /** Stops treating a member as flapping. If its events were held, emits its current status where needed. */
   release(now: Millis, name: string): void {
     const watched = this.#held.has(name) ? this.#watched.get(name) : undefined;
     this.#forget(name);
@@ -79,8 +79,8 @@ export class FlappingMembers {
   }
 
   /**
-   * If the host accepts or refuses a connection, its link works: the process was killed or stopped, which is not
-   * flapping.
+   * Starts holding a member's events after a repeated failure, and probes its host over TCP. If the host accepts or
+   * refuses the connection, the network works and the process was merely stopped, so the hold ends.
    */
   #failedAgain(now: Millis, name: string): void {
     const { swim, config } = this.#context;

@@ -9,7 +9,7 @@ export interface EventWatcher {
   see(now: Millis, event: ClusterEvent): void;
 }
 
-/** The path of an event: internal observers, internal queries, flap damping, coalescing, then the host (serf.md 15.1). */
+/** Passes each event to watchers, internal query handling, flap damping, coalescing and the agent (serf.md 15.1). */
 export class EventPipeline {
   readonly flapping: FlappingMembers;
   readonly #watchers: readonly EventWatcher[];

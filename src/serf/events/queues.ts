@@ -17,7 +17,7 @@ type QueueKey = 'intents' | 'queries' | 'events';
 
 type DepthConfig = Pick<SerfConfig, 'maxQueueDepth' | 'minQueueDepth'>;
 
-/** Between two checks (30 seconds apart), a queue may grow to this multiple of its limit. */
+/** A queue that exceeds this multiple of its limit is pruned at once, not at the next check (every 30 seconds). */
 const FLOOD_FACTOR = 2;
 
 /** Depth above which a queue is pruned (serf.md 19.1). */
@@ -25,7 +25,7 @@ export function maxQueueDepth(config: DepthConfig, members: number): number {
   return config.minQueueDepth > 0 ? Math.max(config.minQueueDepth, 2 * members) : config.maxQueueDepth;
 }
 
-/** The three transmit-limited queues of the Serf layer (serf.md 20). No broadcast here replaces another. */
+/** The Serf layer's three broadcast queues (serf.md 20). A new broadcast never replaces a queued one. */
 export class SerfQueues {
   readonly intents: BroadcastQueue;
   readonly queries: BroadcastQueue;
@@ -74,12 +74,12 @@ export class SerfQueues {
     this.events.fill(packer, limit, 'user');
   }
 
-  /** The datagram bytes that the new messages need. */
+  /** The number of datagram bytes needed to send the newly queued messages. */
   get newBytes(): number {
     return this.intents.newBytes + this.queries.newBytes + this.events.newBytes;
   }
 
-  /** Fills an eager datagram for `copies` members, in the same order. */
+  /** Fills an eager push datagram that goes to `copies` members: intents first, then queries, then events. */
   contributeEager(packer: Packer, copies: number): void {
     const limit = transmitLimit(this.#context.config.swim, this.#members.size);
     this.intents.fillEager(packer, copies, limit, 'user');
@@ -109,7 +109,7 @@ export class SerfQueues {
     this.#enqueue(queue, payload, finished);
   }
 
-  /** Finds the recent broadcast of this user event and counts an echo, which reduces its retransmissions. */
+  /** Returns the recent broadcast of a user event that was received again, and reduces its retransmissions. */
   echo(payload: Uint8Array): Broadcast | undefined {
     const broadcast = this.#recentBroadcasts.find(payload);
     if (broadcast !== undefined) broadcast.echoes += 1;
@@ -142,7 +142,7 @@ export class SerfQueues {
   #enqueue(queue: QueueKey, bytes: Uint8Array, finished?: () => void): Broadcast {
     const broadcast = this[queue].enqueue(bytes, finished === undefined ? {} : { finished });
     const old = queue === 'events' ? this.#recentBroadcasts.keep(broadcast) : undefined;
-    // A retransmission after a burst would only make members log a warning about an old event.
+    // Stop retransmitting the evicted event. It is now so old that members would only log a warning about it.
     if (old !== undefined) this.events.withdraw(old);
     if (this[queue].size > FLOOD_FACTOR * this.#limit) this.#prune(this[queue]);
     return broadcast;

@@ -23,7 +23,7 @@ export class RecentBroadcasts {
   }
 }
 
-/** Fits any datagram. Copying bytes into it is cheaper than wrapping them in a new Buffer. */
+/** A buffer large enough for any datagram. Copying bytes into it is cheaper than wrapping them in a new Buffer. */
 const scratch = Buffer.allocUnsafeSlow(65_536);
 
 /** Converts a payload to a map key with one character per byte. Returns '' if the payload exceeds a datagram. */

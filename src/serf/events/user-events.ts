@@ -12,16 +12,16 @@ import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 
 /**
- * The bytes of names and payloads that are remembered: enough for one event of the maximum size per Lamport time, plus
- * a margin. Every push/pull carries them, so the oldest are evicted beyond this limit.
+ * The memory limit for the names and payloads of remembered events, which every push/pull carries. It allows one event
+ * of the maximum size per Lamport time, plus a margin. Beyond the limit, the oldest events are evicted.
  */
 export const MAX_EVENT_MEMORY_BYTES = 8 * 1024 * 1024;
-/** Eviction frees memory down to this share, so that it does not run for every event. */
+/** Eviction reduces memory use to this share of the limit, so that it does not run for every event. */
 const KEPT_SHARE = 0.75;
 
 /**
- * The multiple of `eventBuffer` that is remembered, so that late events are still accepted. At 500 events per second
- * Serf's buffer covers one second, and a host may stall for longer. Push/pulls carry no more than Serf's do.
+ * Events are remembered for this many times `eventBuffer` Lamport times, so that late events are still accepted. At 500
+ * events per second, Serf's buffer covers only one second. A push/pull still carries only `eventBuffer` times.
  */
 const LATE_FACTOR = 4;
 /** `LATE_FACTOR` applies only once this share of `eventBuffer` is filled. Until then, events expire as in Serf. */
@@ -30,14 +30,14 @@ const STREAM_SHARE = 0.25;
 /** The limit on remembered events per Lamport time, because each new event is compared with all of them. */
 export const EVENTS_PER_TIME = 4096;
 
-/** What one remembered event costs beyond its name and payload. */
+/** The memory that one remembered event uses in addition to its name and payload. */
 const EVENT_OVERHEAD_BYTES = 32;
 
 interface Slot {
   readonly ltime: LamportTime;
   readonly events: EventBody[];
   bytes: number;
-  /** No more events of this time are accepted, because evicted events could not be distinguished from new ones. */
+  /** True once this slot's events were evicted. Further ones are rejected, as duplicates can no longer be detected. */
   isClosed: boolean;
 }
 
@@ -74,7 +74,7 @@ export class UserEvents {
     this.#minTime = laterOf(this.#minTime, ltime);
   }
 
-  /** Call this before the event clock jumps, because other members may keep counting from its current value. */
+  /** Keeps accepting events near the current time. Call it before the event clock jumps, as peers may not jump. */
   beforeJump(): void {
     this.#recent.beforeJump(this.#context.clocks.event.time);
   }

@@ -8,19 +8,19 @@ import type { MemberStatuses } from '../members/statuses.ts';
 import type { NameConflict } from '../queries/conflict.ts';
 import type { ReconnectTargets } from './reconnect-targets.ts';
 
-/** Joins that may wait for the active one: one per RPC client, because Serf lets any number wait. */
+/** The maximum number of queued joins. Serf has no limit, so this allows one for each RPC client. */
 export const MAX_WAITING_JOINS = 512;
 
 interface Join {
   readonly operation: OperationId;
   readonly targets: readonly JoinTarget[];
-  /** Whether events from before the join are unwanted. */
+  /** True if user events from before the join are ignored. */
   readonly ignoreOld: boolean;
-  /** Requested by an unprivileged client. Operators' joins do not wait for it. */
+  /** True if an unprivileged client requested the join. An operator's join never waits for such a join. */
   readonly isGuest?: boolean | undefined;
 }
 
-/** Joins that run one after another. */
+/** A queue of joins that run one at a time. */
 interface Lane {
   readonly waiting: Join[];
   current: Join | undefined;
@@ -52,10 +52,7 @@ export class Joins {
     this.#wanted = wanted;
   }
 
-  /**
-   * Whether a push/pull should ignore older events; undefined if no join is running. An operator's join takes
-   * precedence.
-   */
+  /** True if the running join ignores older events; undefined if none runs. An operator's join takes precedence. */
   get ignoresOld(): boolean | undefined {
     if (this.#running.size === 0) return undefined;
     return this.#operators.current?.ignoreOld ?? [...this.#running].some(({ ignoreOld }) => ignoreOld);
@@ -66,7 +63,7 @@ export class Joins {
     return { what: 'waiting joins', size, limit: 2 * MAX_WAITING_JOINS };
   }
 
-  /** An operator's join. One runs at a time, because ignoring old events concerns the whole node (serf.md 8.1). */
+  /** Queues a join. Operators' joins run one at a time, because `ignoreOld` affects the whole node (serf.md 8.1). */
   start(now: Millis, join: Join): void {
     const lane = join.isGuest === true ? this.#unprivileged : this.#operators;
     if (lane.waiting.length >= MAX_WAITING_JOINS) {
@@ -78,8 +75,8 @@ export class Joins {
   }
 
   /**
-   * Contacts addresses where members are expected; the caller repeats this while they are missing. No join intent
-   * follows and no operator's join waits for it. All addresses are contacted in parallel, so dead ones cause no delay.
+   * Contacts addresses where members are expected, all in parallel so that dead addresses cause no delay. Unlike
+   * `start`, it broadcasts no join intent and delays no operator's join. The caller retries while members are missing.
    */
   reach(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void {
     const { effects, isStaying, swim } = this.#context;
@@ -98,7 +95,7 @@ export class Joins {
     });
   }
 
-  /** Adds the name of the member that failed at this address, because another agent may have the address by now. */
+  /** Adds the name of the member that failed at the target's address, to detect that another agent now uses it. */
   #withExpectedName(now: Millis, target: JoinTarget): JoinTarget {
     const name = this.#wanted.nameAt(now, target.address);
     return name === undefined ? target : { ...target, name, allowsReplacement: true };

@@ -19,13 +19,13 @@ export interface ReconnectTarget extends PreviousNode {
   tryAt: Millis;
 }
 
-/** Failed and lost members are pinged four times a minute, so that three pings a minute may be lost. */
+/** The interval between pings to a failed or lost member. One a minute arrives even if three in four are lost. */
 export const RECONNECT_PING_INTERVAL_MS = 15_000;
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
 
 interface RetrySchedule {
-  /** Beyond this limit, the oldest target is evicted. */
+  /** The maximum number of targets. Beyond it, the oldest target is evicted. */
   readonly limit: number;
   readonly keepMs: Millis;
   readonly everyMs: Millis;
@@ -40,14 +40,14 @@ export const RETRY_SCHEDULES = {
     everyMs: RECONNECT_PING_INTERVAL_MS,
     reconnectingNodes: 256,
   },
-  // After a week, another host may have the address.
+  // Lost members are given up after a week, because another host may have the address by then.
   lost: {
     limit: 128,
     keepMs: 7 * 24 * 60 * MINUTE_MS,
     everyMs: RECONNECT_PING_INTERVAL_MS,
     reconnectingNodes: 256,
   },
-  // A valid claim is repeated with every push/pull. The first node that accepts it gossips it to the others.
+  // Few nodes need to try: every push/pull repeats a valid new address, and the first node to accept it gossips it.
   claimed: { limit: 128, keepMs: 5 * MINUTE_MS, everyMs: SECOND_MS, reconnectingNodes: 4 },
 } as const satisfies Record<ReconnectReason, RetrySchedule>;
 
@@ -77,7 +77,7 @@ export class ReconnectTargets {
     return Object.values(this.#lists).every(({ size }) => size === 0);
   }
 
-  /** The first attempt comes at a random point of the interval, so that members lost together are not tried together. */
+  /** Adds a target. Its first attempt is at a random time, so members lost together are not tried together. */
   add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode): void {
     const list = this.#lists[why];
     const { limit, everyMs } = RETRY_SCHEDULES[why];
@@ -117,7 +117,7 @@ export class ReconnectTargets {
     return this.#lists[why].delete(name);
   }
 
-  /** Follows membership events. A member that left or was force-left is no longer a target. */
+  /** Updates the targets after a membership event. A member that left or was force-left is no longer a target. */
   see(now: Millis, event: ClusterEvent): void {
     if (!('members' in event)) return;
     for (const { name, addr, port, status } of event.members) {

@@ -13,7 +13,7 @@ import {
 } from './reconnect-targets.ts';
 
 export const PING_TICK_MS = 1_000;
-/** Beyond this limit, a member that answers a ping is pinged again later instead of being joined. */
+/** The most reconnect joins that run at once. Further members that answer a ping are pinged again later. */
 const MAX_CONCURRENT_JOINS = 4;
 
 const ANSWERED = {
@@ -91,7 +91,7 @@ export class Reconnector {
     });
   }
 
-  /** Whether SWIM would now let a failed member's name move to another address (memberlist.md 3.2 row 7b). */
+  /** True if SWIM would now accept a new address for this failed member (memberlist.md 3.2 row 7b). */
   #isFree(now: Millis, name: string): boolean {
     if (this.#members.get(name)?.status !== 'failed') return false;
     const { swim, config } = this.#context;
@@ -143,7 +143,7 @@ export class Reconnector {
     });
   }
 
-  /** A SWIM join that verifies the member's name, because its address may belong to another cluster by now. */
+  /** Joins a member and verifies its name, because its address may belong to another cluster by now. */
   #join(now: Millis, { name, address }: PreviousNode, ended: SwimSettled): void {
     const { swim, operations } = this.#context;
     swim.join(now, operations.begin(ended), [{ address, name, label: `${name}/${hostPort(address)}` }]);

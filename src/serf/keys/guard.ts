@@ -16,9 +16,10 @@ export interface RemovalFacts {
 }
 
 /**
- * Returns the members that a key removal could lock out, with the reason. A member is safe only if it has shown that it
- * holds the primary key and does not encrypt with the removed key. Left members need no key, but a failed member may
- * return with its old keys. Removing every member's primary key is harmless, because all members refuse it.
+ * Returns the members that a key removal could lock out, each with the reason. A member is safe only if its key listing
+ * shows that it has this node's primary key and does not encrypt with the removed key. Members that left are skipped,
+ * but failed members count, because they may return with their old keys. Removing a key that is primary on every member
+ * is harmless, because every member refuses to remove it.
  */
 export function lockedOutBy(facts: RemovalFacts): Map<string, string> {
   const { members, listings } = facts;

@@ -107,7 +107,7 @@ export class KeyManager {
     this.#removeGuarded(now, job, encodeBase64(primary));
   }
 
-  /** The lockout check needs this node's primary key, so it is skipped if this node has no keys. */
+  /** Removes a key unless that would lock out a member. The check is skipped if this node has no primary key. */
   #removeGuarded(now: Millis, job: Job, primary: string): void {
     const held = this.#context.config.swim.keyring?.size ?? 0;
     if (held > LISTABLE_KEYS) {

@@ -19,7 +19,7 @@ export class KeyTally {
   #numResp = 0;
   #numErr = 0;
 
-  /** @param asked the members that may answer; counting any other answer would hide a silent member */
+  /** @param asked true for a member that was queried; counting other responses could hide a missing response */
   constructor(context: Pick<SerfContext, 'log'>, asked: (name: string) => boolean) {
     this.#context = context;
     this.#asked = asked;
@@ -29,7 +29,7 @@ export class KeyTally {
     return this.#numResp;
   }
 
-  /** The answers that could be read, by member. */
+  /** The responses that could be decoded, keyed by member name. */
   get answers(): ReadonlyMap<string, KeyResponseMessage> {
     return this.#answers;
   }

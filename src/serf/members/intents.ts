@@ -4,12 +4,9 @@ import type { MemberStatus } from '../../events/event.ts';
 
 /** The limit on buffered intents for nodes that SWIM has not reported yet. The oldest are evicted. */
 export const MAX_RECENT_INTENTS = 8192;
-/** The limit on the total length of their names, because one name can have 60,000 characters. */
+/** The limit on the total length of the node names in buffered intents. One name can have 60,000 characters. */
 export const MAX_RECENT_INTENTS_CHARS = 1024 * 1024;
-/**
- * An overflow evicts down to this share, because finding the oldest is slow and a peer's state can name a million
- * nodes.
- */
+/** Eviction shrinks the buffer to this share of its limits, because evicting intents one at a time is too slow. */
 const KEPT_SHARE = 7 / 8;
 
 export type IntentType = 'join' | 'leave';
@@ -21,7 +18,7 @@ export interface RecentIntent {
   readonly at: Millis;
 }
 
-/** Intents that arrived before their member (serf.md 6.5): one per node, replaced only by a later time. */
+/** Buffers join and leave intents about nodes that are not members yet (serf.md 6.5). Keeps the latest per node. */
 export class RecentIntents {
   readonly #byName = new Map<string, RecentIntent>();
   #chars = 0;
@@ -73,7 +70,7 @@ export class RecentIntents {
 export interface IntentSubject {
   readonly status: MemberStatus;
   readonly statusLTime: LamportTime;
-  /** The time came from a push/pull and may belong to a join or a leave, so a leave with the same time may be valid. */
+  /** True if `statusLTime` came from a push/pull, which does not show whether the member joined or left then. */
   readonly isSecondHand: boolean;
 }
 
@@ -84,15 +81,17 @@ export interface IntentSubject {
  */
 export type LeaveVerdict = 'buffer' | 'stale' | 'refute' | 'leaving' | 'repeated' | 'forced' | 'ignore';
 
-/** Whether a leave intent is about this node while it is not leaving, and whether it came from a push/pull. */
 export interface LeaveContext {
+  /** True if the intent is about this node, although this node is not leaving. */
   readonly refutable: boolean;
+  /** True if the intent was inferred from a push/pull instead of being received as a broadcast. */
   readonly isSecondHand: boolean;
 }
 
 /**
- * Evaluates a leave intent. Unlike in Serf, a leave is not stale if it has the same time as one learned only from a
- * push/pull. A leaving member's push/pull may arrive before its intent, and the member would otherwise end as failed.
+ * Decides how to handle a leave intent. Unlike Serf, it accepts an intent whose time equals the member's time if that
+ * time came only from a push/pull. A leaving member's push/pull can arrive before its intent, and dropping the intent
+ * would make the member appear failed instead of left.
  */
 export function evaluateLeave(
   member: IntentSubject | undefined,

@@ -14,8 +14,8 @@ const MAX_PENDING_REMOVALS = 1024;
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 /**
- * If Serf agents must relay the leave intent, it gets a head start of this many gossip rounds, because a member that
- * receives the death first reports a failure. Serf's own leaves take as long.
+ * The number of gossip rounds between sending the leave intent and leaving in SWIM, if Serf agents must relay the
+ * intent. A member that receives SWIM's dead message first would report a failure. Serf's own leaves take as long.
  */
 const HEAD_START_ROUNDS = 3;
 
@@ -81,7 +81,7 @@ export class Leaving {
     if (this.#removals.size >= MAX_PENDING_REMOVALS) {
       throw new CodedError('ERR_REMOVAL_BUSY', `${MAX_PENDING_REMOVALS} forced leaves are already waiting`);
     }
-    // Check before applying the intent: in a cluster of two, the other member may be alive and must receive it.
+    // Check for peers before applying the intent, which may mark the only peer as leaving although it must receive it.
     const hasPeers = hasAlivePeer(this.#statuses.members, self);
     if (this.#statuses.members.get(name)?.status === 'alive') {
       const text = `force-leave of ${name} has no lasting effect while it is alive; stop or isolate its agent first`;

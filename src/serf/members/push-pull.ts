@@ -52,11 +52,11 @@ export interface MergeTargets {
   readonly farTimes: ClockJumpGuard;
   readonly statuses: MemberStatuses;
   readonly userEvents: UserEvents;
-  /** Drop the events that happened before this exchange. */
+  /** True if user events from before this push/pull are dropped. */
   readonly ignoreOld: boolean;
-  /** True if this is the first member that this node has met. */
+  /** True if the peer is the first member that this node has met. */
   readonly isNew: boolean;
-  /** True for another member that SWIM considers live after merging the peer's view of it. */
+  /** Returns true for a member, other than this node, that SWIM considers live after merging the peer's state. */
   readonly isUp: (name: string) => boolean;
 }
 

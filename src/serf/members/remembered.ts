@@ -28,8 +28,8 @@ export class RememberedFailures {
   readonly #context: SerfContext;
   readonly #parts: RememberedParts;
   /**
-   * Failures from before a graceful leave. This node may be meant to stay alone or to join another cluster, so it does not
-   * contact these members until a peer confirms that it knows them.
+   * Members that failed before this node last left the cluster. This node may now be meant to run alone or join another
+   * cluster, so it does not contact them until a peer confirms that it knows them.
    */
   readonly #dormant = new Map<string, RememberedFailure>();
   #startedAt: Millis = 0;
@@ -58,7 +58,7 @@ export class RememberedFailures {
     return this.#dormant.delete(name);
   }
 
-  /** Any event about a member supersedes what the snapshot said. */
+  /** Discards the dormant failures of the members in an event, because the event is newer than the snapshot. */
   see(_now: Millis, event: ClusterEvent): void {
     if (this.#dormant.size > 0 && 'members' in event) for (const { name } of event.members) this.drop(name);
   }
@@ -87,7 +87,7 @@ export class RememberedFailures {
         recorder.failedState(name, 'listed');
       }
     }
-    // A tombstone without a Serf record means that the member was pruned while this node was down.
+    // If only the peer's SWIM table lists a member, as left, the member was pruned while this node was down.
     for (const node of tombstones) {
       const record = table.get(node);
       if (
@@ -100,7 +100,7 @@ export class RememberedFailures {
     }
   }
 
-  /** Returns true if the member is now listed as failed. */
+  /** Adds a remembered member to the member table as failed. Returns true if it was added. */
   #list(now: Millis, failure: RememberedFailure): boolean {
     const { config, self, deadlines } = this.#context;
     const { table, recorder } = this.#parts;
@@ -113,7 +113,7 @@ export class RememberedFailures {
       return false;
     }
     table.add(facts, 'failed').leaveTime = failedAt;
-    // Unlist a dormant member here, because the reaper would start reconnect attempts.
+    // Remove a dormant member with a separate timer, because normal reaping would start reconnect attempts.
     if (isDormant) deadlines.set(`dormant:${name}`, reapAt, () => this.#unlist(name));
     return true;
   }

@@ -22,12 +22,14 @@ import {
 } from './table.ts';
 import { reportUnreadableTags } from './tags.ts';
 
-/** A false leave is refuted once more after this time, when peers have stopped retransmitting it. */
+/** The delay before a false leave intent is refuted a second time. By then, peers no longer retransmit it. */
 export const REFUTE_AGAIN_MS = 15_000;
 
-/** A leave intent may arrive this long before its member's return. */
+/** How long before a member's rejoin its next leave intent may arrive, if messages are reordered. */
 const REORDER_WINDOW_MS = 2_000;
-/** A member that is still present after this multiple of the maximum leave duration is not leaving (serf.md 8.2). */
+/**
+ * A member that is still `leaving` after this multiple of the maximum leave duration is reset to alive (serf.md 8.2).
+ */
 const OVERDUE = 3;
 
 export interface StatusParts {
@@ -98,7 +100,7 @@ export class MemberStatuses {
     this.#emit(now, left ? 'member-leave' : 'member-failed', record);
   }
 
-  /** SWIM saw a member change its address, tags or versions. */
+  /** Handles SWIM's report that a member's address, tags or versions changed. */
   updated(now: Millis, facts: MemberFacts): void {
     const record = this.#table.get(facts.name);
     if (record === undefined) return;
@@ -135,7 +137,7 @@ export class MemberStatuses {
     }
     record.statusLTime = intent.ltime;
     if (verdict === 'ignore') return false;
-    // The member may have rejoined and be leaving again, with its messages arriving out of order.
+    // Buffer the intent: the member may have rejoined and left again, and the rejoin may not have arrived yet.
     if (record.status === 'left' && !isSecondHand)
       this.#intents.upsert(now, record.name, 'leave', intent.ltime);
     if (verdict === 'leaving') this.#setLeaving(now, record);
@@ -176,8 +178,8 @@ export class MemberStatuses {
   }
 
   /**
-   * Broadcasts a join intent: after a join, and to refute a false leave. A leaving node never does, even if a join ends
-   * meanwhile, because the later time would cancel its leave.
+   * Broadcasts a join intent, after a join or to refute a false leave. Does nothing while this node is leaving, because
+   * the join intent's later Lamport time would cancel the leave.
    */
   announceJoin(now: Millis): void {
     const { isStaying, clocks, self } = this.#context;
@@ -187,7 +189,7 @@ export class MemberStatuses {
     this.#parts.queues.add('intents', joinCodec.encode(intent));
   }
 
-  /** Forgets members gone for longer than their limit, and old intents (serf.md 8.4). */
+  /** Removes failed and left members whose timeout has expired, and discards old intents (serf.md 8.4). */
   reap(now: Millis, failedLimitMs: number, leftLimitMs: number): void {
     this.#reapList(now, this.#table.failed, failedLimitMs);
     this.#reapList(now, this.#table.left, leftLimitMs);
@@ -195,8 +197,8 @@ export class MemberStatuses {
   }
 
   /**
-   * Refutes a false leave, and does so again later. Some peers know of the leave only from a push/pull, give it the
-   * same time as the first refutation, and therefore ignore that refutation.
+   * Refutes a false leave intent about this node, now and again later. A peer that learned of the leave from a
+   * push/pull records it with the same Lamport time as the first refutation, and so ignores that refutation.
    */
   #refuteLeave(now: Millis): void {
     this.announceJoin(now);
@@ -281,14 +283,14 @@ export class MemberStatuses {
     return 2 * broadcastTimeoutMs + leavePropagateDelayMs;
   }
 
-  /** A member still present long after its leave was declared left in error, and its refutation was ignored as stale. */
+  /** Schedules a check for a member stuck in `leaving`, as after a false leave whose refutation was ignored. */
   #recheckLeaveLater(at: Millis, name: string): void {
     this.#context.deadlines.set(`leaving:${name}`, at, (now) => {
       if (this.#table.overdue(name)) this.#recheckLeaveLater(now + (OVERDUE - 1) * this.#maxLeaveMs, name);
     });
   }
 
-  /** A leaving member may still refute, so its pruning waits as long as a leave takes. */
+  /** Prunes a leaving member after the time that a leave takes, so that it can still refute a false leave. */
   #pruneLater(now: Millis, name: string): void {
     const { broadcastTimeoutMs, leavePropagateDelayMs } = this.#context.config;
     this.#context.deadlines.set(`prune:${name}`, now + broadcastTimeoutMs + leavePropagateDelayMs, (due) => {

@@ -16,7 +16,7 @@ export interface SerfMember {
   readonly status: MemberStatus;
   /** Lamport time of the last intent accepted. */
   readonly statusLTime: LamportTime;
-  /** When the member failed or left; reaping counts from here. */
+  /** When the member failed or left. The reap timeout starts at this time. */
   readonly leaveTime: Millis | undefined;
 }
 
@@ -26,7 +26,7 @@ export interface MemberRecord extends SerfMember {
   facts: MemberFacts;
   /** Setting this clears `isSecondHand`. */
   statusLTime: LamportTime;
-  /** True if the time is known only from a push/pull, which does not show whether the member joined or left. */
+  /** True if `statusLTime` came from a push/pull, which does not show whether the member joined or left then. */
   isSecondHand: boolean;
   leaveTime: Millis | undefined;
   /** The member's SWIM incarnation when it failed or left; 0 until then. */
@@ -41,9 +41,9 @@ export interface SerfMemberView {
   /** Picks a random member. May return undefined if members have been erased. */
   any(random: Random): SerfMember | undefined;
   /**
-   * Visits each member's intent time and name for a push/pull. Peers treat each time as a join, which would hide a
-   * leave with the same time, so a leaving member is reported with its time minus one. A lingering member is reported
-   * with its real time, because it may be alive and must learn of a false leave to refute it.
+   * Visits each member's Lamport time and name, to encode a push/pull. Peers treat each time as a join intent and would
+   * then ignore a leave intent with the same time, so a leaving member's time is reduced by one. A `LINGERING` member's
+   * time is not reduced, because it may be alive and must learn of the false leave to refute it.
    */
   eachLTime(visit: (statusLTime: LamportTime, name: string) => void): void;
   /** Failed members, in the order they failed. */
@@ -61,9 +61,9 @@ const LINGERING = STATUSES.length;
 /** One array per member field, indexed by row. The arrays are replaced as the table grows. */
 interface Columns {
   readonly rows: NamedRows<MemberFacts>;
-  /** Indices of STATUSES, or LINGERING. */
+  /** Each member's status, as an index into `STATUSES`, or `LINGERING`. */
   status: Uint8Array;
-  /** Negative for a second-hand time; infinite if the value is in `largeTimes`. */
+  /** Each member's Lamport time. It is negated if `isSecondHand`, and infinite if stored in `largeTimes`. */
   statusLTime: Float64Array;
   /** Times too large for a double to hold exactly, keyed by row. */
   readonly largeTimes: Map<number, bigint>;
@@ -133,7 +133,7 @@ class Row implements MemberRecord {
   }
 }
 
-/** Serf's member table, in columns like SWIM's, with its lists of failed and left members. */
+/** Serf's member table, stored as one array per field. It also maintains the lists of failed and left members. */
 export class SerfMembers implements SerfMemberView {
   readonly #columns: Columns;
   /** The records of failed and left members, by row. */
@@ -163,7 +163,6 @@ export class SerfMembers implements SerfMemberView {
     return this.#lists.left;
   }
 
-  /** Lookups among the failed and left members. */
   get gone(): Pick<GoneMembers<MemberRecord>, 'oldest' | 'failedAt'> {
     return this.#lists;
   }
@@ -210,7 +209,7 @@ export class SerfMembers implements SerfMemberView {
     return record;
   }
 
-  /** Changes a status and keeps the lists in sync. */
+  /** Changes a member's status and updates the lists of failed and left members. */
   setStatus(record: MemberRecord, status: MemberStatus): void {
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#lists.put(record, status);
@@ -218,7 +217,7 @@ export class SerfMembers implements SerfMemberView {
     else this.#gone.delete(record.row);
   }
 
-  /** Handles an overdue leave: a leaving member becomes lingering (returns true), and a lingering one becomes alive. */
+  /** Moves a member stuck in `leaving` to `LINGERING` and returns true. A second call makes the member alive. */
   overdue(name: string): boolean {
     const record = this.get(name);
     if (record?.status !== 'leaving') return false;
@@ -240,7 +239,6 @@ export class SerfMembers implements SerfMemberView {
     return this.#gone.get(row) ?? new Row(this.#columns, row);
   }
 
-  /** Grows the columns to fit all rows. */
   #widen(): void {
     const columns = this.#columns;
     const { capacity } = columns.rows;
@@ -250,7 +248,7 @@ export class SerfMembers implements SerfMemberView {
   }
 }
 
-/** A value copy for events, listings and answers. */
+/** Returns a copy of a member's state, for events, listings and query responses. */
 export function memberInfo(
   facts: MemberFacts,
   tags: ReadonlyMap<string, string>,

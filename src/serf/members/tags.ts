@@ -9,7 +9,7 @@ import { MAX_TAGS_BYTES } from '../config.ts';
 
 /** First byte of metadata that holds a map of tags. */
 const TAGS_MAGIC = 0xff;
-/** Older protocols gossip the value of the tag `role` and nothing else. */
+/** Older protocol versions gossip only the value of the `role` tag. */
 const FIRST_PROTOCOL_WITH_TAGS = 3;
 
 const tagMap = mapOf(text);

@@ -52,7 +52,7 @@ export class IncomingQueries {
     return { what: 'open queries', size: this.#open.size, limit: MAX_OPEN_QUERIES };
   }
 
-  /** Call this before the query clock jumps, because other members may keep counting from its current value. */
+  /** Keeps accepting queries near the current time. Call it before the query clock jumps, as peers may not jump. */
   beforeJump(): void {
     this.#recent.beforeJump(this.#context.clocks.query.time);
   }
@@ -182,7 +182,7 @@ export class IncomingQueries {
   }
 }
 
-/** Key queries whose payload Serf reads without checking its length. */
+/** Key queries that crash Serf agents if their payload is empty. */
 const KEY_QUERIES: readonly string[] = [
   InternalQuery.installKey,
   InternalQuery.useKey,
@@ -195,7 +195,7 @@ export function crashesSerf({ filters, name, payload }: QueryMessage): boolean {
   return KEY_QUERIES.includes(name) && (payload === null || payload.length === 0);
 }
 
-/** Serf's prefix for every response error, even for non-key queries (serf.md 10.5). RPC and library clients see it. */
+/** The prefix of every `respond` error. Serf uses it even for queries that are not about keys (serf.md 10.5). */
 const REFUSAL_PREFIX = 'failed to respond to key query: ';
 
 function refuse(code: string, why: string): never {

@@ -27,7 +27,7 @@ export interface RunningQuery {
   readonly timeoutMs: number;
 }
 
-/** gossip interval · multiplier · ⌈log10(N + 1)⌉, in milliseconds (serf.md 10.2). */
+/** Returns the default query timeout in ms: gossip interval · multiplier · ⌈log10(members + 1)⌉ (serf.md 10.2). */
 export function defaultQueryTimeoutMs(gossipIntervalMs: number, mult: number, liveCount: number): number {
   return gossipIntervalMs * mult * Math.ceil(log10(liveCount + 1));
 }
@@ -35,7 +35,7 @@ export function defaultQueryTimeoutMs(gossipIntervalMs: number, mult: number, li
 export interface OutgoingParts {
   readonly members: SerfMemberView;
   readonly queues: Pick<SerfQueues, 'add'>;
-  /** A local query is also handled as an incoming query. */
+  /** Handles local queries too, because this node may be one of their targets. */
   readonly incoming: Pick<IncomingQueries, 'receive'>;
 }
 
@@ -85,7 +85,7 @@ export class OutgoingQueries {
     const endsAt = now + timeoutMs;
     const collector = new ResponseCollector({ id, endsAt, wantsAcks, members, sink, until, audience });
     this.#running.set(ltime, collector);
-    // With no targets the query ends at the next tick, but not before its caller has received its ID.
+    // A query without targets ends at the next tick instead of now, so that the caller first receives its ID.
     const overAt = collector.isComplete ? now : endsAt;
     deadlines.set(`query-over:${ltime}`, overAt, (at) => this.over(at, ltime));
     incoming.receive(now, message);

@@ -113,8 +113,8 @@ export class NameConflict {
   }
 
   /**
-   * Dismisses a conflict with no votes and no reachable rival, so that a forged message or an old address stops no
-   * node.
+   * Ignores a conflict if nobody voted and the other node is unreachable. Otherwise a forged message or an outdated
+   * address could shut this node down.
    */
   #dismiss(claimant: Address): void {
     this.#voting = false;
@@ -124,7 +124,7 @@ export class NameConflict {
     this.#context.log('WARN', message, `${message}: ${hostPort(claimant)}`);
   }
 
-  /** This node needs a majority of the responses. With no responses it loses, because the rival is known to exist. */
+  /** Ends the vote. This node shuts down unless a majority of the responses chose it, even if there were none. */
   #decide(now: Millis, matching: number, responses: number): void {
     this.#voting = false;
     const majority = Math.floor(responses / 2) + 1;

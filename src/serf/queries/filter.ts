@@ -9,7 +9,7 @@ import type { SerfContext } from '../context.ts';
 const FILTER_NODE = 0;
 const FILTER_TAG = 1;
 
-/** Longer expressions never match, to bound time and memory. The default query size limit already excludes them. */
+/** The longest regular expression in a tag filter. Longer ones never match, and exceed the default query size. */
 export const MAX_PATTERN_LENGTH = 1024;
 /** The limit on the total length of a query's expressions. */
 const MAX_QUERY_PATTERNS_LENGTH = 2 * MAX_PATTERN_LENGTH;
@@ -54,7 +54,7 @@ interface Pattern {
 /** A compiled tag filter, or the reason why it matches nothing. `shown` is the text to quote in a warning. */
 export type CompiledPattern = { readonly regex: Pattern } | { readonly shown: string; readonly why: string };
 
-/** Compiles the expression of a tag filter within our limits; never throws. */
+/** Compiles a tag filter's regular expression, unless it is invalid or exceeds the limits above. Never throws. */
 export function compilePattern(expr: string): CompiledPattern {
   if (expr.length > MAX_PATTERN_LENGTH) {
     return {
@@ -84,10 +84,7 @@ type FilterContext = Pick<SerfContext, 'self' | 'counters' | 'log'>;
 export class QueryFilter {
   readonly #context: FilterContext;
   readonly #compiled = new Map<string, Pattern | undefined>();
-  /**
-   * Totals over all expressions of the current query. They share one expression's limits, because a packet holds
-   * dozens.
-   */
+  /** Totals over the current query's regular expressions. Limited too, because one query can contain dozens. */
   #length = 0;
   #costly = 0;
 

@@ -21,7 +21,7 @@ export const LISTABLE_KEYS = 17;
 export interface QueryTargets {
   /** Alive members that match all filters. */
   readonly alive: ReadonlySet<string>;
-  /** Nodes asked by name that are not alive or not known. */
+  /** Nodes that the query addresses by name but that are unknown or not alive. */
   readonly absent: readonly string[];
 }
 

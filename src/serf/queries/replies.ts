@@ -13,9 +13,9 @@ import {
 
 /** A member supports relay messages if its maximum memberlist protocol is at least this (serf.md 4.3). */
 const RELAY_PROTOCOL = 5;
-/** Random draws per member before settling for fewer relays than asked for. */
+/** Relays are picked at random. After this many attempts per cluster member, fewer relays are used. */
 const DRAWS_PER_MEMBER = 3;
-/** Bounds the draws per relay, so that a query flood does not cause a scan of a large table per query. */
+/** The most random picks per requested relay, so that a query flood does not scan a large table for each query. */
 const DRAWS_PER_RELAY = 10;
 
 /** Converts a peer's address bytes, or returns undefined if they are not a valid destination. */
@@ -57,7 +57,7 @@ export class QueryReplies {
   }
 
   #answer(query: QueryMessage, payload: Uint8Array | null): QueryResponseMessage {
-    // An empty payload is sent as nil, like agents that do not distinguish the two.
+    // Send an empty payload as nil, as do agents that do not distinguish between the two.
     const content = payload === null || payload.length === 0 ? null : payload;
     return { ltime: query.ltime, id: query.id, from: this.#context.self, flags: 0, payload: content };
   }

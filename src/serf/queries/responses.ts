@@ -8,7 +8,7 @@ import type { QueryTargets } from './params.ts';
 /** Extra capacity for responses from members that join while the query runs. */
 const CAPACITY_SLACK = 256;
 
-/** Receives a query's acks and responses. The last call passes `undefined` and the tally. */
+/** Receives a query's acks and responses. When the query ends, it is called with only the tally. */
 export type AnswerSink = (now: Millis, answer: QueryAnswer | undefined, tally?: QueryTally) => void;
 
 /** The result of handling one query response message. */
@@ -17,7 +17,7 @@ export type ResponseVerdict = 'delivered' | 'duplicate-ack' | 'duplicate-respons
 /** Collects the acks and responses to a local query, dropping duplicates (serf.md 10.7). */
 export class ResponseCollector {
   readonly id: number;
-  /** Later responses are dropped. */
+  /** The query's deadline. Later responses are dropped. */
   readonly endsAt: Millis;
   readonly #wantsAcks: boolean;
   readonly #capacity: number;

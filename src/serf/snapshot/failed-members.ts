@@ -7,21 +7,24 @@ import { encodeTags } from '../members/tags.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
 /**
- * Failed members in the snapshot (serf.md 16.1). Their lines are comments, so Serf skips all of them, and older releases skip
- * those that they do not know.
+ * Stores failed members in the snapshot (serf.md 16.1). They are written as comment lines, so that Serf ignores them
+ * and older reeve releases ignore the kinds of line that they do not know.
  */
 
-/** Failed members remembered; the oldest failure is evicted first. */
+/** The maximum number of failed members in the snapshot. The oldest failure is evicted first. */
 export const MAX_SNAPSHOT_FAILED = 4_096;
 
-/** Empty metadata would be decoded as an empty `role` tag. */
+/** An encoded empty tag map. Empty metadata cannot be used, because it decodes as an empty `role` tag. */
 const NO_TAGS = encodeTags(new Map(), MAX_PROTOCOL);
 
 const FAILED = '# failed: ';
 const DETAILS = '# failed-details: ';
 const STATE = '# failed-state: ';
 
-/** `listed`: in the member list. `reaped`: only searched for. `dormant`: it was listed when this node left the cluster. */
+/**
+ * The state of a failed member. `listed`: it is still in the member list. `reaped`: it was removed from the list, but
+ * this node still tries to reconnect to it. `dormant`: it was listed when this node left, and is not contacted.
+ */
 const STATES = ['listed', 'reaped', 'dormant'] as const;
 export type FailedState = (typeof STATES)[number];
 
@@ -30,14 +33,14 @@ type Details = Pick<RememberedFailure, 'vsn' | 'meta'>;
 
 interface FailedNode {
   readonly address: Address;
-  /** Unix seconds. */
+  /** When the member failed, in unix seconds. */
   readonly since: number;
   state: FailedState;
   /** Undefined for a reaped member, and in the files of older releases. */
   details: Details | undefined;
 }
 
-/** Each function returns undefined for a name that would break its line. */
+/** Formats the snapshot lines for a failed member. Returns undefined if the name would corrupt the line. */
 export const failedLine = {
   /** `stamped` appends the time later, because the protocol core has no wall clock. */
   failed: (name: string, address: Address) => whole(`${FAILED}${name} ${hostPort(address)}`),
@@ -55,13 +58,13 @@ export function stamped(line: string, seconds: number): string {
 export class FailedMembers {
   readonly #nodes = new Map<string, FailedNode>();
 
-  /** The members to search for, the latest failure first. */
+  /** The members to reconnect to, most recent failure first. */
   get wanted(): readonly PreviousNode[] {
     const nodes = [...this.#nodes].filter(([, { state }]) => state !== 'dormant');
     return nodes.map(([name, { address }]) => ({ name, address })).reverse();
   }
 
-  /** The members that have not been reaped, as of a time in unix seconds. */
+  /** Returns the failed members that have not been reaped. `seconds` is the current unix time. */
   unreaped(seconds: number): RememberedFailure[] {
     return [...this.#nodes].flatMap(([name, { address, since, state, details }]) => {
       if (state === 'reaped') return [];
@@ -89,7 +92,7 @@ export class FailedMembers {
     this.#nodes.delete(name);
   }
 
-  /** This node has left the cluster, so it must not contact any of these members. */
+  /** Handles this node's leave: forgets reaped members and makes the others dormant, so none is contacted. */
   leave(): void {
     for (const [name, node] of this.#nodes) {
       if (node.state === 'reaped') this.#nodes.delete(name);

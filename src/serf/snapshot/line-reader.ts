@@ -14,7 +14,7 @@ export class LineReader {
   #completeBytes = 0;
   #tooLong = 0;
 
-  /** Lines of `maxBytes` and more, newline included, are left out. */
+  /** Lines of `maxBytes` or more, including the newline, are skipped. */
   constructor(maxBytes: number, take: (line: string) => void) {
     this.#maxBytes = maxBytes;
     this.#take = take;
@@ -24,7 +24,7 @@ export class LineReader {
     return this.#completeBytes;
   }
 
-  /** Lines left out because of their length. */
+  /** The number of lines skipped because they were too long. */
   get tooLong(): number {
     return this.#tooLong;
   }

@@ -21,8 +21,8 @@ export const MAX_SNAPSHOT_NODES = 65_536;
 export const SNAPSHOT_FAILED_SECONDS = 7 * 24 * 3_600;
 
 /**
- * No cluster counts this high: at 100,000 events per second it takes 89 years. A higher clock was pushed there by a bad
- * message, so a new run ignores it and learns the current time from its peers.
+ * The highest Lamport time restored from a snapshot. Reaching it takes 89 years at 100,000 events per second, so a
+ * higher time must come from a bad message. A new run ignores such a time and learns the current one from its peers.
  */
 const MAX_PLAUSIBLE_TIME = 2 ** 48;
 
@@ -80,7 +80,7 @@ export class Snapshot {
   readonly #alive = new Map<string, Address>();
   readonly #failed = new FailedMembers();
   readonly #times: Record<ClockName, LamportTime> = { member: 0, event: 0, query: 0 };
-  /** False once a line was skipped that records which events were handled. */
+  /** True unless the saved event clock was rejected, in which case it is unknown which events were handled. */
   #knowsEvents = true;
   /** True if this node has left and has seen no member since. */
   #hasLeft = false;
@@ -104,9 +104,9 @@ export class Snapshot {
     return this.#failed.wanted;
   }
 
-  /** Failed members that have not been reaped, as of a time in unix seconds. */
+  /** Returns the failed members that have not been reaped. `seconds` is the current unix time. */
   failures(seconds: number): readonly RememberedFailure[] {
-    // Older releases do not record that a member was reaped because another one took its address.
+    // Older releases did not record reaping, so skip their entries whose address now belongs to a live member.
     const taken = new Set([...this.#alive.values()].map(hostPort));
     return this.#failed
       .unreaped(seconds)
@@ -178,7 +178,7 @@ export class Snapshot {
     return undefined;
   }
 
-  /** The last line counts, not the largest time. */
+  /** Restores a clock from its snapshot line. A later line overrides an earlier one, even with a smaller time. */
   #applyClock(clock: ClockName, line: string): LineWarning | undefined {
     const { prefix, what } = CLOCKS[clock];
     const text = line.slice(prefix.length);
