@@ -13,7 +13,7 @@ const MAX_RUNNING_PROGRAMS = 32;
  * Starting a process blocks the event loop. A gap between two starts lets the agent answer its peers during a burst.
  */
 const START_GAP_MS = 2;
-/** The first probe runs within this time, because other members wait for its result. The delay is random. */
+/** Maximum random delay before a check's first probe. It is short because other members wait for the result. */
 const FIRST_RUN_MS = 1_000;
 /** Limits the exponential backoff for a probe that cannot be killed, such as one blocked on a dead disk. */
 const MAX_STUCK_DOUBLINGS = 8;
@@ -38,7 +38,7 @@ export interface ChecksParts {
 interface Entry {
   readonly spec: CheckSpec;
   status: CheckStatus;
-  /** The verdict announced until the first result. */
+  /** The verdict (passing, warning or failing) that this node announces until the check's first result. */
   presumed: Verdict | undefined;
   since: string | null;
   last: CheckRun | null;
@@ -74,7 +74,7 @@ export class Checks {
 
   /**
    * Replaces the set of checks. An unchanged check keeps its status. A changed check keeps its last verdict until its
-   * first result, so that a failing service is not briefly returned to service. A new check has no verdict until then.
+   * first result, so that a failing service does not briefly receive traffic. A new check has no verdict at first.
    */
   replace(specs: readonly CheckSpec[]): void {
     const previousTags = new Map(
@@ -95,7 +95,6 @@ export class Checks {
     this.#parts.onTags(this.#tags());
   }
 
-  /** Lists the checks in configuration order. */
   list(): readonly CheckRecord[] {
     const now = this.#parts.clock.now();
     return this.#entries.map(({ spec, status, since, last }) => ({

@@ -24,7 +24,7 @@ import type { CheckSpec } from './spec.ts';
 
 /** The file in the state directory that stores each check's last verdict, to be announced after a restart. */
 const FILE = 'checks.json';
-/** Each save syncs the disk and blocks gossip, so a burst of changes is saved at most this often. */
+/** Minimum time between saves of the verdicts. Each save waits for the disk, which blocks gossip. */
 const SAVE_INTERVAL_MS = 250;
 
 const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
@@ -100,7 +100,7 @@ export class AgentChecks implements Feature {
     return checkProblems(this.#checks.list());
   }
 
-  /** Aborts running probes. The tags stay unchanged, because the node may come back. */
+  /** Aborts running probes. The check tags stay unchanged, because the node may rejoin. */
   stop(): Promise<void> {
     clearTimeout(this.#saveTimer);
     if (this.#isUnsaved) this.#save();
@@ -176,7 +176,7 @@ export class AgentChecks implements Feature {
     }
   }
 
-  /** Ignores verdicts from before the last boot, because the services have restarted since. */
+  /** Reads the saved verdicts. Those from before the last boot are ignored, because the services have restarted. */
   #read(): ReadonlyMap<string, Verdict> {
     const none = new Map<string, Verdict>();
     try {

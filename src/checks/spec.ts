@@ -13,11 +13,11 @@ export interface CheckSpec {
   /** The number of consecutive results needed to worsen the verdict (`failures`) or improve it (`passes`). */
   readonly failures: number;
   readonly passes: number;
-  /** The exit status or HTTP status that is only a warning. */
+  /** The exit status or HTTP status that counts as a warning instead of a failure. */
   readonly warning: number | undefined;
-  /** If `word` is set, the tag has that value, and is removed while the check fails. */
+  /** The tag that announces the verdict. If `word` is set, it is the tag's value, and a failure removes the tag. */
   readonly tag: CheckTag;
-  /** Equal for two specs if and only if they are equivalent. */
+  /** A string that is the same for two checks exactly if their configurations are equivalent. */
   readonly fingerprint: string;
 }
 

@@ -7,18 +7,19 @@ import type { CheckSpec, CheckTag } from './spec.ts';
 /** A service that fails again within this time is flapping, and needs more passes to recover. */
 const FLAP_WINDOW_MS: Millis = 10 * 60_000;
 /**
- * Each relapse doubles the required passes, up to this many times. With a 10s interval and 2 passes, that is 5 minutes.
+ * Each repeated failure of a flapping check doubles the passes needed to recover, at most this many times. With a 10s
+ * interval and 2 passes, recovery then takes up to about 5 minutes.
  */
 const MAX_DOUBLINGS = 4;
 
 export interface CheckStatus {
-  /** Undefined before the first result. */
+  /** The check's announced state. Undefined before the first probe result. */
   readonly verdict: Verdict | undefined;
   /** The number of consecutive results that are all worse than the verdict, or all better. */
   readonly against: number;
-  /** Of the results counted in `against`, the closest to the current verdict. */
+  /** The verdict to switch to: of the results counted in `against`, the result closest to the current verdict. */
   readonly towards: Verdict | undefined;
-  /** How often the check has started failing. Reset after a period without failures. */
+  /** How many times the verdict has changed to failing. Reset after `FLAP_WINDOW_MS` without a failure. */
   readonly falls: number;
   /** The time of the last failing result, regardless of the verdict. */
   readonly failedAt: Millis;
@@ -47,7 +48,7 @@ export function needed(
   return rule.passes * 2 ** Math.min(repeatedFailures, MAX_DOUBLINGS);
 }
 
-/** The status after another result. The first result sets the verdict immediately. */
+/** Returns the check's status after a new probe result. The first result sets the verdict immediately. */
 export function after(before: CheckStatus, result: Verdict, now: Millis, rule: Rule): CheckStatus {
   const { verdict } = before;
   const failedAt = result === 'failing' ? now : before.failedAt;

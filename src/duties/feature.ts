@@ -55,7 +55,7 @@ export class DutyManager implements Feature {
   #isPolling = false;
   #written = '';
   #writtenAt = 0;
-  /** The error from announcing the tags, if they did not fit. */
+  /** The error message if the duty tags exceeded the tag size limit and were not announced; otherwise empty. */
   #unseen = '';
   #released: Promise<void> | undefined;
 
@@ -76,7 +76,7 @@ export class DutyManager implements Feature {
     this.#startPolling();
   }
 
-  /** An agent without duties starts no timer. */
+  /** Starts evaluating the duties periodically, unless the agent has none. */
   #startPolling(): void {
     if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
     this.#isPolling = true;
@@ -87,7 +87,6 @@ export class DutyManager implements Feature {
     this.#evaluate();
   }
 
-  /** Does nothing if there are no duties. */
   #evaluate(): void {
     if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
       return;
@@ -109,7 +108,7 @@ export class DutyManager implements Feature {
     this.#follow();
   }
 
-  /** Evaluates, then lists all duties in the cluster, with this agent's status for those it offers. */
+  /** Lists all duties in the cluster after a fresh evaluation, with this agent's status for the duties it offers. */
   list(): DutyList {
     this.#evaluate();
     const { cluster } = this.#running?.host ?? {};
@@ -165,7 +164,7 @@ export class DutyManager implements Feature {
     return this.#released;
   }
 
-  /** Stops waiting for programs. */
+  /** Stops immediately, without waiting for the duties' programs to finish. */
   stop(): void {
     this.#abortController.abort();
     for (const { notifier } of this.#entries.values()) notifier.abandon();

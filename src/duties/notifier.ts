@@ -18,7 +18,7 @@ export interface NotifierParts {
   readonly self: () => MemberInfo;
   readonly logError: (text: string) => void;
   readonly handlers: Pick<HandlerRunner, 'begin'>;
-  /** The currently configured program. */
+  /** Returns the duty's program from the current configuration. */
   readonly program: () => SupervisedSpec | undefined;
   readonly onNotified: () => void;
 }

@@ -4,7 +4,7 @@ import { parseRecentlySeen } from '../policy/recent-members.ts';
 import { StateFile } from '../system/state-file.ts';
 import type { DutyState } from './core/duties.ts';
 
-/** Relative to the state directory. */
+/** The file in the state directory that stores the duty state. */
 const FILE = 'duties.json';
 
 /** Persists the duty state across restarts. File errors are logged once and are not fatal. */
@@ -48,7 +48,7 @@ export class DutyStateFile {
   }
 }
 
-/** Parses the file's content and ignores malformed data. Ages never decrease, even if the clock was set back. */
+/** Parses the saved state and ignores malformed data. If the clock was set back, no time counts as elapsed. */
 function parseState(found: unknown, now: number): DutyState | undefined {
   const { at, held, seen } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || typeof held !== 'object' || held === null || !Array.isArray(seen)) {

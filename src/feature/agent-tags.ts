@@ -9,7 +9,7 @@ type Tags = ReadonlyMap<string, string>;
 /** The feature that manages a tag, worded to complete the sentence "Tag 'x' is kept …". */
 type TagOwner = `by ${string}`;
 
-/** Changes within this time are gossiped together. */
+/** Tag changes made within this time are gossiped as one update. */
 const BATCH_MS = 200;
 
 export interface AgentTagsOptions {
@@ -44,9 +44,7 @@ export class AgentTags {
     this.#publish = publish;
   }
 
-  /**
-   * Deletes `remove`, then adds `set`, so a key in both is set (agent.md 3.3). Throws a CodedError with Serf's message.
-   */
+  /** Deletes the tags in `remove`, then applies `set` (agent.md 3.3). Throws a CodedError with Serf's message. */
   async update(set: Tags, remove: readonly string[]): Promise<void> {
     for (const name of [...set.keys(), ...remove]) {
       const owner = this.#ownerOf(name);
@@ -61,7 +59,7 @@ export class AgentTags {
    * large.
    */
   reconfigured(before: Tags, after: Tags): Tags | undefined {
-    // Rejects a set that cannot possibly fit before it is copied and compared.
+    // Reject an obviously oversized set of tags early, to avoid copying and comparing it.
     if (after.size > MAX_TAGS_BYTES) this.#encode(after);
     const removed = [...before.keys()].filter((key) => !after.has(key));
     const changed = [...after].filter(([key, value]) => before.get(key) !== value);

@@ -19,7 +19,7 @@ export function maxSilenceMs({ profile }: AgentSettings): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
-/** The facts for `state` handlers and renderers. A flapping member counts as failed, consistent with its events. */
+/** Returns the cluster data for `state` handlers and renderers. Flapping members count as failed, as in events. */
 export function steadyFacts(host: Parameters<typeof clusterFacts>[0]): ClusterFacts {
   const facts = clusterFacts(host);
   const { flapping } = host.cluster.peerHealth();

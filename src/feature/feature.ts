@@ -7,7 +7,7 @@ import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 export interface Feature {
   /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
   readonly operations: Partial<OperationHandlers>;
-  /** Queries from other members, by name. The result is sent back as JSON; the function must not throw. */
+  /** Functions that answer other members' queries, by query name. They must not throw; the result is sent as JSON. */
   readonly queries?: Readonly<Record<string, (query: QueryEvent) => object | Promise<object>>>;
   /** Receives every event except the queries that a feature answers. */
   onEvent?(event: ClusterEvent): void;

@@ -54,7 +54,7 @@ export class GuardStateFile implements GuardStateStore {
     return join(directory, 'guards', `${this.#kind}-${encodeURIComponent(name)}.json`);
   }
 
-  /** Uses the wall clock, because all other clocks reset on restart. */
+  /** Returns the wall-clock time, because the other clocks reset on restart. */
   #now(): number {
     return this.#host.now().getTime();
   }
@@ -67,7 +67,7 @@ export class GuardStateFile implements GuardStateStore {
   }
 }
 
-/** Parses saved guard state, and throws if it is invalid. Ages never decrease, even if the clock was set back. */
+/** Parses saved guard state, and throws if it is invalid. If the clock was set back, no time counts as elapsed. */
 function parseState(found: unknown, now: number): SavedGuardState {
   const { at, applied, seen, foreign } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen))

@@ -19,11 +19,11 @@ export interface HandlerContext extends LoopContext {
 /** Limits that apply to every handler. All times are in milliseconds. */
 export interface HandlerLimits {
   /**
-   * Maximum number of events queued for one handler; on overflow the oldest is dropped. Serf applies backpressure
-   * instead and loses none, so the limit exceeds any burst that a deployment sends.
+   * Maximum number of events queued for one handler; on overflow the oldest is dropped. Serf never drops events (it
+   * applies backpressure), so this limit is set higher than any realistic burst.
    */
   readonly queueLength: number;
-  /** A run that takes longer is terminated; 0 means no timeout. */
+  /** Maximum duration of a handler run before it is terminated; 0 means no timeout. */
   readonly timeoutMs: number;
   /** Delay between TERM and KILL. */
   readonly termGraceMs: number;
@@ -45,7 +45,7 @@ export interface RunOutcome {
   readonly ok: boolean;
   /** Human-readable result: `exit status 3`, `signal: killed`, `ended after its timeout of 30s`. */
   readonly exit: string;
-  /** The last bytes of stdout, or of both outputs if they share a stream. */
+  /** The last bytes of stdout, including stderr if the two share a stream. */
   readonly output: Uint8Array;
   /** The last bytes of stderr. */
   readonly errors: Uint8Array;

@@ -19,7 +19,7 @@ import type { HandlerUnit } from './unit.ts';
 
 interface Parts extends FeatureHost {
   readonly runner: HandlerRunner;
-  /** Renderers share the run history and are held by guards in the same way. */
+  /** The handler operations also cover renderers, which use the same run history and guards. */
   readonly renderers: Pick<Renderers, 'approve' | 'has'>;
 }
 
@@ -44,7 +44,7 @@ export class HandlerOperations {
   runs(name: string, limit: number): readonly RunRecord[] {
     const { runner, renderers } = this.#parts;
     const { history } = runner;
-    // A handler, a renderer and a check of the same name share a log.
+    // Handlers, renderers and checks may have the same name, so look up the runs of all three kinds.
     const kinds = [undefined, 'renderer', 'check'] as const;
     const runs = kinds.flatMap((kind) => history.of(name, kind)).sort((a, b) => b.id - a.id);
     // The runs of a handler that is no longer configured can still be read.
@@ -112,7 +112,7 @@ export class HandlerOperations {
     throw new CodedError('ERR_HANDLER_UNKNOWN', `No handler '${name}'; ${hint}`);
   }
 
-  /** The event of a recorded run. Undefined for handlers that need no event to run again. */
+  /** Returns the event of a recorded run, to rerun it. Undefined for handlers that run without an event. */
   #eventToRepeat(unit: HandlerUnit, run: number): ClusterEvent | undefined {
     if (unit.spec.kind === 'state' || (unit.spec.kind === 'persistent' && run === 0)) return undefined;
     if (run !== 0) return this.#recorded(unit, run);
@@ -146,7 +146,7 @@ export class HandlerOperations {
     throw refused(`Not a valid event: ${event}`);
   }
 
-  /** Resolves `{"event": "member-join", "names": ["a"]}` against the member table. */
+  /** Looks up the members named in a test event such as `{"event": "member-join", "names": ["a"]}`. */
   #membersNamed(json: unknown): ClusterEvent | undefined {
     const { event, names } = (json ?? {}) as { readonly event?: unknown; readonly names?: unknown };
     const type = MEMBER_EVENT_TYPES.find((known) => known === event);

@@ -5,7 +5,7 @@ import type { HealthProblem } from '../api/health.ts';
 export const SETTLING_STEP =
   'wait; if this persists, check that this node can reach the other members over TCP';
 
-/** Reports handlers that are held or whose last run failed. */
+/** Reports handlers that a guard is blocking or whose last run failed. */
 export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {
   return handlers.flatMap(({ name, kind, holds, last }): HealthProblem[] => {
     const common = { what: 'handler', severity: 'warning' } as const;

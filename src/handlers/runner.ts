@@ -27,7 +27,7 @@ export interface HandlerRunnerOptions {
   readonly supervised?: readonly SupervisedSpec[] | undefined;
   readonly context: HandlerContext;
   readonly limits?: Partial<HandlerLimits> | undefined;
-  /** If absent, runs are kept in memory only. */
+  /** Where runs are recorded. Defaults to an in-memory history. */
   readonly history?: RunHistory | undefined;
 }
 
@@ -193,7 +193,7 @@ export class HandlerRunner {
   }
 }
 
-/** The event to rerun after an interruption. It is rerun only once, in case the event itself kills the agent. */
+/** Returns the event of an interrupted run, unless it was already rerun once: it may be what kills the agent. */
 function repeatable(record: RunRecord): ClusterEvent | undefined {
   if (record.cause === 'interrupted' || record.content === undefined) return undefined;
   return eventOfRecord(record);

@@ -5,7 +5,7 @@ export interface HandlerSpec {
   /** The configured text, which identifies the handler across reloads. */
   readonly text: string;
   readonly kind: 'script' | 'module';
-  /** An event runs the handler once per entry that matches, as in Serf. */
+  /** The event filters. As in Serf, the handler runs once for each filter that an event matches. */
   readonly filters: readonly EventFilter[];
   /** A shell command, or the path of an ES module. */
   readonly command: string;

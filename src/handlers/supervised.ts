@@ -48,17 +48,17 @@ export interface SupervisedSpec {
   readonly queue: { readonly limit: number; readonly overflow: OverflowRule };
   readonly retry: RetryRule;
   readonly concurrency: number;
-  /** Undefined means the agent's user. */
+  /** The user that the handler runs as. Defaults to the agent's user. */
   readonly user: HandlerUser | undefined;
-  /** Undefined means the agent's working directory. */
+  /** The handler's working directory. Defaults to the agent's. */
   readonly directory: string | undefined;
   readonly environment: EnvironmentRule;
   readonly rerunInterrupted: boolean;
-  /** Used only by `state` handlers. */
+  /** The rules for when a `state` handler runs. Other kinds of handler ignore them. */
   readonly policy: ActingRules;
-  /** Used only by `persistent` handlers. */
+  /** True if a `persistent` handler must acknowledge each event. Other kinds of handler ignore this. */
   readonly acknowledge: boolean;
   readonly inFlight: number;
-  /** Equal only for equivalent specs. A reload leaves a handler with an unchanged fingerprint running. */
+  /** Identifies the configuration. A reload leaves a handler running if its fingerprint is unchanged. */
   readonly fingerprint: string;
 }

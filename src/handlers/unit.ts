@@ -20,7 +20,7 @@ export interface DryRun {
   /** A sentence that says whether the handler would run. */
   readonly verdict: string;
   readonly runs: boolean;
-  /** Variables besides the inherited ones. */
+  /** The environment variables that the run would get in addition to those inherited from the agent. */
   readonly environment: Readonly<Record<string, string>>;
   readonly input: Uint8Array;
 }
@@ -40,13 +40,13 @@ export interface HandlerUnit {
   readonly status: HandlerStatus;
   /** Offers an event; the unit applies its own filters. Never blocks and never throws. */
   offer(event: ClusterEvent): void;
-  /** Reruns an event out of order. Resolves with undefined if no run took place. */
+  /** Runs the handler on an earlier event or a test event. Resolves with undefined if no run took place. */
   again(
     event: ClusterEvent | undefined,
     cause: 'rerun' | 'test' | 'interrupted',
   ): Promise<RunOutcome | undefined>;
   dryRun(event: ClusterEvent | undefined): DryRun;
-  /** Lets a held run proceed once; returns false if nothing is held. Absent for units that are never held. */
+  /** Allows one run that a guard is blocking. Returns false if none is blocked. Absent for units without guards. */
   approve?(): boolean;
   /** Stops accepting events and resolves when the remaining work is done. */
   finish(): Promise<void>;
@@ -61,11 +61,11 @@ export interface UnitParts {
   readonly limits: HandlerLimits;
   readonly pool: ChannelPool;
   readonly history: RunHistory;
-  /** A copy of the agent's environment from startup. Reading `process.env` would dominate the cost of a run. */
+  /** A copy of the agent's environment, taken at startup because reading `process.env` for every run is slow. */
   readonly inherited: Environment;
 }
 
-/** A run whose start and end are recorded in the run history. It can be stopped before it starts. Never rejects. */
+/** Starts a run and records its start and end in the run history. It can be stopped before it starts. Never rejects. */
 export function recordedRun(
   history: RunHistory,
   start: RunStart,

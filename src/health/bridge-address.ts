@@ -15,7 +15,7 @@ export function bridgeProblems(
   try {
     bridge = containerBridgeOf(ip, addresses());
   } catch {
-    // The system cannot list its interfaces without a free file descriptor.
+    // Listing the interfaces fails if no file descriptor is free; report no problem in that case.
   }
   if (bridge === undefined) return [];
   const text = `this node advertises ${ip}, the address of the container bridge ${bridge}, which other hosts usually cannot reach`;

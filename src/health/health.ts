@@ -71,7 +71,7 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   return [{ what: 'alone', severity: 'warning', text, next }];
 }
 
-/** Members reachable only over TCP look healthy, but are declared failed as soon as TCP is briefly interrupted. */
+/** Reports members that answer over TCP but not UDP. They look healthy, but fail if TCP is briefly interrupted. */
 function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] {
   const { detours } = cluster.peerHealth();
   const found = cluster
@@ -85,7 +85,7 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
   return [{ what: 'udp', severity: 'warning', text, next }];
 }
 
-/** Flapping members may be listed as alive, yet are left out of rendered files. */
+/** Reports flapping members, which may be listed as alive but are left out of rendered files. */
 function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
   const { flapping } = cluster.peerHealth();
   if (flapping.size === 0) return [];

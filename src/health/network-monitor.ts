@@ -15,17 +15,17 @@ import { bridgeProblems } from './bridge-address.ts';
  * as failed. Without a warning, an operator would look for the problem on those members.
  */
 
-/** Interval of background polls. A request always computes the current state. */
+/** How often the network is checked in the background. API requests always trigger a fresh check. */
 const POLL_INTERVAL_MS = 5_000;
 
 /**
- * Most polls are skipped while traffic is this recent. Traffic shows that the node still has its address, unless the
- * sender is on the same host.
+ * Most polls are skipped if a member's traffic arrived within this time. Incoming traffic shows that the node still has
+ * its IP address, unless the sender is on the same host.
  */
 const RECENT_MS = 2_000;
 const SKIPPED_POLLS = 5;
 
-/** The counter of datagrams for which this host has no route. */
+/** The name of the counter for datagrams that were not sent because this host has no route. */
 const UNREACHABLE = 'undeliverable:unreachable';
 
 const WILDCARDS = ['0.0.0.0', '::'];
@@ -47,7 +47,7 @@ export class NetworkMonitor {
   readonly #clock: () => Millis;
   /** The host's addresses at the last successful poll. */
   #present: readonly InterfaceAddress[] = [];
-  /** The interface that had the address when it was last seen. */
+  /** The network interface on which this node's IP address was last seen. */
   #lastInterface: string | undefined;
   /** The count of unroutable datagrams when traffic last arrived from a member. */
   #lostBefore = 0;
@@ -100,7 +100,7 @@ export class NetworkMonitor {
     this.#reported = found;
   }
 
-  /** The current problems. Isolation comes first, because it means that everything else may be out of date. */
+  /** Returns the current problems. Isolation is listed first, because an isolated node's other data may be stale. */
   problems(): NetworkProblems {
     const address = this.#lostAddress();
     const peers = this.#silence();
@@ -110,13 +110,13 @@ export class NetworkMonitor {
     ]);
   }
 
-  /** The system lists only interfaces that are up, so this also detects a link that is down. */
+  /** Returns a message if this node's IP address has disappeared from the host, or its interface is down. */
   #lostAddress(): string | undefined {
     const own = this.#ownAddress();
     const addresses = this.#hostAddresses();
     const found = addresses.find(({ ip }) => sameIp(ipBytes(ip) ?? NO_BYTES, own));
     if (found !== undefined) this.#lastInterface = found.name;
-    // An address never seen on an interface is not lost: it is a router's address or an unlisted loopback address.
+    // If the address was never on an interface, it is a router's or an unlisted loopback address, so it is not lost.
     if (found !== undefined || this.#lastInterface === undefined) return undefined;
     const isUp = addresses.some(({ name }) => name === this.#lastInterface);
     const why = isUp
@@ -125,7 +125,7 @@ export class NetworkMonitor {
     return `this node has lost its address ${ipText(own)}: ${why}; see 'ip address'`;
   }
 
-  /** Listing interfaces fails without a free file descriptor, and in a sandbox without netlink. */
+  /** Lists the host's addresses. This can fail if no file descriptor is free, or in a sandbox without netlink. */
   #hostAddresses(): readonly InterfaceAddress[] {
     try {
       this.#present = this.#addresses();

@@ -31,7 +31,7 @@ export function historyFeature(host: FeatureHost, sources: Sources) {
       },
       member({ name }) {
         const { members } = sources.members.list();
-        // Clients request a name that is not valid UTF-8 by the form shown in the member list.
+        // If a member's name is not valid UTF-8, clients send the name as the member list displays it.
         const member =
           members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
         if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);

@@ -55,7 +55,7 @@ const PART_OF = {
 
 /** The entry types that set a member's status. */
 const STATUS_TYPES: readonly HistoryType[] = ['join', 'leave', 'failed'];
-/** The last status change is kept indefinitely for this many members. The oldest changes are evicted first. */
+/** Maximum number of members whose last status change is kept regardless of age. The oldest is evicted first. */
 const MAX_STATUSES = 10_000;
 
 const byId = (a: HistoryEntry, b: HistoryEntry): number => a.id - b.id;
@@ -65,7 +65,7 @@ export class Journal implements History {
   readonly #store: RecordStore<HistoryEntry> | undefined;
   readonly #limits: JournalLimits;
   readonly #now: () => Date;
-  /** Each part maps ids to entries, oldest first. */
+  /** The entries of each category, by id, oldest first. */
   readonly #parts = new Map<Part, Map<number, HistoryEntry>>();
   readonly #statuses = new Map<string, HistoryEntry>();
   readonly #readers = new Set<Subscription<HistoryEntry>>();
@@ -100,7 +100,7 @@ export class Journal implements History {
   /** Adds an entry and delivers it to subscribers. Never throws. */
   add(fact: Fact): HistoryEntry {
     const now = this.#now();
-    // Using the clock keeps ids above those of earlier runs, even if no entry was persisted.
+    // Ids are derived from the clock, so that they keep increasing across restarts even if nothing was persisted.
     const id = Math.max(this.#last + 1, now.getTime());
     const entry = { id, at: now.toISOString(), ...fact };
     this.#keep(entry);

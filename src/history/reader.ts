@@ -31,7 +31,7 @@ export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
   );
 }
 
-/** Maintenance and check changes of other members appear only as tag updates. */
+/** Returns the extra entry types that a tag update matches: tags announce other members' maintenance and checks. */
 function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryType[] {
   if (type !== 'update') return [];
   return [
@@ -42,7 +42,7 @@ function impliedTypes({ type, changed = [] }: HistoryEntry): readonly HistoryTyp
 
 /** The read-only view of the history that RPC and HTTP use. */
 export interface History {
-  /** Oldest first. */
+  /** Returns the entries that match the filter, oldest first. */
   entries(filter?: HistoryFilter): readonly HistoryEntry[];
   /** The history is complete from this id onward. 0 if there are no entries. */
   readonly first: number;

@@ -86,7 +86,7 @@ export class HistoryRecorder {
         this.#add({ type: 'stalled', tookMs: Math.round(finding.lateMs) });
         return;
       case 'accused':
-        // Rate-limited, because any host that can send a datagram can send unlimited suspicions of this node.
+        // Rate-limit these entries: any host that can send a datagram could flood this node with suspicions about it.
         this.#limited(finding.type, true, () => ({ ...finding, node: this.#self }));
         return;
       case 'conflict':
@@ -224,7 +224,7 @@ export class HistoryRecorder {
   }
 }
 
-/** The fields that describe this node's unanswered probes. */
+/** Returns the history entry fields that describe which of this node's probes went unanswered. */
 function tried({
   sent,
   asked,
@@ -234,7 +234,7 @@ function tried({
   return { asked, unreached, ...(tcp !== undefined && { tcp }), ...(!sent && { unsent: true }) };
 }
 
-/** Describes how the previous run ended, according to the history; undefined for the first run. */
+/** Describes how the agent last stopped, according to the history; undefined if it has not run before. */
 function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefined {
   const last = entries.at(-1);
   if (last === undefined) return undefined;

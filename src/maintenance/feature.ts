@@ -11,12 +11,12 @@ import type { StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { Maintenance } from './maintenance.ts';
 
-/** Relative to the state directory. */
+/** The file in the state directory that stores the maintenance state. */
 const FILE = 'maintenance.json';
 
 const TAG_OWNER = "by the maintenance of this node: see 'reeve maint'";
 
-/** Created before the node starts, so that the node's first announcement includes a maintenance in progress. */
+/** Creates the maintenance feature. Call it before the node starts, so that its first announcement has the tag. */
 export function maintenanceFeature(host: StartupHost) {
   const { now, log, history, tags } = host;
   const { nodeName, config } = host.settings();

@@ -4,9 +4,9 @@ import { messageOf } from '../base/errors.ts';
 import { StateFile } from '../system/state-file.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 
-/** The expiry is polled, because the wall clock can change. */
+/** How often to check whether maintenance has expired. A single timer would miss changes of the wall clock. */
 const POLL_INTERVAL_MS = 30_000;
-/** The tag is kept short, because tags have a size limit and are stored by every member. */
+/** Maximum size of the maintenance tag. All tags share a size limit, and every member stores them. */
 const TAG_BYTES = 64;
 /** Limits the requester's name in the tag, to leave space for the reason. */
 const BY_BYTES = 16;
@@ -42,7 +42,7 @@ export class Maintenance {
   #lastError = '';
   #timer: Timer | undefined;
 
-  /** Resumes the maintenance of an earlier run. The node does not have to be running yet. */
+  /** Resumes any maintenance that was active before the restart. The node does not have to be running yet. */
   constructor(parts: MaintenanceParts) {
     this.#parts = parts;
     this.#kept = this.#read();
@@ -101,7 +101,7 @@ export class Maintenance {
     return this.record;
   }
 
-  /** Leaves the saved state in place for the next run. */
+  /** Stops without deleting the saved state, so that maintenance resumes after a restart. */
   close(): void {
     clearTimeout(this.#timer);
   }

@@ -15,7 +15,7 @@ export interface RpcBackend {
   join(
     addresses: readonly string[],
     replay: boolean,
-    /** True for an unprivileged client. Other joins do not wait for this one. */
+    /** True if the client is unprivileged. Its join then does not delay other joins. */
     isUnprivileged: boolean,
     /** Called with each problem that may still keep the agent out of the cluster, such as a name conflict. */
     onWarning?: (text: string) => void,

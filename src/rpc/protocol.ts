@@ -4,32 +4,31 @@ import type { MemberEvent, QueryEvent, UserEvent } from '../events/event.ts';
 
 /** The RPC protocol's commands, messages and bodies (agent.md 1-6). Field names are Go's, sorted by byte order. */
 
-/** The only protocol version there is. */
 export const RPC_VERSION = 1;
 
 /** Where an RPC server listens or a client connects: TCP, or the path of a unix socket. */
 export type RpcAddress = { readonly host: string; readonly port: number } | { readonly path: string };
 
-/** `127.0.0.1:7373`, `[::1]:7373` or the socket's path. */
+/** Formats an RPC address as `127.0.0.1:7373`, `[::1]:7373` or the socket's path. */
 export function addressText(address: RpcAddress): string {
   return 'path' in address ? address.path : hostPort({ ip: address.host, port: address.port });
 }
 
-/** What other users may do over a TCP port without a key. Each value includes those before it. */
+/** The `rpc_others` levels: what untrusted clients may do over TCP without a key, from least to most access. */
 export const OTHERS_MAY = ['none', 'read', 'use', 'all'] as const;
 export type OthersMay = (typeof OTHERS_MAY)[number];
 
 /** Whether a command's request and reply have bodies, and which clients may run it. */
 export interface CommandShape {
-  /** The request header is followed by a body. */
+  /** True if the request header is followed by a body. */
   readonly request: boolean;
   /** True if the reply has a body. Clients read it after every error too, except `Authentication required`. */
   readonly answer: boolean;
-  /** The lowest `rpc_others` level at which any client may run it. `never` means trusted clients only. */
+  /** The lowest `rpc_others` level that lets untrusted clients run the command. `never` means trusted clients only. */
   readonly others: OthersMay | 'never';
 }
 
-/** Every command of agent.md 3. */
+/** All RPC commands (agent.md 3). */
 export const COMMANDS = {
   handshake: { request: true, answer: false, others: 'none' },
   auth: { request: true, answer: false, others: 'none' },
@@ -73,7 +72,7 @@ export const LONG_COMMANDS: ReadonlySet<string> = new Set([
   ...OPERATION_LIST.flatMap(([name, { isSlow }]) => (isSlow ? [name] : [])),
 ]);
 
-/** True for a command this protocol has; safe for names such as `constructor`. */
+/** True if `name` is an RPC command. Inherited property names such as `constructor` do not match. */
 export function isCommand(name: string): name is CommandName {
   return Object.hasOwn(COMMANDS, name);
 }
@@ -100,7 +99,7 @@ export const RPC_ERRORS = {
 export const PING_QUERY = '_serf_ping';
 export const INTERNAL_QUERY_PREFIX = '_serf_';
 
-/** A value that msgpackr can write in this dialect. `Encoded` (codec.ts) covers values that it cannot write itself. */
+/** A value that msgpackr can encode as this protocol requires. Other values must be wrapped in `Encoded` (codec.ts). */
 export type WireValue =
   | null
   | boolean
@@ -133,7 +132,7 @@ export type StreamedEvent = MemberEvent | UserEvent | StreamedQuery | StreamGap;
 /** The `Event` field of a `StreamGap`. No Serf event has this name. */
 export const GAP_EVENT = 'gap';
 
-/** The filter of `members-filtered`. Values are RE2 expressions, anchored without grouping (agent.md 3.2). */
+/** The filter of `members-filtered`. Values are RE2 expressions, wrapped as `^EXPR$` as in Serf (agent.md 3.2). */
 export interface MemberFilter {
   readonly tags?: ReadonlyMap<string, string>;
   /** If empty or absent, any status matches. */

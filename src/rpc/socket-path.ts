@@ -24,13 +24,13 @@ const SOCKET_NAME = 'rpc.sock';
 /** The socket paths of the packaged systemd service. Clients try them by default. */
 const SERVICE_SOCKETS = [`/run/reeve/${SOCKET_NAME}`, `/var/lib/reeve/${SOCKET_NAME}`] as const;
 
-/** The socket directory of a root agent without its own directory. In `/tmp`, any user could take the name first. */
+/** The default socket directory for an agent running as root. It is not in `/tmp`, where any user could create it. */
 const ROOT_DIRECTORY = '/run/reeve-0';
 
 const OTHERS_MAY_WRITE = 0o022;
 
 const SHARED_SOCKET_MODE = 0o660;
-/** Lets the group reach the socket, but not list the directory. */
+/** The group execute bit, which lets the group reach the socket but not list the directory. */
 const GROUP_MAY_PASS = 0o010;
 const OTHERS_MAY_PASS = 0o001;
 
@@ -49,7 +49,7 @@ export interface SocketOwner {
   readonly env: SocketEnvironment;
   /** The numeric user id; -1 where the system has none. */
   readonly uid: number;
-  /** The socket is shared with a group, so other users must be able to reach it. */
+  /** True if the socket is shared with a group, so that other users must be able to reach it. */
   readonly shared?: boolean;
 }
 
@@ -78,7 +78,7 @@ export function socketCandidates(env: SocketEnvironment, uid: number): string[] 
   const own = [userDirectory(env, uid), `/run/user/${uid}`, userDirectory({}, uid)]
     .map((directory) => join(directory, name))
     .filter((path) => isSocketIn(path, uid, (directory) => ownedOnlyBy(directory, uid)));
-  // These directories may have any owner: only root can create them, so root chose that owner.
+  // The owner of these directories is not checked: only root can create them, so root chose the owner.
   const service = [...SERVICE_SOCKETS, join(ROOT_DIRECTORY, name)].filter((path) =>
     isSocketIn(path, 0, closedToOthers),
   );

@@ -1,7 +1,7 @@
 import { OutputTail } from '../../system/outputs.ts';
 import { OUTPUT_BYTES } from './network.ts';
 
-/** The rest of a longer line is discarded. */
+/** Maximum length of a line in the response. Longer lines are truncated. */
 const MAX_LINE_BYTES = 65_536;
 const LF = 0x0a;
 const STATUS_LINE = /^HTTP\/\d(?:\.\d)?\s+(\d{3})(?!\d)/i;
@@ -38,12 +38,12 @@ export class ResponseReader {
     }
   }
 
-  /** Call when the connection has closed: the last line may lack its line ending. */
+  /** Processes a last line that has no line ending. Call this when the connection has closed. */
   end(): void {
     if (this.#line.length > 0) this.#endLine();
   }
 
-  /** Returns the number of bytes consumed. */
+  /** Reads part of the response body and returns the number of bytes consumed. */
   #readBody(bytes: Buffer): number {
     const part = bytes.subarray(0, Math.min(bytes.length, this.#remaining));
     this.body.push(part);
@@ -52,7 +52,7 @@ export class ResponseReader {
     return part.length;
   }
 
-  /** Returns the number of bytes consumed. */
+  /** Reads up to the end of the current line and returns the number of bytes consumed. */
   #readLine(bytes: Buffer): number {
     const end = bytes.indexOf(LF);
     const length = end < 0 ? bytes.length : end + 1;
@@ -78,7 +78,7 @@ export class ResponseReader {
       this.#state = 'invalid';
       return;
     }
-    // No other response follows 101 Switching Protocols.
+    // A 1xx status precedes the final response, except 101 Switching Protocols, which is final.
     const isInterim = status >= 100 && status < 200 && status !== 101;
     if (!isInterim) this.status = status;
     this.#state = 'headers';
@@ -99,7 +99,7 @@ export class ResponseReader {
     }
   }
 
-  /** A length of zero, or a malformed one, ends the response. */
+  /** Prepares to read a body or chunk of `length` bytes. A zero or malformed length ends the response. */
   #expect(length: number): void {
     this.#remaining = length;
     this.#state = length > 0 ? 'body' : 'complete';

@@ -14,7 +14,7 @@ import type { TrustStore } from './trust-store.ts';
 const MAX_REDIRECTS = 10;
 /** Reading stops after this many bytes of one response, headers included. */
 const MAX_RESPONSE_BYTES = 1 << 20;
-/** How long the body is read once the result is known. */
+/** Maximum time spent reading the body after the status has determined the check's result. */
 const MAX_BODY_WAIT_MS = 250;
 const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 const UNTRUSTED_ISSUER = /SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/;
@@ -56,7 +56,7 @@ function open({ url }: Request, spec: HttpSpec, trust: TrustStore): Socket {
   const name = (spec.tlsServerName ?? host).replace(/\.$/, '');
   return connectTls({
     ...options,
-    // SNI carries host names only (RFC 6066, 3).
+    // The TLS server name (SNI) must be a host name, not an IP address (RFC 6066, 3).
     ...(isIP(name) === 0 && { servername: name }),
     ALPNProtocols: ['http/1.1'],
     rejectUnauthorized: !spec.tlsSkipVerify,
@@ -104,7 +104,7 @@ function exchange(
   });
 }
 
-/** Adds the fix to common TLS errors, and shortens OpenSSL's internal messages. */
+/** Rewrites common TLS errors to say how to fix them, and shortens OpenSSL's internal messages. */
 function explained(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   const code = codeOf(error);

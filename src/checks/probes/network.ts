@@ -32,7 +32,7 @@ export function tcpProbe({ target, timeoutMs }: CheckSpec, until: AbortSignal): 
   });
 }
 
-/** Options that try each address of `host` in turn. */
+/** Returns socket options that make Node.js try each IP address of `host` in turn. */
 export function connectOptions(host: string, port: number, timeoutMs: number): TcpNetConnectOpts {
   return {
     host,
@@ -44,7 +44,7 @@ export function connectOptions(host: string, port: number, timeoutMs: number): T
   };
 }
 
-/** Runs a probe that must settle as soon as its signal aborts. An error becomes a failing result. */
+/** Runs a probe with a timeout and turns errors into failing results. The probe must end when its signal aborts. */
 export async function withTimeout(
   timeoutMs: number,
   until: AbortSignal,

@@ -8,7 +8,7 @@ import { readText } from '../../system/read-text.ts';
 /** The certificate authorities that HTTPS checks trust. Node.js 20 does not read the host's store itself. */
 
 export interface StoreLocations {
-  /** Only the first bundle that exists is read. */
+  /** Possible paths of the host's CA bundle. Only the first file that exists is read. */
   readonly bundles: readonly string[];
   readonly directories: readonly string[];
 }
@@ -26,7 +26,7 @@ const SYSTEM_LOCATIONS: StoreLocations = {
 
 const MAX_BUNDLE_BYTES = 4 << 20;
 const MAX_DIRECTORY_ENTRIES = 4_096;
-/** One TLS context for each check, plus one for the host's trust store. */
+/** Size of the TLS context cache: one context for each possible check, plus one for the host's trust store. */
 const MAX_CONTEXTS = 257;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -72,7 +72,7 @@ export class TrustStore {
     return [...(bundle === undefined ? [] : [bundle]), ...(listed ? listed.split(':') : directories)];
   }
 
-  /** Returns undefined if the host has no trust store. Node.js then uses its built-in certificate authorities. */
+  /** Reads the host's CA certificates. If there are none, returns undefined, and Node.js uses its built-in CAs. */
   #systemCertificates(paths: readonly string[]): string[] | undefined {
     const found = paths.flatMap(filesAt).flatMap(readCertificates);
     if (found.length === 0) return undefined;
@@ -102,7 +102,7 @@ function filesAt(path: string): readonly string[] {
   }
 }
 
-/** Skips the dangling symlinks, subdirectories and unreadable files that a trust store may contain. */
+/** Reads a certificate file, skipping the dangling symlinks, directories and unreadable files in a trust store. */
 function readCertificates(path: string): readonly string[] {
   const stats = statOf(path);
   if (stats?.isFile() !== true || stats.size > MAX_BUNDLE_BYTES) return [];

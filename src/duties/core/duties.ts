@@ -7,7 +7,7 @@ import type { ClusterState, DutyRule } from './ownership.ts';
 
 /** How long a member counts toward the cluster size after it was last alive, unless it left gracefully. */
 const QUORUM_WINDOW_MS: Millis = 3_600_000;
-/** After this long without a state exchange, a node trusts its own view of the cluster. */
+/** How long a node waits to synchronize with another member before it trusts its own view of the cluster. */
 const MAX_SYNC_WAIT_MS: Millis = 30_000;
 /**
  * After a member fails, reachability checks continue for this many grace periods, which gives the next candidate time
@@ -66,7 +66,7 @@ export class Duties {
 
   /** The tags that announce this node's duties. */
   get tags(): ReadonlyMap<string, string> {
-    // Offer nothing while resynchronizing, so that other members do not wait for this node.
+    // While this node resynchronizes after a stall, it offers no duties, so that others do not wait for it.
     const offered = this.#hasSlept ? [] : this.all.filter((duty) => !duty.isRetired);
     return dutyTags(new Map(offered.map(({ rule }) => [rule.name, rule.weight])), this.#held);
   }
@@ -96,7 +96,7 @@ export class Duties {
   evaluate(now: Millis, view: ClusterView): void {
     const { self, wall, members } = view;
     const before = this.#clusterState;
-    // A system suspend may have stopped one of the two clocks.
+    // Use the larger elapsed time, because either clock may have stopped while the system was suspended.
     const sleptMs = before === undefined ? 0 : Math.max(now - before.now, wall - before.wall);
     this.#recordFailures(now, view);
     this.#absent = this.#sweep(now, view);
@@ -138,7 +138,7 @@ export class Duties {
     this.#hasSlept = false;
   }
 
-  /** The node's view may be stale, so it waits for a state exchange, as it does after startup. */
+  /** Starts waiting for a state exchange with another member, because this node's view may be stale. */
   #awaitSync(now: Millis, { exchanges }: ClusterView): void {
     this.#settledAt = undefined;
     this.#hasSlept = true;
@@ -146,7 +146,7 @@ export class Duties {
     this.#exchangesBefore = exchanges;
   }
 
-  /** Checks which members are reachable, so that an owner detects a lost quorum before others take over. */
+  /** Returns the unreachable members, so that an owner detects a lost quorum before another member takes over. */
   #sweep(now: Millis, { self, members, suspects, reachability }: ClusterView): ReadonlySet<string> {
     const isAnyMemberMissing = suspects.size > 0 || this.#absent.size > 0;
     const failedAt = [...this.#failed.values()].at(-1) ?? Number.NEGATIVE_INFINITY;

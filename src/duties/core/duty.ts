@@ -14,7 +14,7 @@ export interface ViewConfidence {
   readonly settledAt: Millis | undefined;
   /** True if no other members are expected. */
   readonly isAlone: boolean;
-  /** The duration of the stall that has just ended. */
+  /** How long this agent was stalled just before the current evaluation. */
   readonly sleptMs: Millis;
 }
 
@@ -34,7 +34,7 @@ export class Duty {
   /** A human-readable reason for the current phase. */
   #why = 'this agent has just started';
   #isRetired = false;
-  /** True if this node is a chosen owner or the next candidate. */
+  /** True if this node has been chosen to own the duty, or is the next candidate. */
   #isNear = false;
 
   /** @param epoch the epoch with which this node owned the duty when the previous run ended, or 0 */
@@ -50,12 +50,12 @@ export class Duty {
     return this.#rule;
   }
 
-  /** True if this node will not own the duty again. */
+  /** True if this node has given up the duty permanently. */
   get isRetired(): boolean {
     return this.#isRetired;
   }
 
-  /** True if the duty requires a quorum and this node owns it or may soon. */
+  /** True if the duty requires a quorum, and this node owns the duty or may own it soon. */
   get needsQuorum(): boolean {
     return this.#rule.quorum > 0 && !this.#isRetired && (this.#phase !== 'free' || this.#isNear);
   }
@@ -64,7 +64,7 @@ export class Duty {
     return this.#phase;
   }
 
-  /** The epoch that this node announces, or 0 for none. */
+  /** The epoch (sequence number) of this node's claim on the duty, or 0 if it has no claim. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -96,7 +96,7 @@ export class Duty {
     this.#giveUp(why);
   }
 
-  /** Marks the start of a notification. Until it ends, the program's state is unknown. */
+  /** Records that the duty's program is being notified. Its state is unknown until the notification ends. */
   beginNotify(): void {
     this.#notified = undefined;
   }
@@ -194,7 +194,7 @@ export class Duty {
 
   #giveUp(why: string): void {
     if (this.#phase === 'free') return;
-    // A claim that never took effect needs no notification.
+    // If the claim never took effect, the duty's program does not need to be notified.
     if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become('free', 0, why);
     else this.#become('releasing', this.#epoch, why);
   }

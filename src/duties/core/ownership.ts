@@ -15,9 +15,7 @@ export interface DutyRule {
   readonly weight: number;
   /** If true, an owner keeps the duty as long as it can, even when a higher-ranked member joins. */
   readonly sticky: boolean;
-  /**
-   * Ownership requires more than this fraction (0 to 1) of the largest recently seen cluster. 0 disables the quorum.
-   */
+  /** The fraction (0 to 1) of the recent peak cluster size that the reachable members must exceed. 0 disables this. */
   readonly quorum: number;
   /**
    * How long a duty stays vacant after its owner fails. The owner may still be running, and needs time to detect a
@@ -42,7 +40,7 @@ export interface Ownership {
   readonly isFit: boolean;
   /** The eligible members that should own the duty now, possibly including this node. */
   readonly wanted: readonly string[];
-  /** The next candidate after `wanted`. */
+  /** The highest-ranked eligible member that is not in `wanted`. */
   readonly next: string | undefined;
   /** Alive, eligible owners with a higher epoch than this node's. */
   readonly above: readonly string[];
@@ -50,11 +48,11 @@ export interface Ownership {
   readonly others: readonly string[];
   /** The highest epoch that any member has announced. */
   readonly highest: number;
-  /** True if this node's epoch fit into the tags, so that other members can see it. */
+  /** True if this node's tags announce its epoch. False if the epoch did not fit into the tag size limit. */
   readonly isAnnounced: boolean;
 }
 
-/** The year 2200. Epochs are wall-clock times, so a higher one is invalid. Accepting it could exhaust the epochs. */
+/** The highest valid epoch: the year 2200 as a timestamp. Without a limit, a bad peer could use up all epochs. */
 const LAST_TIME: Millis = 7_258_118_400_000;
 
 interface Holder {
@@ -108,8 +106,8 @@ export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number
 }
 
 /**
- * Alive members that offer the duty and are not in maintenance. Members with failing checks are excluded, unless all
- * are failing, in which case the check itself is assumed to be broken.
+ * Returns the alive members that offer the duty and are not in maintenance. Members with failing checks are excluded,
+ * unless all are failing, in which case the check itself is assumed to be broken.
  */
 function fitFor(duty: string, members: readonly MemberInfo[]): readonly Candidate[] {
   const fit: Candidate[] = [];
@@ -124,8 +122,8 @@ function fitFor(duty: string, members: readonly MemberInfo[]): readonly Candidat
 }
 
 /**
- * Whether enough members are reachable. Suspected and silent members count as absent, because in a partition members
- * are declared failed only one by one.
+ * True if enough members are reachable. Suspected and unresponsive members count as absent, because during a partition
+ * the unreachable members are declared failed only one at a time.
  */
 export function hasQuorum(share: number, { alive, suspected, silent, largest }: ClusterSize): boolean {
   const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;

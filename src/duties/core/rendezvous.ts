@@ -20,9 +20,7 @@ export function byRendezvous(duty: string, candidates: readonly Candidate[]): re
     .map(({ name }) => name);
 }
 
-/**
- * Maps a hash to the open interval (0, 1). It is mixed first (MurmurHash3), because names often differ in one digit.
- */
+/** Maps a hash to the open interval (0, 1). MurmurHash3 mixing spreads out names that differ in only one digit. */
 function uniform(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2_ae35);

@@ -6,7 +6,7 @@ import { handlerInput } from './stdin.ts';
 export interface DutyCall {
   readonly name: string;
   readonly transition: 'acquired' | 'lost';
-  /** 0 if this node has never held the duty. */
+  /** The sequence number of this node's claim on the duty; 0 if this node has never held the duty. */
   readonly epoch: number;
   readonly self: MemberInfo;
 }

@@ -33,7 +33,7 @@ export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSourc
 export interface SupervisedVariables {
   readonly rule: EnvironmentRule;
   readonly user: HandlerUser | undefined;
-  /** Variables that describe the run. They override all others. */
+  /** Environment variables that describe what triggered the run. They override variables of the same name. */
   readonly about: Iterable<readonly [name: string, value: string]>;
 }
 

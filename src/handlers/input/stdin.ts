@@ -15,14 +15,14 @@ export function handlerInput(event: ClusterEvent): Uint8Array {
   }
 }
 
-/** `NAME \t ADDRESS \t ROLE \t TAGS \n`, without the spaces. */
+/** Formats a member as one line of four tab-separated fields: name, address, role and tags. */
 function memberLine(member: MemberInfo): string {
   const tags = [...member.tags].map(([name, value]) => `${name}=${value}`).join(',');
   const role = member.tags.get('role') ?? '';
   return `${escaped(member.name)}\t${addressText(member.addr)}\t${escaped(role)}\t${escaped(tags)}\n`;
 }
 
-/** As in Serf, backslashes are not escaped: the escaping only preserves lines and columns and is not reversible. */
+/** Escapes tabs and newlines, which would break the line format. As in Serf, backslashes are not escaped. */
 function escaped(text: string): string {
   return text.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }

@@ -65,15 +65,18 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
   );
 }
 
-/** Identical entries of `event_handlers` have the same fingerprint. */
+/** Identifies an `event_handlers` entry across reloads. Identical entries have the same fingerprint. */
 export function scriptFingerprint({ text }: HandlerSpec): string {
   return `event_handlers:${text}`;
 }
 
-/** The runs started so far for each query, across all handlers. All handlers receive the same event object. */
+/** The handler runs started so far for each query. The key works because all handlers get the same event object. */
 const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
 
-/** How long a response waits for earlier handlers. A query accepts one response, and Serf uses the first handler's. */
+/**
+ * How long a handler's response to a query waits for the handlers listed before it. A query accepts only one response,
+ * and in Serf the first handler wins.
+ */
 const EARLIER_WAIT_MS = 250;
 
 /** Starts a run and passes it a promise for the completion of the earlier runs on the same query. */
@@ -94,7 +97,7 @@ async function start(
   earlier: Promise<unknown> | undefined,
 ): Promise<HandlerRun> {
   const { context, limits, inherited } = parts;
-  // A replayed query has no client waiting for the response.
+  // A query that is rerun from the run history has no client waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
   if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
   return await runHandlerProgram({

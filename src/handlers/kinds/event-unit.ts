@@ -26,10 +26,10 @@ export interface Job {
 
 export interface EventWork {
   readonly spec: UnitSpec & Pick<SupervisedSpec, 'queue' | 'concurrency' | 'retry'>;
-  /** Returns one event for each run to start (possibly none), narrowed to the part that the handler selects. */
+  /** Filters an event for this handler. Returns one event per run to start, reduced to the selected members. */
   readonly concerns: (event: ClusterEvent) => readonly ClusterEvent[];
   readonly run: (job: Job) => HandlerRun | Promise<HandlerRun>;
-  /** The variables of a run, in addition to the inherited ones. */
+  /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
   readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
 }
 

@@ -4,7 +4,7 @@ import type { ClusterEvent } from '../../events/event.ts';
 import { eventJson } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 
-/** Maximum number of queries that a process may still answer. Older ones are past their deadline anyway. */
+/** Maximum number of queries remembered for the process to answer. Older queries have usually expired. */
 const MAX_OPEN_QUERIES = 1_024;
 
 interface Sent {
@@ -47,7 +47,7 @@ export class Feed {
     return this.#inFlight.size;
   }
 
-  /** Returns false if this event or an older one was dropped. */
+  /** Queues an event. Returns false if this event or an older event was dropped. */
   offer(event: ClusterEvent): boolean {
     const { limit, overflow } = this.#spec.queue;
     if (overflow === 'drop-newest' && this.#waiting.size >= limit) {

@@ -50,7 +50,7 @@ export function runModuleHandler(options: ModuleHandlerOptions): HandlerRun {
     giveUp = reject;
   });
   const end = (why: string, graceMs: number): void => {
-    // The first reason and the shortest grace period win.
+    // If the run is stopped more than once, keep the first reason and the shortest grace period.
     abort.abort(new CodedError('ERR_HANDLER_ENDED', why));
     timers.push(startTimer(() => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), graceMs));
   };
@@ -90,7 +90,7 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
       }
       if (isAsked) context.respond(event.id, typeof payload === 'string' ? Buffer.from(payload) : payload);
     },
-    // Modules are not type-checked, so accept any value.
+    // User modules are not type-checked, so `text` may not be a string.
     log: (text) => context.log('INFO', String(text)),
   });
 }

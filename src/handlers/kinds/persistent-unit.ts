@@ -18,7 +18,7 @@ import { backoffAfter } from './retry.ts';
 
 /** Lines are batched up to this size to reduce system calls. */
 const BATCH_CHARACTERS = 65_536;
-/** A process that ran this long started successfully, so the backoff is reset. */
+/** A process that runs this long counts as started successfully, which resets the restart backoff. */
 const STABLE_MS = 60_000;
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
@@ -34,14 +34,14 @@ export class PersistentUnit implements HandlerUnit {
   #cancelBackoff: () => void = () => {};
   #pumping = false;
   #finishing = false;
-  /** The remaining grace period. Set once the process must stop. */
+  /** How long the process gets between TERM and KILL. Undefined until it must stop. */
   #graceMs: number | undefined;
   #starts = 0;
   #failures = 0;
   #hasLoggedStray = false;
   /** A timer that is active while the process has input to read or events to acknowledge. */
   #watchdog: Timer | undefined;
-  /** The delivery count when the watchdog was started. */
+  /** The number of events that had been delivered when the watchdog timer was started. */
   #deliveredBefore = 0;
 
   constructor(spec: SupervisedSpec, parts: UnitParts) {
@@ -233,7 +233,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#watch();
   }
 
-  /** Whether the process has consumed the earlier writes. This keeps the buffer for a slow process small. */
+  /** True if the process has consumed the earlier writes. Waiting for this limits what is buffered for it. */
   get #takesInput(): boolean {
     const input = this.#process?.input;
     return input?.writable === true && !input.writableNeedDrain;

@@ -13,7 +13,7 @@ export function backoffAfter(failures: number, rule: RetryRule, random: number):
   return pause * (1 + rule.jitter * (2 * random - 1));
 }
 
-/** Whether another attempt is allowed after this many failures. */
+/** True if another attempt is allowed after this many failures. */
 export function triesAgain(failures: number, rule: RetryRule): boolean {
   return rule.attempts === 0 || failures < rule.attempts;
 }

@@ -15,8 +15,8 @@ import { type DryRun, type HandlerUnit, recordedRun, type UnitParts } from '../u
 type StartRun = (action: Action, spec: SupervisedSpec) => HandlerRun | Promise<HandlerRun>;
 
 /**
- * A handler that receives the whole membership view. Its governor (src/policy) decides when it runs. An event only
- * wakes the governor; the handler gets the member table as it is at the time of the run.
+ * A handler that receives the whole member list. A governor (src/policy) schedules its runs. Events only wake the
+ * governor; the handler gets the member list as it is when the run starts.
  */
 export class StateUnit implements HandlerUnit, Governed {
   readonly kind = 'handler';
@@ -29,7 +29,7 @@ export class StateUnit implements HandlerUnit, Governed {
   #skipped = 0;
   #failures = 0;
   #forced = false;
-  /** Whether the latest run succeeded; false before the first. */
+  /** True if the latest run succeeded; false before the first run. */
   #lastOk = false;
   #applied: readonly MemberInfo[] = [];
   /** Callbacks that wait for the outcome of the next run. */
@@ -71,7 +71,7 @@ export class StateUnit implements HandlerUnit, Governed {
     if (event.type !== 'user' && event.type !== 'query') this.#loop.wake();
   }
 
-  /** Always triggers a run, because the new configuration may produce a different result from the same view. */
+  /** Applies a new configuration and triggers a run, because the same members may now produce a different result. */
   reconfigure(spec: SupervisedSpec): void {
     this.#spec = spec;
     this.#forced = true;
@@ -132,7 +132,6 @@ export class StateUnit implements HandlerUnit, Governed {
     this.#run?.stop(graceMs);
   }
 
-  /** Called by the governor loop. */
   options(): GovernorOptions {
     const { name, members, policy, retry } = this.#spec;
     // Jitter keeps the agents of a fleet from retrying at the same moment.
@@ -152,7 +151,7 @@ export class StateUnit implements HandlerUnit, Governed {
     return this.#forced || !this.#lastOk || reason === 'approve' || selfChanged || !isUnchanged(change);
   }
 
-  /** Called by the governor loop. */
+  /** Starts the run that the governor requested. Returns false if the run is unnecessary and was skipped. */
   act(action: Action, done: (ok: boolean) => void): boolean {
     if (!this.#isNeeded(action)) {
       this.#skipped += 1;
@@ -170,7 +169,7 @@ export class StateUnit implements HandlerUnit, Governed {
       if (ok) this.#applied = action.view.members;
       else this.#failures += 1;
       done(ok);
-      // If a guard holds a run that was requested in the meantime, its callers must not keep waiting.
+      // A run requested during this run may be blocked by a guard. Its callers must not wait indefinitely.
       if (this.#run === undefined) this.#settleWaiting();
     });
     for (const resolve of this.#waiting.splice(0)) resolve(run.done);
@@ -198,7 +197,7 @@ function encoded(input: StateInput): Uint8Array {
   return bytesOfText(`${jsonText(input)}\n`);
 }
 
-/** Whether the last successful run had any members. If so, an empty view would erase content. */
+/** True if the last successful run received any members, so that an empty member list would erase its output. */
 function leftContent(parts: UnitParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
   return last !== undefined && !last.event.startsWith('0 ');

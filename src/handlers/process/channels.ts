@@ -37,10 +37,10 @@ export interface Channels {
 const JOINED_OUTPUT = 'exec "$@" 2>&1';
 
 /**
- * Creates channels that behave like Serf's. Node's stdio pipes are sockets: they cannot be opened as `/dev/stdin` or
- * `/dev/stderr`, and stdout and stderr cannot share one. Real pipes are used instead, and a single pipe for both
- * outputs preserves their order. If pipes are unavailable, the fallback is Node's sockets with a shell that joins the
- * outputs.
+ * Provides a program's stdin, stdout and stderr as real pipes, as Serf does. Node's stdio pipes are sockets: they
+ * cannot be opened as `/dev/stdin` or `/dev/stderr`, and stdout and stderr cannot share a socket. A single real pipe
+ * for both outputs preserves their order. If pipes are unavailable, the fallback is Node's sockets with a shell that
+ * joins the outputs.
  */
 export class ChannelPool {
   readonly #onFallback: (reason: string) => void;

@@ -22,7 +22,7 @@ export interface ScriptResult {
   readonly outputBytes: number;
   /** The last bytes of stderr, if it has its own stream. */
   readonly errors: Uint8Array;
-  /** The script exited, but a process that it left running still has the output open. */
+  /** True if the script exited but left a background process that still has its output open. */
   readonly outputHeld: boolean;
   readonly tookMs: number;
 }

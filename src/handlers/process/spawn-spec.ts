@@ -12,16 +12,16 @@ import type { HandlerUser, SupervisedSpec } from '../supervised.ts';
 export interface SpawnSpec {
   readonly file: string;
   readonly args: readonly string[];
-  /** Undefined means the agent's working directory. */
+  /** The program's working directory. Defaults to the agent's. */
   readonly directory?: string | undefined;
   readonly environment: HandlerEnvironment;
-  /** The user who must be able to open the standard streams by path, if not the agent's user. */
+  /** The user who runs the program, if not the agent's user. This user must be able to open `/dev/stdout` etc. */
   readonly owner?: PipeOwner | undefined;
-  /** Whether stdout and stderr are kept apart; otherwise they share one stream in order of arrival. */
+  /** True if stdout and stderr are separate streams. Otherwise they share one stream, in order of arrival. */
   readonly apart: boolean;
 }
 
-/** Matches lone surrogates, which represent non-UTF-8 bytes (base/bytes.ts). With the `u` flag a pair never matches. */
+/** Matches the lone surrogates that stand for non-UTF-8 bytes (base/bytes.ts). The `u` flag excludes valid pairs. */
 const NOT_UTF8 = /[\udc80-\udcff]/u;
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
@@ -39,8 +39,8 @@ export function scriptLaunch(script: string, environment: HandlerEnvironment): S
 }
 
 /**
- * Node encodes the environment as UTF-8. If a value contains other bytes (such as a Latin-1 tag), the shell resets it
- * to the bytes that the peer sent, which is what Serf passes. The underscore preserves a trailing newline.
+ * Builds shell commands that export variables with non-UTF-8 bytes, such as a Latin-1 tag. Serf passes such bytes
+ * unchanged, but Node encodes the environment as UTF-8. The underscore preserves a trailing newline.
  */
 function rawVariables(variables: HandlerEnvironment): string {
   let lines = '';

@@ -23,7 +23,7 @@ export interface MemberJson {
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Tags are sorted so that equal members serialize identically. */
+/** Converts a member to JSON. Tags are sorted so that equal members serialize identically. */
 function memberJson(member: MemberInfo): MemberJson {
   const tags = [...member.tags].sort(([a], [b]) => compareText(a, b));
   return {
@@ -120,13 +120,13 @@ export interface StateInput {
   /** Why the handler runs: `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
   readonly reason: string;
   readonly self: { readonly name: string; readonly tags: Readonly<Record<string, string>> };
-  /** The whole view, sorted by name. */
+  /** All members that the handler selects, sorted by name. */
   readonly members: readonly MemberJson[];
   /** Changes since the last successful run. Removed members have their previous values. */
   readonly added: readonly MemberJson[];
   readonly removed: readonly MemberJson[];
   readonly changed: readonly MemberJson[];
-  /** Incremented whenever the view changes; counts from the start of the agent. */
+  /** A counter that increases whenever the member list changes. It is reset when the agent restarts. */
   readonly generation: number;
 }
 

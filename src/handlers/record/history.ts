@@ -9,7 +9,7 @@ import { eventJson } from './event-json.ts';
 export const MAX_RUNS_PER_HANDLER = 50;
 /** Maximum number of handlers and renderers in the history. Those removed longest ago are evicted first. */
 const MAX_HANDLERS = 256;
-/** Last bytes of each output kept with a run. */
+/** How many trailing bytes of stdout and of stderr are stored with a run. */
 const TAIL_BYTES = 2_048;
 /** How long a run waits for its start record to reach the disk. */
 const SAVE_WAIT_MS = 250;
@@ -28,14 +28,14 @@ export interface RunStart {
 
 export interface RunEnd extends RunOutcome {
   readonly step?: string | undefined;
-  /** The agent stopped before the work was done. The work resumes at the next start. */
+  /** True if the agent stopped before the work was done. The work resumes when the agent next starts. */
   readonly interrupted?: boolean;
 }
 
 export type RunStore = RecordStore<RunRecord>;
 
 export interface RunHistoryOptions {
-  /** If absent, runs are kept in memory only. */
+  /** Persists the runs. If absent, they are kept in memory only. */
   readonly store?: RunStore;
   readonly now?: () => Date;
   readonly onOver?: (record: RunRecord) => void;

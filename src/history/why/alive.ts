@@ -11,7 +11,7 @@ import {
 } from './facts.ts';
 import { explainService } from './service.ts';
 
-/** Older entries are not relevant to a member's current state. */
+/** History entries older than this are ignored when explaining a member's current state. */
 const RECENT_MS = 60 * 60_000;
 const DAY_MS = 24 * RECENT_MS;
 /** A member that fails this often within a day is reported as flapping. */
@@ -21,8 +21,8 @@ const MIN_SUSPECTED_MEMBERS = 2;
 /** This node is probably isolated if at least this many members have failed and they outnumber the alive members. */
 const MANY_FAILED = 2;
 /**
- * A member that rejoins after a partition brings stale suspicions. The first node to receive them repeats them under
- * its own name, so suspicions this soon after a join are ignored.
+ * Suspicions raised within this time after a member rejoins are ignored. After a partition, the member brings stale
+ * suspicions, and the first node to receive them gossips them as its own.
  */
 const REJOIN_WINDOW_MS = 3_000;
 
@@ -45,12 +45,12 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
     explainService(facts, member) ?? NOTHING,
     explainOwnSuspicions(facts, member),
     returns(facts, member),
-    // A stall already explains why the node did not answer.
+    // If this agent stalled, that already explains why it was suspected, so omit the refuted suspicions.
     stalled === NOTHING ? explainRefutations(facts) : NOTHING,
   ];
   const sentences = found.flatMap((one) => one.sentences);
   const next = found.flatMap((one) => one.next);
-  // Other members do not notice a restart that takes less than a second.
+  // Other members do not notice a restart of less than a second, so suggest asking on the member's own host.
   const ask = `To see whether it was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
   return {
     verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,
@@ -166,7 +166,7 @@ function returns(
   };
 }
 
-/** Reports suspicions of the member in the last hour that it refuted in time. */
+/** Reports the times in the last hour that the member was suspected but proved to be alive. */
 function explainRefutations(facts: WhyContext): PartialExplanation {
   const { node, self, members, now } = facts;
   const suspicions = refutedSuspicions(facts).filter((entry) => entry.node === node);

@@ -5,7 +5,7 @@ import type { History } from '../reader.ts';
 export interface KnownMember {
   readonly name: string;
   readonly status: MemberStatus;
-  /** `IP:PORT`. */
+  /** The member's gossip address, as `IP:PORT`. */
   readonly address: string;
   readonly tags: ReadonlyMap<string, string>;
   /** Estimated round-trip time from this node, if known. */
@@ -41,11 +41,11 @@ export interface PartialExplanation {
 
 export const timeOf = ({ at }: Pick<HistoryEntry, 'at'>): number => Date.parse(at);
 
-/** The next step for an agent that exited unexpectedly. */
+/** Troubleshooting advice for an agent that exited unexpectedly. */
 export const WHY_ENDED =
   "To see why it exited: journalctl -u reeve -n 50. If the log ends abruptly: journalctl -k | grep -i 'out of memory'";
 
-/** The next step for an agent that seems to be running but is not a member. */
+/** Returns troubleshooting advice for an agent that seems to be running but is not a member. */
 export function askThere(address: string): string {
   return `On ${hostOf(address)}: reeve health. It reports why that agent is isolated, such as a different encryption key`;
 }

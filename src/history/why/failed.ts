@@ -17,7 +17,7 @@ const VERDICTS = {
   unknown: 'no member can reach it',
 } as const satisfies Record<Cause, string>;
 
-/** If a suspicion's duration is unknown, suspicions this long before the failure are attributed to that failure. */
+/** How far back from a failure to look for related suspicions, if the entry does not record when they began. */
 const SUSPICION_WINDOW_MS = 60_000;
 /** If this many other members failed at the same time, a common cause is likely. */
 const MANY = 2;
@@ -66,7 +66,7 @@ function causeOf(
   const alive = facts.members.filter(({ name, status }) => status === 'alive' && name !== facts.self);
   if (others.length >= MANY && others.length >= alive.length) return 'this-side';
   if (others.length >= MANY || trait !== undefined) return 'together';
-  // A node that only received the failure by gossip does not know whether the host is up.
+  // Blame the host only if a TCP probe got no answer. A failure learned by gossip does not show if the host is up.
   const isSilent =
     facts.port === 'silent' || suspicionsBefore(facts, entry).some(({ tcp }) => tcp === 'silent');
   return isSilent ? 'host' : 'unknown';
@@ -84,10 +84,13 @@ function answering(facts: WhyContext, entry: HistoryEntry): readonly string[] {
     : [];
 }
 
-/** Infers that the process is gone. reeve skips suspicion only if the host refuses connections to the agent's port. */
+/**
+ * True if the agent's process had exited. This is inferred if the member failed without being suspected first, because
+ * reeve skips suspicion only when the host refuses connections to the agent's port.
+ */
 function isProcessGone(facts: WhyContext, entry: HistoryEntry): boolean {
   if (entry.proof === 'process-gone') return true;
-  // This node may simply have missed the suspicion, so trust the current probe of the port over that inference.
+  // The port does not refuse connections now, so this node may simply have missed the suspicion.
   if (facts.port === 'silent' || facts.port === 'accepts') return false;
   return entry.proof === 'told' && entry.tookMs === undefined && suspicionsBefore(facts, entry).length === 0;
 }
@@ -96,7 +99,7 @@ function suspicionsBefore({ memberHistory }: WhyContext, entry: HistoryEntry): r
   const from = timeOf(entry) - (entry.tookMs ?? SUSPICION_WINDOW_MS) - 1_000;
   const isSuspicion = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
   const found = memberHistory.filter((one) => isSuspicion(one) && one.id < entry.id && timeOf(one) >= from);
-  // Earlier suspicions were refuted.
+  // Keep only the last suspicion and its confirmations; the member refuted the earlier suspicions.
   return found.slice(
     Math.max(
       0,

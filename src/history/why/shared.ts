@@ -5,7 +5,7 @@ import { hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
 /** Failures within this time of each other are assumed to have the same cause. */
 const TOGETHER_MS = 30_000;
-/** Location tags take precedence over other tags, such as roles. */
+/** Tags that usually name a location. They are preferred over other tags as the common cause of failures. */
 const LOCATION_TAGS = [
   'dc',
   'datacenter',
@@ -18,7 +18,7 @@ const LOCATION_TAGS = [
   'row',
   'hypervisor',
 ];
-/** A group counts as another site if its round-trip times exceed those of all alive members by this factor. */
+/** Failed members count as a remote site if their round-trip times are this many times those of all alive members. */
 const DISTANT_SITE_FACTOR = 3;
 
 /** Other members that failed at about the same time as this member and are still failed. */

@@ -6,14 +6,14 @@ import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
 import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
 
-/** An older name conflict is ignored, because the second node may have been renamed since. */
+/** Name conflicts older than this are ignored, because the second node may have been renamed since. */
 const CONFLICT_MS = 10 * 60_000;
 
 /** Explains a member's status: a verdict, the supporting observations, and the next steps. */
 export function explain(facts: WhyFacts): Explanation {
   const { node, members, history, problems } = facts;
   const member = members.find(({ name }) => name === node);
-  // The filter also matches what this member reported about others.
+  // Keep only entries about this member: the `node` filter also matches what it reported about others.
   const nodeEntries = history
     .entries({ node: (name) => name === node })
     .filter((entry) => entry.node === node);

@@ -2,8 +2,6 @@ import type { KeyRequest, QueryParams } from '../../base/requests.ts';
 import type { WireStruct } from '../protocol.ts';
 import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
 
-/** The bodies of a client's larger requests. */
-
 const NANOSECONDS_PER_MS = 1e6;
 
 /** The parameters of a query. Only the name is required. */
@@ -14,17 +12,17 @@ export function queryBody(query: ClientQuery): WireStruct {
     FilterNodes: wireTexts(query.filterNodes ?? []),
     FilterTags: wireTextMap(query.filterTags ?? new Map()),
     Name: wireText(query.name),
-    // Newer agents distinguish an empty payload from nil, and would reject a ping that has one.
+    // Send an empty payload as nil. Newer agents treat the two differently, and reject a ping with any payload.
     Payload: query.payload?.length ? query.payload : null,
     RelayFactor: query.relayFactor ?? 0,
     RequestAck: query.requestAck ?? false,
     Timeout: wireInteger(BigInt(Math.round((query.timeoutMs ?? 0) * NANOSECONDS_PER_MS))),
-    // Serf agents support only deadlines.
+    // `Until` is a reeve extension. Omit its default, `deadline`, which is all that Serf agents support.
     ...((query.until ?? 'deadline') === 'deadline' ? {} : { Until: query.until }),
   };
 }
 
-/** `Force` is sent only if set, because Serf has no such field. */
+/** Builds the body of a key request. `Force` is sent only if set, because Serf has no such field. */
 export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
   return force ? { Force: true, Key: wireText(key) } : { Key: wireText(key) };
 }

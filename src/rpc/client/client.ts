@@ -39,7 +39,7 @@ import { dial } from './dial.ts';
 /** The timeout for connecting and for ordinary replies. */
 const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** Joining dead addresses, leaving, and key changes in large clusters can be slow and still succeed. */
+/** The timeout for commands that can be slow but still succeed, such as join, leave and key changes. */
 const DEFAULT_LONG_TIMEOUT_MS = 300_000;
 
 /** Records buffered for a slow reader. On overflow the oldest are dropped. */
@@ -52,8 +52,8 @@ export interface ConnectOptions {
   /** If absent or empty, the client does not authenticate. */
   readonly authKey?: string;
   /**
-   * Called after the handshake and before the first key is sent; rejects if this agent must not receive a key. Intended
-   * for default addresses, on which any user could be listening.
+   * Verifies the agent after the handshake, before any key is sent to it, and rejects if it is not trustworthy.
+   * Intended for default addresses, on which any user could be listening.
    */
   readonly beforeKeys?: (socket: Socket) => Promise<void>;
   readonly timeoutMs?: number;
@@ -130,14 +130,14 @@ export class RpcClient {
     await this.#call('event', { Coalesce: coalesce, Name: wireText(name), Payload: payload });
   }
 
-  /** Marks a failed member as left, or forgets it. */
+  /** Marks a failed member as left. With `prune`, removes it from the member list. */
   async forceLeave(node: string, prune = false): Promise<void> {
     await this.#call('force-leave', { Node: wireText(node), Prune: prune });
   }
 
   /**
-   * Returns how many of the addresses answered. `onWarning` is called first with each problem that may still keep the
-   * agent out of the cluster, such as a name conflict. Serf agents only log these problems.
+   * Joins the addresses and returns how many answered. Before that, `onWarning` is called with each problem that may
+   * keep the agent out of the cluster, such as a name conflict. Serf agents only log these problems.
    */
   async join(
     addresses: readonly string[],
@@ -160,7 +160,7 @@ export class RpcClient {
     return this.#ask('members', undefined, membersField);
   }
 
-  /** `onWarning` is called with reasons why the list may be inaccurate. Serf agents send none. */
+  /** Lists matching members. `onWarning` receives reasons why the list may be inaccurate; Serf agents send none. */
   async membersFiltered(
     filter: MemberFilter,
     onWarning?: (text: string) => void,
@@ -192,12 +192,12 @@ export class RpcClient {
     return this.call('renderers');
   }
 
-  /** What a render would do. */
+  /** Reports what a renderer would do, without applying it. */
   async previewRenderer(name: string): Promise<PreviewRecord> {
     return this.call('render-preview', { name });
   }
 
-  /** Renders now; needs the unix socket or an RPC key. */
+  /** Runs a renderer immediately. Requires the unix socket or an RPC key. */
   async runRenderer(name: string): Promise<RenderRunRecord> {
     return this.call('render', { name });
   }
@@ -213,7 +213,7 @@ export class RpcClient {
     return this.ask(name, requestBody(OPERATIONS[name].request, request ?? {}));
   }
 
-  /** Like `call`, but takes the body with its wire names, and the compiler checks neither request nor reply. */
+  /** Sends a raw command. Unlike `call`, it uses the wire field names, and request and reply are not type-checked. */
   async ask<T>(command: CommandName, body?: WireStruct): Promise<T> {
     return this.#ask(command, body, jsonField<T>);
   }
@@ -239,7 +239,7 @@ export class RpcClient {
     await this.#call('respond', { ID: wireInteger(id), Payload: payload });
   }
 
-  /** Events that match `filter` (agent.md 14.1), from now on. */
+  /** Subscribes to future events that match `filter` (agent.md 14.1). */
   async stream(filter = '*'): Promise<EventStream> {
     return this.#subscribe<StreamedEvent>('stream', { Type: filter }, (stream, fields) =>
       stream.offer(streamedEvent(fields)),

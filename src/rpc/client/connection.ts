@@ -9,14 +9,14 @@ import { AGENT_LIMITS, FrameReader } from '../wire/framing.ts';
 export interface Answer {
   /** The agent's error message; empty on success. */
   readonly error: string;
-  /** Empty for commands whose reply has no body. */
+  /** The reply's fields; empty for commands whose reply has no body. */
   readonly body: Fields;
 }
 
 /** Receives the records of one stream. An exception closes the connection. */
 export interface RecordSink {
   record(body: Fields): void;
-  /** The connection has closed. `failure` is set if the peer closed it, and absent if this client did. */
+  /** Called when the connection closes. `failure` is set if the agent closed it, and absent if this client did. */
   end(failure?: CodedError): void;
 }
 
@@ -26,7 +26,7 @@ interface Waiting {
   readonly failed: (error: CodedError) => void;
 }
 
-/** What the next value on the wire is. */
+/** The kind of value that the client expects to receive next. */
 type Expected =
   | { readonly type: 'header' }
   | { readonly type: 'answer'; readonly waiting: Waiting; readonly error: string }
@@ -101,7 +101,7 @@ export class Connection {
     this.#sinks.set(seq, sink);
   }
 
-  /** Records of `seq` are skipped from now on. */
+  /** Discards all further stream records with the sequence number `seq`. */
   detach(seq: bigint): void {
     this.#sinks.delete(seq);
   }
@@ -195,7 +195,7 @@ export function protocolError(cause: unknown): CodedError {
   );
 }
 
-/** A header is recognised by its two fields, because no body in this protocol has both. */
+/** True if the value is a reply header. It is recognised by its two fields, which no body has both of. */
 function isHeader(value: unknown): boolean {
   return value instanceof Map && value.has('Seq') && value.has('Error');
 }

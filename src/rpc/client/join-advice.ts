@@ -1,4 +1,4 @@
-/** Join error messages with advice for each. They are in lower case because capitalization differs between versions. */
+/** Pairs of a join error message and advice. Messages are in lower case because versions capitalize them differently. */
 const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   [
     'connection refused',

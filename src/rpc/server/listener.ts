@@ -11,7 +11,7 @@ import { addressText, type RpcAddress } from '../protocol.ts';
 /** Only the owner may talk to the agent through its unix socket. */
 const SOCKET_MODE = 0o600;
 
-/** The capacity of `sun_path` on Linux and on the BSDs. The system silently truncates longer paths. */
+/** Maximum length of a unix socket path (`sun_path`) on Linux and the BSDs. Longer paths are silently truncated. */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103;
 
 const EVERY_V4 = '0.0.0.0';
@@ -19,7 +19,7 @@ const EVERY_V4 = '0.0.0.0';
 /** Errors meaning that this host has no IPv6. */
 const NO_V6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL'];
 
-/** A running agent accepts a connection at once; only a full backlog is slower. */
+/** Timeout for testing whether an existing socket is in use. A running agent accepts at once unless it is overloaded. */
 const PROBE_TIMEOUT_MS = 1000;
 
 /**
@@ -39,7 +39,7 @@ export async function openListener(address: RpcAddress, onSocket: (socket: Socke
   return server;
 }
 
-/** As in Go, 0.0.0.0 means every address, IPv6 too. */
+/** Listens on a TCP address. As in Go, 0.0.0.0 means all addresses, including IPv6. */
 async function listenOnHost(
   server: Server,
   address: { readonly host: string; readonly port: number },
@@ -76,7 +76,7 @@ async function listenPrivately(server: Server, path: string): Promise<void> {
   }
 }
 
-/** Returns the previous umask; undefined in a worker thread, which cannot set it. */
+/** Sets the umask and returns the previous value. Returns undefined in a worker thread, which cannot set it. */
 function setUmask(mask: number): number | undefined {
   try {
     return process.umask(mask);

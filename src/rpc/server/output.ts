@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
 import { startTimer } from '../../system/timers.ts';
 
-/** Above this much unread output a client counts as slow: its next request and its event streams wait. */
+/** A client with more unread output than this is slow: its requests and event streams pause until it catches up. */
 export const SLOW_CLIENT_BYTES = 1024 * 1024;
 
-/** A client with more unread output than this is disconnected. Only undroppable records can reach this limit. */
+/** A client with more unread output than this is disconnected. Only records that must not be dropped pile up so far. */
 export const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
 /** Bursts are batched into writes of this size. */
@@ -46,7 +46,7 @@ export class ClientOutput {
     this.#write(pieces);
   }
 
-  /** Writes what `sendSoon` has gathered. */
+  /** Writes the frames that `sendSoon` has queued. */
   release(): void {
     if (this.#gathered.length === 0) return;
     const gathered = this.#gathered;
@@ -70,7 +70,7 @@ export class ClientOutput {
     return this.#socket.writable && this.#socket.writableLength > SLOW_CLIENT_BYTES;
   }
 
-  /** Resolves when the client has read enough, or is gone. */
+  /** Resolves when the client has read enough output to receive more, or has disconnected. */
   async ready(): Promise<void> {
     while (this.slow) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }

@@ -176,7 +176,7 @@ export class RpcServer {
       backend: this.#options.backend,
       authKey: local ? undefined : (this.#options.authKey ?? ''),
       others: this.#options.others ?? 'use',
-      // A client is trusted if it has presented the key or could open the unix socket.
+      // A client is trusted if it uses the unix socket, presented the key, or runs as root or the agent's user.
       isTrusted: async () => local || Boolean(this.#options.authKey) || isOurs(await user()),
       turns: this.#throttle,
       socketPath: this.#socketPath,

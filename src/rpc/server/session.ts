@@ -28,8 +28,8 @@ import type { UnprivilegedThrottle } from './throttle.ts';
 const LINGER_MS = 2000;
 
 /**
- * Maximum requests served after the client has disconnected. A script may send an event without waiting for the reply,
- * but must not leave thousands queued.
+ * Maximum number of queued requests served after the client has disconnected. This lets a script send an event without
+ * waiting for the reply, but not leave thousands of requests behind.
  */
 const MAX_LAST_REQUESTS = 16;
 
@@ -49,7 +49,7 @@ export interface SessionOptions {
   readonly others: OthersMay;
   /** True for a client that has full access without a key. Evaluated only when needed. */
   readonly isTrusted: () => Promise<boolean>;
-  /** Shared by all clients of a server. */
+  /** Throttles unprivileged clients. All sessions of a server share this object. */
   readonly turns: UnprivilegedThrottle;
   /** The path of the agent's unix socket, which "Permission denied" errors suggest. */
   readonly socketPath?: string | undefined;
@@ -86,7 +86,7 @@ export class Session {
   #hasReportedLogDrops = false;
   #header: { readonly seq: bigint; readonly bytes: Uint8Array } | undefined;
   #trusted: Promise<boolean> | undefined;
-  /** Undefined while a request is being served. A client that stalls mid-request or reads no replies counts as idle. */
+  /** When the client became idle; undefined during a request. Stalling mid-request or not reading counts as idle. */
   #idleSince: Millis | undefined;
 
   constructor(options: SessionOptions) {
@@ -166,7 +166,7 @@ export class Session {
       return false;
     }
     if (!this.#authenticated && command !== 'handshake' && command !== 'auth') {
-      // Serf leaves the body unread and misreads it as a second request. reeve skips it.
+      // Skip the rejected request's body. Serf leaves it unread and misreads it as a second request.
       if (isCommand(command) && COMMANDS[command].request) await this.#body();
       this.#answer(seq, RPC_ERRORS.authRequired);
       return true;
@@ -247,7 +247,7 @@ export class Session {
     return true;
   }
 
-  /** If no key is required, any key is accepted: a client may have one configured for another agent. */
+  /** Checks the client's key. If none is required, any key is accepted: it may be meant for another agent. */
   #authenticate(key: string): boolean {
     const wanted = this.#options.authKey;
     const isGood = wanted === undefined || constantTimeEqual(key, wanted);
@@ -279,9 +279,7 @@ export class Session {
     this.#hasReportedLogDrops = false;
   }
 
-  /**
-   * The header is cached: it is the same for all records of a stream, and consecutive records usually share a stream.
-   */
+  /** Returns the encoded header for a stream's records. It is cached, because consecutive records usually share it. */
   #recordHeader(seq: bigint): Uint8Array {
     if (this.#header?.seq !== seq) {
       this.#header = { seq, bytes: encodeFrame({ Error: '', Seq: wireInteger(seq) }) };
@@ -295,7 +293,7 @@ export class Session {
       this.#options.log('WARN', `agent.ipc: Dropping event to ipc.client: ${this.#options.name}`);
       return;
     }
-    // This warning is itself a log record, so it is written once per stall and outside the logging call.
+    // This warning goes to the same slow log stream, so write it only once per stall, and after the logging call.
     if (this.#hasReportedLogDrops) return;
     this.#hasReportedLogDrops = true;
     setImmediate(() => {

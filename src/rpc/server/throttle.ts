@@ -12,7 +12,7 @@ const REQUEST_MS = 0.05;
  */
 export class UnprivilegedThrottle {
   #spentMs = 0;
-  /** Resolves when other work has had as much time as the preceding requests. */
+  /** Set while unprivileged clients are paused. The pause lasts as long as their preceding requests took. */
   #cooldown: Promise<void> | undefined;
 
   /** Resolves when a client's next request may be read. */
@@ -20,7 +20,7 @@ export class UnprivilegedThrottle {
     await this.serve(isTrusted, () => this.#charge(REQUEST_MS));
   }
 
-  /** Runs `work` once the client may be served. Any await in between would let all waiting clients through at once. */
+  /** Runs `work` when the cooldown ends. It must start without another await, or all waiting clients would pass. */
   async serve<T>(isTrusted: () => Promise<boolean>, work: () => T): Promise<Awaited<T>> {
     while (this.#cooldown !== undefined && !(await isTrusted())) await this.#cooldown;
     return await this.spend(work);

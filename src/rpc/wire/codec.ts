@@ -8,7 +8,7 @@ import { exactTimeOf } from '../../events/event.ts';
 import type { TextSpan } from '../../wire/scan.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
 
-/** Encodes and decodes the RPC protocol with msgpackr, and adds the three things that msgpackr cannot express. */
+/** Encodes and decodes the RPC protocol with msgpackr. Values that msgpackr cannot express are encoded by hand. */
 
 /** Pre-encoded msgpack, which is written unchanged. */
 class Encoded {
@@ -40,8 +40,8 @@ const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffers: true });
 
 /**
- * Encodes a header and its optional body as one frame. The packer reuses one buffer, and the frame is copied out of it.
- * Otherwise its abandoned buffers would use many times the memory of a large cluster's member list.
+ * Encodes a header and its optional body as one frame. The frame is copied so that the packer can reuse one buffer.
+ * Allocating new buffers would take many times the memory that a large cluster's member list needs.
  */
 export function encodeFrame(header: WireStruct, body?: WireValue): Uint8Array {
   const pieces = encodeFramePieces(header, body);
@@ -56,12 +56,12 @@ export function encodeFramePieces(header: WireStruct, body?: WireValue): readonl
   return [Buffer.concat([head, packr.pack(body, RESET_BUFFER_MODE)])];
 }
 
-/** A name that encodes as one byte per character plus one length byte. */
+/** Matches short ASCII names, which msgpack encodes as one length byte followed by the characters. */
 const SHORT_NAME = /^[ -~]{0,31}$/;
 
 /**
- * Encodes a user event record. With an open stream this is a tenth of the agent's work, so the common case bypasses
- * msgpackr.
+ * Encodes a user event record. The common case bypasses msgpackr for speed, because this encoding is a tenth of the
+ * agent's work while a client streams events.
  */
 export function encodeUserRecord(event: UserEvent): Uint8Array {
   const { coalesce, ltime, name, payload } = event;
@@ -92,14 +92,14 @@ function uint32Bytes(value: number): string {
 
 /** A scratch buffer in which lists are encoded piece by piece. */
 const page = Buffer.allocUnsafeSlow(32_768);
-/** The size of a list is extrapolated from the part already written, with this margin. */
+/** Safety factor for a list's buffer size, which is estimated from the entries already encoded. */
 const MARGIN = 1.1;
-/** Caps the extrapolation, because one long entry at the start does not predict the rest. */
+/** Maximum factor by which a list's buffer grows at once, in case its first entries are unusually long. */
 const MAX_GROWTH = 16;
 
 /**
- * Encodes a struct with a potentially long list. Each entry is written before the next is created: thousands of live
- * entries would survive the next garbage collection and permanently grow the process.
+ * Encodes a struct that contains a potentially long list, creating one entry at a time. Thousands of entries in memory
+ * at once would survive the next garbage collection and permanently grow the process.
  */
 export function wireListStruct<T>(
   field: string,
@@ -185,27 +185,26 @@ export function wireFloat(value: number): WireValue {
   return new Encoded(bytes);
 }
 
-/** Matches only lone surrogates, because with the `u` flag a surrogate pair never matches. */
+/** Matches the lone surrogates that stand for non-UTF-8 bytes (base/bytes.ts). The `u` flag excludes valid pairs. */
 const NOT_UTF8 = /[\udc80-\udcff]/u;
 
-/** Text from a peer. Bytes that are not UTF-8 (base/bytes.ts) are written unchanged. */
+/** Encodes a string received from a peer. Bytes that are not UTF-8 (base/bytes.ts) are written unchanged. */
 export function wireText(text: string): WireValue {
   if (!NOT_UTF8.test(text)) return text;
   const content = bytesOfText(text);
   return new Encoded(Buffer.concat([lengthHeader(0xd9, content.length), content]));
 }
 
-/** A list of strings. An empty list is nil, as Go clients send it. */
+/** Encodes a list of strings. An empty list becomes nil, as Go clients send it. */
 export function wireTexts(items: readonly string[]): WireValue {
   return items.length === 0 ? null : items.map(wireText);
 }
 
-/** A record's payload. Empty is encoded as nil, as by agents that do not distinguish the two. */
+/** Encodes a record's payload. An empty payload becomes nil, matching agents that do not distinguish the two. */
 export function wirePayload(payload: Uint8Array | null): WireValue {
   return payload === null || payload.length === 0 ? null : payload;
 }
 
-/** A Go map of strings. */
 export function wireTextMap(map: ReadonlyMap<string, string>): WireValue {
   return new Map([...map].map(([key, value]) => [wireText(key), wireText(value)]));
 }

@@ -9,7 +9,7 @@ export type Fields = ReadonlyMap<unknown, unknown>;
 
 export const NO_FIELDS: Fields = new Map();
 
-/** The struct in `value`. Nil and an empty array have no fields; PHP and Lua send an empty map as an empty array. */
+/** Returns the fields of a decoded struct. Nil and an empty array (PHP's and Lua's empty map) have no fields. */
 export function fieldsOf(value: unknown, what: string): Fields {
   if (value === null || value === undefined) return NO_FIELDS;
   if (Array.isArray(value) && value.length === 0) return NO_FIELDS;
@@ -68,12 +68,12 @@ export function int64Field(fields: Fields, name: string): bigint {
   return bigField(fields, name, -0x8000_0000_0000_0000n, 0x7fff_ffff_ffff_ffffn);
 }
 
-/** A count or an id, at most 2^53 - 1. */
+/** Reads a count or an id: an integer from 0 to 2^53 - 1. */
 export function counterField(fields: Fields, name: string): number {
   return integerField(fields, name, 0, Number.MAX_SAFE_INTEGER);
 }
 
-/** A list. An empty map counts as an empty list. */
+/** Reads a list. An empty map counts as an empty list. */
 export function listField(fields: Fields, name: string): readonly unknown[] {
   const value = fields.get(name) ?? [];
   if (Array.isArray(value)) return value;
@@ -89,7 +89,6 @@ export function structField(fields: Fields, name: string): Fields {
   return fieldsOf(fields.get(name), name);
 }
 
-/** A Go map of strings. */
 export function textMapField(fields: Fields, name: string): ReadonlyMap<string, string> {
   return new Map(
     [...structField(fields, name)].map(([key, item]) => [textOf(key, name), textOf(item ?? '', name)]),

@@ -6,19 +6,19 @@ import { decodeValue } from './codec.ts';
 /** Limits on one value, enforced before it is decoded. */
 export interface FrameLimits {
   readonly depth: number;
-  /** Size of the whole value. */
+  /** Maximum size of the encoded value. */
   readonly bytes: number;
-  /** Total number of values that it contains. */
+  /** Maximum number of values nested inside the value, at all levels. */
   readonly items: number;
 }
 
-/** The deepest nesting in use is members → member → tags. The rest allows for fields of later versions. */
+/** Maximum nesting depth. The deepest in use is members → member → tags; the excess allows for later versions. */
 const MAX_DEPTH = 32;
 
-/** An unauthenticated client only needs to send a handshake and a key. */
+/** Limits before authentication. They are small, because the client only needs to send a handshake and a key. */
 export const UNAUTHENTICATED_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 64 * 1024, items: 1024 };
 
-/** Room for a query naming every node of a very large cluster. */
+/** Limits for an authenticated client, sized for a query that names every node of a very large cluster. */
 export const CLIENT_LIMITS: FrameLimits = { depth: MAX_DEPTH, bytes: 8 * 1024 * 1024, items: 128 * 1024 };
 
 /** Limits on replies from an agent, sized for a member list of 100,000 nodes. */
@@ -50,15 +50,15 @@ export class FrameReader {
     if (this.#used === 0) this.#scan = new ValueScan(0, 1, limits);
   }
 
-  /** Adds bytes; `next` must have returned undefined since the last call. The chunk is kept until it is read. */
+  /** Adds a chunk of input, which is kept until it is read. Push the next chunk only after `next` returns undefined. */
   push(chunk: Uint8Array): void {
     assert(this.#rest.length === 0, 'a chunk is pushed after the last one was read');
     this.#rest = chunk;
   }
 
   /**
-   * The next complete value, or undefined if more bytes are needed (nil is null). Throws a WireError (`ERR_RPC_FRAME`),
-   * after which the stream is unusable.
+   * Returns the next complete value (null for msgpack nil), or undefined if more bytes are needed. Throws a WireError
+   * (`ERR_RPC_FRAME`), after which the stream is unusable.
    */
   next(): unknown {
     const rest = this.#rest;

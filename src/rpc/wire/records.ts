@@ -31,7 +31,6 @@ import {
 
 /** Decodes an agent's replies and records. Each function throws a WireError that names the invalid field. */
 
-/** A record of an event stream. */
 export function streamedEvent(fields: Fields): StreamedEvent {
   const type = textField(fields, 'Event');
   const common = (): EventTime & { name: string; payload: Uint8Array | null } => ({
@@ -57,7 +56,7 @@ export interface QueryOver {
   readonly silent: readonly string[] | undefined;
 }
 
-/** A record of a query, or its end. Undefined for a record without content. */
+/** Decodes a query's ack, response or end marker. Returns undefined for a record without content. */
 export function queryRecord(fields: Fields): QueryReply | QueryOver | undefined {
   const type = textField(fields, 'Type');
   const from = textField(fields, 'From');
@@ -72,7 +71,7 @@ export function queryRecord(fields: Fields): QueryReply | QueryOver | undefined 
   throw new WireError('ERR_RPC_FIELD', `Type '${type}' is not a known query record type`);
 }
 
-/** The answer to a key command. */
+/** Decodes the reply to a key command. */
 export function keyReport(fields: Fields, error: string): KeyReport {
   const keys = new Map<string, number>();
   for (const [key, nodes] of structField(fields, 'Keys')) keys.set(textOf(key, 'Keys'), Number(nodes));
@@ -87,7 +86,7 @@ export function keyReport(fields: Fields, error: string): KeyReport {
   return error === '' ? report : { ...report, error };
 }
 
-/** The answer to `get-coordinate`; undefined when the node is unknown. */
+/** Decodes the reply to `get-coordinate`. Returns undefined if the node is unknown. */
 export function coordinateOf(fields: Fields): Coordinate | undefined {
   if (!boolField(fields, 'Ok')) return undefined;
   const coordinate = structField(fields, 'Coord');
@@ -107,7 +106,7 @@ export function joinReport(fields: Fields): { readonly count: number; readonly w
   };
 }
 
-/** The answer to `stats`. */
+/** Decodes the reply to `stats`. */
 export function statGroups(fields: Fields): ReadonlyMap<string, ReadonlyMap<string, string>> {
   const groups = new Map<string, ReadonlyMap<string, string>>();
   for (const [group, texts] of fields) {
@@ -117,7 +116,7 @@ export function statGroups(fields: Fields): ReadonlyMap<string, ReadonlyMap<stri
   return groups;
 }
 
-/** The `Members` entry of a member; the address keeps its raw bytes. */
+/** Encodes a member for the `Members` list of a reply. The address is sent as raw bytes. */
 export function memberBody(member: MemberInfo): WireStruct {
   return {
     Addr: member.addr,
@@ -134,7 +133,7 @@ export function memberBody(member: MemberInfo): WireStruct {
   };
 }
 
-/** The answer to `members-filtered`: the members, and why the list may be wrong. */
+/** Decodes the reply to `members-filtered`: the members, and warnings that the list may be inaccurate. */
 export function memberReport(fields: Fields): {
   readonly members: readonly MemberInfo[];
   readonly warnings: readonly string[];
@@ -142,7 +141,6 @@ export function memberReport(fields: Fields): {
   return { members: membersField(fields), warnings: textsField(fields, 'Warnings') };
 }
 
-/** The members of a body's `Members` field. */
 export function membersField(fields: Fields): readonly MemberInfo[] {
   return listField(fields, 'Members').map((item) => memberOf(fieldsOf(item, 'Members')));
 }
@@ -174,7 +172,7 @@ function versionField(fields: Fields, name: string): number {
   return integerField(fields, name, 0, 0xff);
 }
 
-/** The JSON in an answer. */
+/** Parses the `Json` field, in which reeve's own operations send their reply. */
 export function jsonField<T>(fields: Fields): T {
   const text = textField(fields, 'Json');
   try {

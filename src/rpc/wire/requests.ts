@@ -3,7 +3,7 @@ import type { WireStruct, WireValue } from '../protocol.ts';
 import { wireInteger, wireText, wireTexts } from './codec.ts';
 import { boolField, counterField, type Fields, textField, textsField } from './fields.ts';
 
-/** The requests of reeve's own operations in msgpack. As in Go, an absent field and its zero value mean the same. */
+/** Encodes and decodes the requests of reeve's own operations. As in Go, an absent field equals its zero value. */
 
 const CODECS = {
   string: { read: textField, write: (value = '') => wireText(value) },
@@ -21,7 +21,7 @@ function parametersOf({ entries }: RequestSchema) {
   }));
 }
 
-/** Throws a WireError for a field of the wrong type. An optional field is left out if it has its zero value. */
+/** Decodes a request, omitting optional fields with a zero value. Throws a WireError for a field of the wrong type. */
 export function readRequest(schema: RequestSchema, body: Fields): unknown {
   const fields = parametersOf(schema).flatMap(({ name, wireName, isOptional, read }) => {
     const value = read(body, wireName);
@@ -30,7 +30,7 @@ export function readRequest(schema: RequestSchema, body: Fields): unknown {
   return Object.fromEntries(fields);
 }
 
-/** Undefined for an operation without parameters, whose request has no body. */
+/** Encodes a request's body. Returns undefined for an operation without parameters, whose request has no body. */
 export function requestBody(
   schema: RequestSchema,
   request: Readonly<Record<string, unknown>>,

@@ -24,7 +24,7 @@ export interface CommandContext {
 export interface Reply {
   readonly error?: string;
   readonly body?: WireValue;
-  /** Runs once the answer is written, so that no record can precede it. */
+  /** Runs after the reply is written. Streams start here, so that their records cannot precede the reply. */
   readonly afterReply?: () => void | Promise<void>;
 }
 
@@ -44,7 +44,7 @@ export function plain(work: (context: CommandContext, body: Fields) => unknown):
   };
 }
 
-/** An error with one of the messages that clients recognise. */
+/** Creates an error whose text is one of the `RPC_ERRORS` messages, which clients recognise. */
 export function refusal(text: string): CodedError {
   return new CodedError('ERR_RPC_REFUSED', text);
 }

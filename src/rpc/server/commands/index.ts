@@ -97,7 +97,7 @@ function coordinateBody(coordinate: Coordinate | undefined): WireStruct {
 
 /** The implementation of each command. New reeve-specific commands belong in api/operations.ts. */
 export const COMMAND_TABLE = {
-  /** An unsupported version leaves the connection open, and is reported before a repeated handshake (agent.md 2). */
+  /** Checks the protocol version, then rejects a repeated handshake. Neither error disconnects (agent.md 2). */
   handshake: plain(({ handshake }, body) => {
     const version = integerField(body, 'Version', -0x8000_0000, 0x7fff_ffff);
     if (version !== RPC_VERSION) throw refusal(RPC_ERRORS.unsupportedVersion);
@@ -144,7 +144,7 @@ export const COMMAND_TABLE = {
     emptyBody: coordinateBody(undefined),
     run: ({ backend }, body) => ({ body: coordinateBody(backend.coordinate(textField(body, 'Node'))) }),
   },
-  // Serf clients never read the replies of reeve's own operations, so each is one JSON string.
+  // reeve's own operations reply with one JSON string; they need not be compatible with Serf clients.
   ...mapRpcOperations<Command>(({ request }, name) => ({
     emptyBody: { Json: '' },
     async run({ backend }, body) {

@@ -37,7 +37,7 @@ export async function pumpEvents(
   }
 }
 
-/** Records held for one stream of a slow client (agent.md 5). */
+/** Maximum number of records buffered per stream while the client reads too slowly (agent.md 5). */
 export const STREAM_CAPACITY = 512;
 
 function eventBody(event: ClusterEvent, pending: PendingQueries): WireStruct | Uint8Array {
@@ -97,7 +97,7 @@ export class Gaps {
     this.#taken += 1;
   }
 
-  /** The number of items dropped directly after those taken so far. Each gap is returned once. */
+  /** Returns how many items were dropped right after the last item taken, or 0. Each gap is reported only once. */
   takeGap(): number {
     const [next] = this.#gaps;
     if (next === undefined || next.behind > this.#taken) return 0;

@@ -34,7 +34,7 @@ export async function pumpLogs(
   for await (const line of host.backend.logs({ signal, capacity: STREAM_CAPACITY, onDrop })) {
     const text = wanted(line);
     if (text === undefined || !passesLevel(text, minimum)) continue;
-    // The oldest lines are dropped, so everything lost so far came before this line.
+    // The buffer drops its oldest lines, so all lines lost so far were logged before this line.
     const lost = dropped;
     dropped = 0;
     await host.ready();
@@ -44,7 +44,7 @@ export async function pumpLogs(
   }
 }
 
-/** Serf clients display this record as a log line. */
+/** Builds the record that reports dropped log lines. Serf clients display it as a log line. */
 function gapBody(dropped: number): WireStruct {
   const text = `[WARN] agent.ipc: ${dropped} log lines are missing here: this client reads too slowly`;
   return { Dropped: dropped, Log: text };

@@ -1,12 +1,12 @@
 import { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
 
-/** Queries that one connection may answer at a time. Beyond that, the one with the earliest deadline is forgotten. */
+/** Maximum number of answerable queries per connection. On overflow, the query that expires first is forgotten. */
 const MAX_PENDING_QUERIES = 4096;
 
 /**
- * Maps one connection's query ids to the backend's. Ids count from 1, one per delivered copy, and expire at the query's
- * deadline (agent.md 4.1, 4.4). Expired ids are removed when a new query arrives, so no timer is needed.
+ * Maps the query ids that one connection sees to the backend's ids. Each delivery of a query gets a new id, counting
+ * from 1, which expires at the query's deadline (agent.md 4.1, 4.4). New queries purge expired ids.
  */
 export class PendingQueries {
   readonly #now: () => Millis;
@@ -14,7 +14,6 @@ export class PendingQueries {
   readonly #queries = new Map<number, number>();
   #last = 0;
 
-  /** @param now a monotonic clock */
   constructor(now: () => Millis) {
     this.#now = now;
   }

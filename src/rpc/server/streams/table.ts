@@ -105,7 +105,7 @@ interface PumpedQuery {
   readonly host: StreamHost;
   readonly seq: bigint;
   readonly records: QueryRun;
-  /** The `done` record lists the nodes that did not respond. Set for clients that use reeve's extensions. */
+  /** True if the `done` record lists the nodes that did not respond, which is a reeve extension. */
   readonly counted: boolean;
   readonly signal: AbortSignal;
 }
