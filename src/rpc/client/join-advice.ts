@@ -1,4 +1,4 @@
-/** Pairs of a join error message and advice. Messages are in lower case because versions capitalize them differently. */
+/** Pairs of a join error message and advice. Messages are in lower case because capitalization varies by version. */
 const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   [
     'connection refused',

@@ -19,7 +19,7 @@ const EVERY_V4 = '0.0.0.0';
 /** Errors meaning that this host has no IPv6. */
 const NO_V6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL'];
 
-/** Timeout for testing whether an existing socket is in use. A running agent accepts at once unless it is overloaded. */
+/** Timeout for testing whether a socket is in use. A running agent accepts at once unless its backlog is full. */
 const PROBE_TIMEOUT_MS = 1000;
 
 /**
