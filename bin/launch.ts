@@ -39,7 +39,7 @@ const runtime = executable && `${process.version}-${process.arch}-${executable.s
 /** Equivalent to `pathToFileURL`, which takes longer to load than this whole file. */
 const programUrl = `file://${encodeURI(join(__dirname, 'program.js')).replace(/[?#]/g, encodeURIComponent)}`;
 
-/** Opened early: a peer's query may need these after an upgrade has removed them, or when descriptors have run out. */
+/** Opened at startup: a peer's query may need them after an upgrade deleted them, or with no file descriptors left. */
 const opened = new Map(
   PROGRAM.filter((file) => use === 'agent' && file.startsWith('expressions-'))
     .map((file) => join(__dirname, file))
@@ -56,8 +56,8 @@ if (require.main === module) linker(compile, require, programUrl)();
 const RARE = use === 'agent' ? /^other-/ : /^(?:run\d+|http)-/;
 
 /**
- * Writes the code cache for the agent or the client. The build calls this, because the content of a cache left by a
- * normal run depends on the load of the host.
+ * Writes the code cache for the agent or the client. The build calls this to get a reproducible cache: a cache written
+ * after a normal run varies with the load of the host.
  */
 export function compileAhead(): void {
   for (const file of PROGRAM.filter((name) => !RARE.test(name))) {

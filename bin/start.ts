@@ -18,10 +18,10 @@ type Chunks = Readonly<Record<string, Chunk>>;
 /** Bundle file names. They change with the content, because a stale code cache would otherwise run undetected. */
 declare const PROGRAM: readonly string[];
 
-/** The agent and its clients run different parts of the program, and loading unused code has a cost. */
+/** Selects the agent or the client mode. Each loads only its own part of the program, because unused code has a cost. */
 export const use = process.argv[2] === 'run' || process.argv[2] === 'agent' ? 'agent' : 'client';
 
-/** The V8 of Node.js 20 has flags that later releases lack. */
+/** True on Node.js 20, whose V8 has flags that later releases lack. */
 const IS_20 = process.version.startsWith('v20.');
 
 /**
@@ -77,7 +77,10 @@ export function tune(): void {
   setFlagsFromString(LOW_MEMORY_FLAGS);
 }
 
-/** Provides `import()` for module handlers. Code restored from a cache has lost its referrer and cannot import. */
+/**
+ * Supplies the `import()` function that loads module handlers. Code restored from a V8 code cache cannot call
+ * `import()` itself.
+ */
 export function lendImport(load: (url: string) => Promise<unknown>): void {
   Reflect.set(globalThis, Symbol.for('reeve.import'), load);
 }

@@ -25,7 +25,7 @@ export async function startFeatures(
     onStop(() => feature.stop?.());
     return feature;
   };
-  // These features manage tags, which must be in the node's first announcement.
+  // Create these features before the node, because their tags must be in the node's first announcement.
   const maintenance = add(maintenanceFeature(startup));
   const duties = add(new DutyManager(startup));
   const checks = add(new AgentChecks(startup));

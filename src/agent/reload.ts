@@ -36,7 +36,7 @@ export async function planReload(
   };
 }
 
-/** Compares maps entry by entry, because they may hold thousands of handlers. */
+/** Tests whether two values are equal. Maps are compared entry by entry, because they may hold thousands of handlers. */
 function* isSameValue(a: unknown, b: unknown): Steps<boolean> {
   if (!(a instanceof Map && b instanceof Map)) return isDeepStrictEqual(a, b);
   if (a.size !== b.size) return false;
@@ -47,7 +47,7 @@ function* isSameValue(a: unknown, b: unknown): Steps<boolean> {
   return true;
 }
 
-/** Keys of secret files whose content changed while their path did not. */
+/** Returns the configuration keys whose secret file has the same path as at startup but different content. */
 function changedSecrets(started: AgentSettings, after: AgentSettings): readonly ConfigKey[] {
   const { values } = after.config;
   const keys: ConfigKey[] = [];

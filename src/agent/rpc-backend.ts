@@ -49,7 +49,7 @@ export function agentBackend(parts: Parts): RpcBackend {
 
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;
 
-/** Cluster operations, with Serf's log lines (agent.md 11). */
+/** Implements the RPC requests that act on the cluster, and logs the same lines as Serf (agent.md 11). */
 function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
   const writeLog = (level: TraceLevel, text: string): void => log.write(level, 'agent', text);
   const failed = (what: string, error: unknown): never => {
@@ -77,7 +77,7 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
       }
     },
     async leave() {
-      // Hand over work first, because the next owner can see the handover only while this node is a member.
+      // Hand over work before leaving. The next owner can see the handover only while this node is still a member.
       for (const feature of features.all) await feature.release?.();
       writeLog('INFO', 'requesting graceful leave from Serf');
       await cluster.leave();
@@ -139,7 +139,7 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
 
 /** Counts live members by agent version, to track an upgrade. `other` covers Serf and reeve's first release. */
 export function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string> {
-  // Scripts written for 0.1.0 read this field, so it stays and reports 0 when the upgrade is complete.
+  // Always include the count for 0.1.0, even if it is 0, because scripts written for that release read it.
   const counts = new Map([[`${PROGRAM} 0.1.0`, 0]]);
   for (const { agent = 'other', status } of members) {
     if (status === 'alive') counts.set(agent, (counts.get(agent) ?? 0) + 1);

@@ -14,7 +14,7 @@ export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGQUIT';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const satisfies readonly AgentSignal[];
 
-/** The signal that prints the metrics. Unlike other signals, it does not abort a graceful leave. */
+/** The signal that prints the metrics. It does not abort a graceful leave, as other signals do. */
 const METRICS_SIGNAL = 'SIGUSR1';
 
 /** Serf ignores these signals, but by default they would terminate Node.js. */
@@ -35,8 +35,8 @@ export class SignalQueue implements SignalSource {
   #dumpMetrics: () => void = () => undefined;
 
   /**
-   * Keeps at most one SIGHUP pending: a second reload would read the same files, and must not displace a SIGINT or
-   * SIGTERM.
+   * Queues a signal. At most one SIGHUP is queued, because a second reload would read the same files and could take the
+   * queue slot of a SIGINT or SIGTERM.
    */
   push(signal: AgentSignal): void {
     const repeated = signal === 'SIGHUP' && this.#pending.includes(signal);

@@ -115,7 +115,8 @@ function clusterOptions(settings: AgentSettings, state: StartState): ClusterOpti
 export function nodeConfigErrors(settings: AgentSettings, state: StartState): readonly CodedError[] {
   const { bind, advertise } = settings;
   const options = clusterOptions(settings, state);
-  // The address that this host would choose automatically is not part of the configuration.
+  // If the advertise address would be chosen automatically, validate with a placeholder, so that the result does not
+  // depend on this host.
   const isChosen = advertise === undefined && /^(?:0\.0\.0\.0|::)$/.test(bind.ip);
   const known = isChosen
     ? { ...options, advertise: { ip: '127.0.0.1' }, swim: { ...options.swim, cidrsAllowed: [] } }
@@ -130,7 +131,7 @@ export function nodeConfigErrors(settings: AgentSettings, state: StartState): re
   }
 }
 
-/** The protocol options of a configuration, independent of the runtime that hosts the node. */
+/** Builds the protocol options from a configuration. They do not depend on the runtime that hosts the node. */
 export function protocolOptions({ config: { values } }: AgentSettings) {
   return {
     swim: {

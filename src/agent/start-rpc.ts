@@ -106,14 +106,14 @@ async function openLater(context: AgentContext, openSocket: () => Promise<void>)
       writeLog(context, 'INFO', 'The unix socket is now available');
       return;
     } catch {
-      // Already logged at startup.
+      // The failure to open the socket was already logged at startup.
     }
   }
 }
 
 /**
- * Whether an untrusted user holds the RPC port. Any user can bind a free port, so a root agent must still start and use
- * only its unix socket.
+ * True if an untrusted user's process listens on the RPC port. Any user can bind a free port, so this must not stop a
+ * root agent from starting. The agent then uses only its unix socket.
  */
 function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean {
   const { uid } = context.processHost;

@@ -7,7 +7,7 @@ export type ValueType =
   | { readonly type: 'string'; readonly choices?: readonly string[] }
   | { readonly type: 'bool' }
   | { readonly type: 'int' | 'number'; readonly min?: number; readonly max?: number }
-  /** Milliseconds once decoded. */
+  /** A duration, decoded to milliseconds. */
   | { readonly type: 'duration'; readonly min?: number }
   /** A count or a percentage (`3`, `"3"`, `"25%"`), kept as text. */
   | { readonly type: 'amount' }
@@ -18,9 +18,9 @@ export type ValueType =
 
 export type BlockField = Exclude<ValueType, { readonly type: 'blocks' }> & {
   readonly doc: string;
-  /** Written as it would be in a configuration file. */
+  /** The default value, written as it would be in a configuration file. */
   readonly default?: string | number | boolean | readonly string[];
-  /** Shown in the reference if the default is computed or absent. */
+  /** Describes the default in the reference page, if the default is computed or absent. */
   readonly defaultText?: string;
   /** Marks a nested block that is undefined unless configured. */
   readonly optional?: true;
@@ -107,15 +107,15 @@ interface KeyFacts<T extends ConfigType> {
   readonly merge: MergeRule;
   /** The allowed values, in addition to the empty string, which selects the default. */
   readonly choices?: readonly string[];
-  /** `choices` are case-insensitive. */
+  /** True if `choices` are case-insensitive. */
   readonly anyCase?: true;
   /** Command-line flag, without its dash. */
   readonly flag?: string;
-  /** The flag sets the opposite value of the key. */
+  /** True if the flag sets the key to the opposite of the flag's value. */
   readonly inverted?: true;
   readonly env?: string;
   readonly reloadable?: true;
-  /** A secret: never shown, never logged. */
+  /** True if the value is a secret, which is never shown or logged. */
   readonly masked?: true;
   /** Marks a key that exists in reeve but not in Serf. */
   readonly own?: true;

@@ -1,8 +1,6 @@
 import type { BlockFields, Stated } from '../base/config-spec.ts';
 import type { HttpOptions } from './spec.ts';
 
-/** The fields that only HTTP checks have. */
-
 export const HTTP_FIELDS = {
   method: {
     type: 'string',
@@ -16,12 +14,12 @@ export const HTTP_FIELDS = {
   follow_redirects: {
     type: 'bool',
     default: true,
-    doc: 'Follow up to 10 redirects on the same host and judge the final status. If `false`, a redirect passes.',
+    doc: 'Follow up to 10 redirects on the same host and use the status of the final response. If `false`, a redirect response counts as passing.',
   },
   ca_file: {
     type: 'string',
     defaultText: "the host's trust store",
-    doc: 'A PEM file with the only certificates that an HTTPS check trusts.',
+    doc: 'A PEM file with the CA certificates that an HTTPS check trusts. No other certificates are trusted.',
   },
   tls_server_name: {
     type: 'string',

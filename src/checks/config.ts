@@ -20,7 +20,7 @@ import { tagsOf } from './status.ts';
 
 /** The `checks` configuration key: health checks for the services on this node. */
 
-/** This also limits the sockets of checks: each HTTP or TCP check has at most one open. */
+/** Maximum number of checks. It also limits open sockets, because each HTTP or TCP check uses at most one. */
 const MAX_CHECKS = 256;
 
 const { run, command, user, directory, environment } = HANDLER_FIELDS;
@@ -62,7 +62,7 @@ const CHECK_FIELDS = {
     min: 1,
     max: 100,
     default: 2,
-    doc: 'Number of consecutive passes needed to recover. It doubles each time the check fails again within ten minutes, up to 16 times this value.',
+    doc: 'Number of consecutive passes needed to recover. The required number doubles each time the check fails again within ten minutes, up to 16 times the configured value.',
   },
   warning: {
     type: 'int',
@@ -74,7 +74,7 @@ const CHECK_FIELDS = {
   tag: {
     type: 'string',
     default: HEALTH_TAG,
-    doc: 'The tag that reports `passing`, `warning` or `failing`. If several checks share a tag, the worst result applies. With a value, as in `s3=ready`, the tag has that value and is removed while the check fails.',
+    doc: 'The tag that publishes the result of this check as `passing`, `warning` or `failing`. If several checks share a tag, it shows the worst result. You can also write `NAME=VALUE`, such as `s3=ready`. The tag is then set to that fixed value, and is removed while the check fails.',
   },
 } as const satisfies BlockFields;
 
@@ -133,7 +133,7 @@ export function checkTheirTags(
   }
 }
 
-/** The tags that these checks set while all of them pass. All verdicts have the same length. */
+/** Returns the tags that these checks set while all pass. `warning` and `failing` are as long as `passing`. */
 export function tagsOfChecks(checks: readonly CheckSettings[]): ReadonlyMap<string, string> {
   return tagsOf(checks.map(({ spec: { tag } }) => ({ tag, verdict: 'passing' })));
 }
@@ -171,7 +171,7 @@ function tagOf({ tag }: Check): CheckTag {
     : { name: tag.slice(0, equals), word: tag.slice(equals + 1) };
 }
 
-/** The program runs like a handler, and appears in the run history under the check's name. */
+/** Builds the handler spec that runs a check's program. Its runs appear in the run history under the check's name. */
 function programOf(
   { name, timeoutMs }: CheckSpec,
   block: Block,

@@ -10,7 +10,7 @@ import type { Flag, FlagTable, GivenFlag } from './flags.ts';
 
 /** A command line, split into flags and arguments. Their values are not checked yet. */
 export interface SplitLine {
-  /** In command-line order. If a flag is repeated, the last value wins, unless the flag is an array. */
+  /** The flags in command-line order. If a flag is repeated, the last value wins, unless the flag is an array. */
   readonly given: readonly GivenFlag[];
   readonly args: readonly string[];
   /** The last flag on the line, if its value is missing. */
@@ -55,7 +55,7 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
   return { given, args, pending, isPastFlags };
 }
 
-/** The parts of `-name=value`. A third dash belongs to the name. */
+/** Splits `-name=value` or `--name=value` into its parts. A third leading dash is treated as part of the name. */
 export function flagOf(word: string): {
   readonly dashes: string;
   readonly name: string;
@@ -73,7 +73,7 @@ export function flagOf(word: string): {
 export function yargsArgs({ given, args, pending }: SplitLine, table: FlagTable): string[] {
   const flags = given.map(({ name, value }) => {
     const text = valueFor(name, value, table[name]);
-    // yargs removes a pair of quotes from values of an array.
+    // yargs strips one pair of quotes from each value of an array flag, so add a pair for it to strip.
     return `--${name}=${table[name]?.type === 'array' ? `"${text}"` : text}`;
   });
   return [...flags, ...(pending === undefined ? [] : [`--${pending}`]), '--', ...args];
@@ -142,7 +142,7 @@ export function parseFlags<F extends FlagTable>(tokens: string[], table: F): Arg
   return error === null && isKnown ? { ...Object.fromEntries(defaults(all)), ...argv } : undefined;
 }
 
-/** Whether a word before `--` is one of `tokens`. Serf finds `-h` and `-v` anywhere on the line in this way. */
+/** True if any word before `--` is one of `tokens`. Serf uses the same rule to find `-h` and `-v`. */
 export function mentions(argv: readonly string[], tokens: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end < 0 ? argv : argv.slice(0, end)).some((word) => tokens.includes(word));

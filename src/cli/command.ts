@@ -37,7 +37,7 @@ export interface Command<F extends FlagTable = FlagTable> {
   handler(argv: Arguments<F>, context: CommandContext, given: readonly GivenFlag[]): Promise<number>;
 }
 
-/** What yargs calls argv: the value of each flag, and the arguments. */
+/** The parsed command line (`argv` in yargs): the value of each flag, and the arguments. */
 export type Arguments<F extends FlagTable> = FlagValues<F> & { readonly _: readonly string[] };
 
 /** A command's access to the process; tests pass a fake. */
@@ -53,7 +53,7 @@ export interface CommandContext {
   interrupted(): AbortSignal;
 }
 
-/** Keeps the literal types of a command's flags. */
+/** Returns the command unchanged. It exists so that TypeScript infers the literal types of the command's flags. */
 export function defineCommand<const F extends FlagTable>(command: Command<F>): Command<F> {
   return command;
 }
@@ -72,12 +72,12 @@ export async function withAgent<T>(
   }
 }
 
-/** Invalid arguments: prints the message on stderr and help on stdout, and exits 1. */
+/** Creates the error for invalid arguments. `main` prints it on stderr, prints help on stdout, and exits 1. */
 export function usageError(message: string): CodedError {
   return new CodedError('ERR_USAGE', message);
 }
 
-/** The command failed: prints the message on stderr and exits 1. */
+/** Creates the error for a failed command. `main` prints it on stderr and exits 1. */
 export function failure(message: string, cause?: unknown): CodedError {
   return new CodedError('ERR_COMMAND', message, { cause });
 }

@@ -6,8 +6,6 @@ import type { Environment } from '../system/programs.ts';
 import { type AgentClient, failure } from './command.ts';
 import { hasServiceUnit } from './commands/systemd-unit.ts';
 
-/** Finds the agent to talk to, and connects. */
-
 /** The timeout for connecting and the handshake, as in Serf's client. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
@@ -27,7 +25,7 @@ export interface Caller {
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
   const { env } = caller;
-  // REEVE_ variables take precedence, because Serf may run on the same host.
+  // REEVE_ variables override SERF_ variables, which may point to a Serf agent on the same host.
   const named = firstText(address, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
   const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];

@@ -46,7 +46,7 @@ export function unpackedRecipes(): string {
   return temporary;
 }
 
-/** Recipes become configuration, so a directory that another user could have written is not trusted. */
+/** True if no other user could have written the directory. This matters because recipes become configuration. */
 function isOurs(folder: string): boolean {
   const found = [dirname(folder), folder].map((path) => lstatSync(path, { throwIfNoEntry: false }));
   return found.every(

@@ -45,7 +45,7 @@ export const RPC_FLAGS = {
   'rpc-addr': {
     type: 'string',
     group: 'Agent:',
-    // Reject an empty address, or an unset shell variable would send a command such as `leave` to the local agent.
+    // Reject an empty address. Otherwise an unset shell variable would send a command like `leave` to the local agent.
     ifEmpty: 'Error connecting to Serf agent: dial tcp: missing address; -rpc-addr was given, and is empty',
     value: 'address',
     describe:
@@ -55,7 +55,8 @@ export const RPC_FLAGS = {
     type: 'string',
     group: 'Agent:',
     value: 'key',
-    describe: 'RPC auth key of the agent. Default: SERF_RPC_AUTH, which other users of this host cannot see.',
+    describe:
+      'RPC auth key of the agent. Default: SERF_RPC_AUTH. Prefer the variable, because other users of this host can see flags.',
   },
 } as const satisfies FlagTable;
 

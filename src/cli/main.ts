@@ -82,7 +82,7 @@ async function runCommand(
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(error.message);
-    // On a terminal, the full help would scroll the error out of view. Otherwise print it, as Serf does.
+    // Print the full help as Serf does, except on a terminal, where it would scroll the error out of view.
     if (context.screen.interactive)
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);
     else await showHelp();

@@ -12,7 +12,7 @@ import { palette } from './style.ts';
  * longer than the rest of a short command. `argv.ts` parses valid command lines.
  */
 
-/** Longer lines are tiring to read. */
+/** Maximum width of help text, even on a wider terminal, because longer lines are hard to read. */
 const MAX_WIDTH = 100;
 
 const EXAMPLES: [string, string][] = [
@@ -136,7 +136,7 @@ function printed(cli: Argv, args: readonly string[]): string {
 export function helpText(name: string, context: HelpContext, command?: Command): string {
   const text = printed(program(name, context, command), [...name.split(' ').filter(Boolean), '--help']);
   const paint = palette(context.screen.colours);
-  // One dash, as in the examples and in everything written about Serf.
+  // Show flags with one dash, to match the examples and Serf's documentation.
   return text.replace(/^ {2}--([\w-]+)/gm, '  -$1 ').replace(/^\S.*:$/gm, paint.bold);
 }
 

@@ -1,8 +1,6 @@
 import { escapeForTerminal, escapeLineForTerminal } from '../base/terminal-escape.ts';
 
-/** Colours, escaping and text width for terminals. */
-
-/** Placeholder for ESC in colour codes. A peer cannot inject it, because no bytes decode to it (base/bytes.ts). */
+/** Placeholder for ESC in colour codes. A peer cannot inject it: no byte sequence decodes to it (base/bytes.ts). */
 const PAINT = '\ud9ff';
 
 /** Colours a string, or returns it unchanged if colours are off. */

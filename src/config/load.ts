@@ -11,7 +11,7 @@ import type { AgentSettings, CheckedConfig } from './settings.ts';
 import { checkConfig } from './validate/validate.ts';
 
 export interface ReadConfiguration {
-  /** In the order they were read. Directories are replaced by their files. */
+  /** The configuration files in the order they were read. Directories are replaced by their files. */
   readonly files: readonly SourceFile[];
   readonly merged: MergedConfig;
   /** Undefined if the values are invalid. */
@@ -20,7 +20,7 @@ export interface ReadConfiguration {
   readonly faults: readonly Diagnostic[];
   /** The first error, with Serf's message. */
   readonly error: CodedError | undefined;
-  /** Warnings. */
+  /** Warnings, which do not prevent the agent from starting. */
   readonly notes: readonly string[];
 }
 

@@ -25,7 +25,7 @@ const DUTY_FIELDS = {
   ...PROGRAM_FIELDS,
   run: {
     ...run,
-    doc: 'A command for `/bin/sh -c` that is notified of `acquired` and `lost`. Set this, `command`, or neither.',
+    doc: 'A command for `/bin/sh -c` that runs when this node acquires or loses the duty (events `acquired` and `lost`). Optional; cannot be combined with `command`.',
   },
   count: {
     type: 'int',
@@ -44,12 +44,12 @@ const DUTY_FIELDS = {
   sticky: {
     type: 'bool',
     default: true,
-    doc: 'An owner keeps the duty as long as it can. With `false`, duties are spread evenly and move when members join. Must be the same on all members.',
+    doc: 'If `true`, the current owner keeps the duty as long as it can. If `false`, duties are spread evenly and move when members join. Must be the same on all members.',
   },
   quorum: {
     type: 'amount',
     defaultText: 'none',
-    doc: 'An owner must see more than this percentage of the largest recent cluster size. Must be the same on all members.',
+    doc: 'An owner keeps the duty only while it sees more than this percentage of the members, measured against the largest cluster size of the last hour. Must be the same on all members.',
   },
   grace: {
     type: 'duration',
@@ -110,7 +110,7 @@ function hasProgram({ run: text, command: argv }: DutyFields): boolean {
   return text !== undefined || argv !== undefined;
 }
 
-/** The program runs like a handler, and appears in the run history as `duty.NAME`. */
+/** Builds the handler spec that runs a duty's program. Its runs appear in the run history as `duty.NAME`. */
 function programOf(name: string, block: Block, sources: DutySources): SupervisedSpec | undefined {
   const fields = [...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field));
   return supervisedSpecs(new Map([[`duty.${name}`, new Map(fields)]]), sources)[0];

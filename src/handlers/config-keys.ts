@@ -34,7 +34,7 @@ export const HANDLER_FIELDS = {
     type: 'string',
     choices: HANDLER_KINDS,
     default: 'classic',
-    doc: '`classic` runs once per event, `persistent` is one long-running process that receives all events, and `state` runs with the whole view.',
+    doc: '`classic` runs once per event, `persistent` is one long-running process that receives all events, and `state` receives the full list of selected members on each run.',
   },
   events: {
     type: 'strings',
@@ -44,7 +44,7 @@ export const HANDLER_FIELDS = {
   members: {
     type: 'block',
     fields: MEMBER_FIELDS,
-    doc: 'Member filter. It does not affect events that are not about a member.',
+    doc: 'Selects the members whose events or state the handler receives. Other events, such as user events and queries, are not filtered.',
   },
   timeout: {
     type: 'duration',
@@ -108,7 +108,7 @@ export const HANDLER_FIELDS = {
       inherit: {
         type: 'strings',
         defaultText: 'all',
-        doc: 'Names of the only variables that are inherited from the agent.',
+        doc: 'Names of the variables to inherit from the agent. No other variables are inherited.',
       },
       set: { type: 'map', doc: 'Additional variables and their values.' },
     },

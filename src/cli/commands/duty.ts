@@ -57,7 +57,7 @@ export function askDuties(client: Pick<AgentClient, 'call'>): Promise<DutyList> 
 
 interface Move {
   readonly name: string;
-  /** Undefined for the agent's own node. */
+  /** The member to move the duty to; undefined for the agent's own node. */
   readonly member: string | undefined;
 }
 

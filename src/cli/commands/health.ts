@@ -5,7 +5,7 @@ import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
 import { type Palette, palette } from '../style.ts';
 
-/** The exit codes of monitoring plugins. */
+/** Exit codes by health status, following the convention of monitoring plugins such as those of Nagios. */
 const EXITS = { ok: EXIT.ok, warning: 1, critical: 2 } as const satisfies Record<
   HealthRecord['status'],
   number
@@ -48,7 +48,7 @@ export const command = defineCommand({
         return EXITS[status];
       });
     } catch (error) {
-      // Monitoring systems read stdout and treat exit code 1 as a warning.
+      // Exit as critical, because monitoring systems treat exit code 1 as a warning. They read text from stdout.
       if (format === 'json') out.error(messageOf(error));
       else out.line(`CRITICAL: ${messageOf(error)}`);
       return EXITS.critical;
@@ -65,7 +65,7 @@ function statusAsked(
   return (health.live || !asked.live) && (health.ready || !asked.ready) ? 'ok' : 'critical';
 }
 
-/** The first line has the worst problem. All problems follow, each with its suggested fix. */
+/** Formats the health report: the worst problem on the first line, then every problem with its suggested fix. */
 function healthText({ node, status, ready, problems }: HealthRecord, paint: Palette): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
   const [worst] = [...problems].sort((a, b) => rank(a) - rank(b));

@@ -3,7 +3,6 @@ import { joinAdvice } from '../../rpc/client/join-advice.ts';
 import { defineCommand, EXIT, explained, failure, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 
-/** `join`: succeeds when at least one address answered. */
 export const command = defineCommand({
   command: 'join <address..>',
   examples: [

@@ -4,7 +4,6 @@ import { defineCommand, EXIT } from '../command.ts';
 /** The key size for AES-256. */
 const KEY_BYTES = 32;
 
-/** Generates a key for `-encrypt`, the keyring file or `keys -install`. Needs no running agent. */
 export const command = defineCommand({
   command: 'keygen',
   examples: [['', 'Print a new key: 32 random bytes in base64']],

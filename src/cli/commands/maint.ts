@@ -109,7 +109,7 @@ function requestOf(
   };
 }
 
-/** Falls back to the numeric ID if the user has no name. */
+/** Returns the current user's name, or the numeric ID if the user has no name. */
 function userName(): string {
   try {
     return userInfo().username;

@@ -75,7 +75,7 @@ export function* readConfigSteps(path: string, text: string, syntax: Syntax): St
   return refusal === undefined ? { layer } : { ...refusal, partial: layer };
 }
 
-/** One line of Serf's error message for a file. */
+/** One line of the error message that Serf prints for an invalid file. */
 interface Line {
   readonly key: string;
   readonly text: string;
@@ -88,7 +88,7 @@ class FileReader {
   readonly #syntax: Syntax;
   readonly #position: (offset: number) => SourcePosition;
   readonly #lines: Line[] = [];
-  /** Serf parses durations only if there are no other errors, and stops at the first invalid one. */
+  /** The first invalid duration. Serf reports only this duration, and only if the file has no other errors. */
   #badDuration: string | undefined;
   readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
   readonly #diagnostics: Diagnostic[] = [];
@@ -130,7 +130,7 @@ class FileReader {
     });
   }
 
-  /** Undefined if the value is absent or invalid. */
+  /** Decodes the value of `key`. Returns undefined if the value is absent or invalid. */
   *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
     const spec = valueTypeOf(key);
     if (isAbsent(spec, node)) return undefined;
@@ -139,7 +139,7 @@ class FileReader {
       spec.type === 'blocks'
         ? yield* decodeBlocks(key, spec.blocks, node, errors)
         : decodeValue(key, spec, node, errors);
-    // Serf has no blocks, so its less readable wording is not needed for them.
+    // Drop the Go-style message from errors in blocks. Serf has no blocks, so there is no Serf wording to match.
     this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
     return errors.length === 0 ? value : undefined;
   }

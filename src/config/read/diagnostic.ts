@@ -13,7 +13,7 @@ export interface SourcePosition {
 }
 
 export interface Diagnostic {
-  /** As documented in docs/errors.md. */
+  /** The error code, as documented in docs/errors.md. */
   readonly code: string;
   /** The problem in plain words, without the position. */
   readonly text: string;
@@ -38,7 +38,7 @@ export function positionAt(path: string, text: string, offset: number): SourcePo
   return placeFinder(path, text)(offset);
 }
 
-/** Like `positionAt`, for many offsets in one file. */
+/** Returns a function that works like `positionAt`, for looking up many offsets in one file. */
 export function placeFinder(path: string, text: string): (offset: number) => SourcePosition {
   const lineAt = lineFinder(text);
   return (offset) => {
@@ -55,7 +55,7 @@ export function placeFinder(path: string, text: string): (offset: number) => Sou
   };
 }
 
-/** Counts without building an array, because a minified file is one line of up to a megabyte. */
+/** Counts code points without building an array, because a minified file is one line of up to a megabyte. */
 function codePoints(text: string): number {
   return text.replace(/[\ud800-\udbff]/g, '').length;
 }
@@ -70,15 +70,15 @@ const LINES_BEFORE = 2;
 const LINE_CHARS = 100;
 
 /**
- * Matches a value whose key suggests a secret. An unparsable file may contain one anywhere. The lookahead keeps
- * matching linear.
+ * Matches a value whose key suggests a secret, so that it can be masked even in a file that cannot be parsed. The
+ * lookahead keeps the matching time linear.
  */
 const SECRET =
   /("(?=[^"\n]*(?:encrypt|key|auth|secret|token|passw|headers))[^"\n]*(?<!_file)"\s*:\s*")([^"\n]*)/giu;
 /** The YAML equivalent: matches the rest of the line and all following lines that are indented further. */
 const YAML_SECRET =
   /^([ \t-]*)(?![ \t-])(["']?(?=[\w.-]*(?:encrypt|key|auth|secret|token|passw|headers))[\w.-]*(?<!_file)["']?[ \t]*:)([^\n]*(?:\n\1[ \t]+[^\n]*)*)/gimu;
-/** The request headers of a check. Any of them may be a credential. */
+/** Matches the request headers of a check, which are masked because any of them may be a credential. */
 const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4096})/giu;
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
 

@@ -10,12 +10,12 @@ import type { Refusal } from './merge.ts';
 import { refuseOtherWriters } from './permissions.ts';
 import { hasConfigExtension, syntaxOf } from './syntax.ts';
 
-/** Configurations are small. A larger file was probably passed by accident. */
+/** Maximum size of a configuration file. A larger file was probably passed by accident. */
 const MAX_FILE_BYTES = 1 << 20;
 
 export interface SourceFile {
   readonly path: string;
-  /** Empty when it could not be read. */
+  /** The content of the file; empty if it could not be read. */
   readonly text: string;
   readonly read: ReadConfig;
 }

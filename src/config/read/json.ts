@@ -17,7 +17,7 @@ export interface JsonEntry {
   readonly value: JsonNode;
 }
 
-/** No configuration nests deeper than three; the bound keeps a hostile file from exhausting the stack. */
+/** Maximum nesting depth, so that a malicious file cannot overflow the stack. Valid files nest far less deeply. */
 export const MAX_DEPTH = 32;
 
 export class JsonError extends CodedError {
@@ -38,7 +38,7 @@ const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 /** Finds the end of a string. Validation is left to JSON.parse. */
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
 const LITERALS = Object.entries({ true: true, false: false, null: null });
-/** A string whose value is the text between its quotes. */
+/** Matches a string without escapes or control characters, which needs no decoding. */
 const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
 
 /**

@@ -6,7 +6,7 @@ import type { Diagnostic, SourcePosition } from './diagnostic.ts';
 
 export interface MergedConfig {
   readonly values: ConfigValues;
-  /** The winning source, or all contributing sources for lists and maps. */
+  /** For each key, the source of its effective value. For lists and maps, all sources that contributed. */
   readonly origins: ReadonlyMap<ConfigKey, readonly Origin[]>;
 }
 

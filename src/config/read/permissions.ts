@@ -19,7 +19,7 @@ import type { AgentSettings } from '../settings.ts';
  */
 export function refuseOtherWriters(path: string): void {
   const stats = statSync(path);
-  // An attacker cannot plant a handler in a pipe or in `/dev/null`.
+  // Check only files and directories, because an attacker cannot plant a handler in a pipe or in `/dev/null`.
   const isPlace = stats.isFile() || stats.isDirectory();
   if (process.getuid?.() !== 0 || !isPlace) return;
   const refuse = (how: string, remedy: string): never => {

@@ -28,7 +28,7 @@ export interface DecodeError {
   readonly hint?: string;
 }
 
-/** Maximum number of errors reported per file. Decoding stops there, because an error costs far more than a value. */
+/** Maximum number of errors reported per file. Decoding stops at this limit, because errors are slow to create. */
 export const MAX_ERRORS = 50;
 
 function decodeError(at: number, text: string): DecodeError {

@@ -18,7 +18,7 @@ import { type JsonEntry, JsonError, type JsonNode, MAX_DEPTH } from './json.ts';
 const MAX_EXPANDED_NODES = 100_000;
 const MAX_EXPANDED_CHARS = 4 << 20;
 
-/** The library needs seconds for a megabyte, and composes a document in one uninterruptible call. */
+/** Maximum size of a YAML file. The YAML library blocks the event loop, and needs seconds for a megabyte. */
 const MAX_CHARS = 128 * 1024;
 
 /** Plainer replacements for the YAML library's error messages, by message prefix. */
@@ -66,7 +66,7 @@ function* tokensOf(text: string): Steps<readonly CST.Token[]> {
 
 /** The first two documents. */
 function compose(tokens: readonly CST.Token[], length: number): readonly (Document.Parsed | undefined)[] {
-  // The library's own search for duplicate keys is quadratic.
+  // Disable the library's check for duplicate keys, because it takes quadratic time.
   const composer = new Composer({ prettyErrors: false, uniqueKeys: false });
   // The library may create an Error for every character, and capturing their stacks would take a second.
   const { stackTraceLimit } = Error;

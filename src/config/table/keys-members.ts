@@ -10,20 +10,20 @@ export const JOIN_KEYS = {
     ...LIST,
     flag: 'join',
     hint: 'addr',
-    doc: 'Agents to join at startup. The agent exits if it cannot join any of them. The flag may be repeated.',
+    doc: 'Addresses of existing members to join at startup. This agent exits if every address fails. The flag may be repeated.',
   },
   retry_join: {
     ...LIST,
     flag: 'retry-join',
     hint: 'addr',
-    doc: 'Agents to join, retrying until one responds. The flag may be repeated.',
+    doc: 'Addresses of existing members to join. This agent retries until one of them responds. The flag may be repeated.',
   },
   anchors: {
     ...LIST,
     flag: 'anchor',
     own: true,
     hint: 'addr',
-    doc: 'Agents that should always be members. Any that is missing is retried indefinitely. The flag may be repeated.',
+    doc: 'Addresses of agents that should always be members. While one is missing from the cluster, this agent keeps trying to join it. The flag may be repeated.',
   },
   retry_interval: {
     ...PERIOD,

@@ -6,7 +6,7 @@ import { fileErrorText } from '../read/file.ts';
 import type { MergedConfig } from '../read/merge.ts';
 import { CONFIG_KEYS, specOf } from '../table/table.ts';
 
-/** A key is one line. A larger file was probably passed by accident. */
+/** Maximum size of a secret file. A secret is one line, so a larger file was probably passed by accident. */
 const MAX_SECRET_BYTES = 4096;
 
 /** Read or write permission for users outside owner and group. */

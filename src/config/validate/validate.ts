@@ -106,7 +106,7 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   return checks.refusal(allNotes) ?? { settings, notes: allNotes };
 }
 
-/** Each lookup runs `getent` synchronously, and hundreds of checks may name the same user. */
+/** Caches user lookups. Each runs `getent` synchronously, and hundreds of checks may name the same user. */
 function cachedUsers(host: ConfigHost): SpecSources['host'] {
   const users = new Map<string, ReturnType<ConfigHost['user']>>();
   return {

@@ -128,7 +128,7 @@ async function explained<T>(prefix: string, work: Promise<T>): Promise<T> {
   }
 }
 
-/** The key length is validated where the key is used. */
+/** Decodes the configured encryption key. Its length is validated later, where the key is used. */
 export async function encryptionKey(values: ConfigValues): Promise<Uint8Array | undefined> {
   const text = await secretOf('encrypt_key', values.encrypt_key, values.encrypt_key_file);
   if (text === '') return undefined;
@@ -203,7 +203,7 @@ async function secretOf(key: 'encrypt_key' | 'rpc_auth', text: string, file: str
   );
 }
 
-/** Defaults to a file in the state directory, because an agent that stores state should also rejoin its cluster. */
+/** Returns the snapshot path. It defaults to a file in the state directory, so that the agent rejoins after a restart. */
 export function snapshotPathOf(values: ConfigValues): string {
   if (values.snapshot_path !== '' || values.state_dir === '') return values.snapshot_path;
   return join(values.state_dir, SNAPSHOT_NAME);

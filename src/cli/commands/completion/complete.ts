@@ -108,7 +108,7 @@ async function afterCommand(
   const isRepeated = /\.\.[>\]]$/.test(command.command);
   const argument = offers[args.length] ?? (isRepeated ? offers.at(-1) : undefined);
   if (dashes === '' && argument !== undefined) return offered(argument, current);
-  // If there are no argument candidates, offer flags even before a dash is typed.
+  // Offer flags if a dash was typed, or if the word is empty and there is no argument to suggest.
   if (isPastFlags || (dashes === '' && current !== '')) return NOTHING;
   const used = given.filter((one) => builder[one.name]?.type !== 'array').map((one) => `--${one.name}`);
   const found = completions([...name.split(' '), ...used, '--'], name, context, command);

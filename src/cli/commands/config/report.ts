@@ -10,8 +10,6 @@ import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { runFlags } from '../run.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 
-/** Formats errors and values for the `config` commands. */
-
 interface Terminal {
   readonly columns?: number;
 }

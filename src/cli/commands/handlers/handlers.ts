@@ -19,13 +19,13 @@ import { handlersText, outputLines, runsText, type TextOptions, testText } from 
 const DEFAULT_RUNS = 10;
 const POLL_MS = 200;
 /**
- * `wait` needs this many consecutive idle polls. An agent may delay an event by one second to coalesce it, and older
- * releases take half a second to write an event to the snapshot.
+ * Number of consecutive polls that must find the handlers idle before `wait` returns. An event may still be pending: an
+ * agent may delay it by one second to coalesce it, and older releases take half a second to write it to the snapshot.
  */
 const QUIET_POLLS = 6;
 /**
- * A busy cluster is never quiet. Once this many polls have passed since the first idle poll, `wait` returns as soon as
- * no handler is running.
+ * Limits how long `wait` requires `QUIET_POLLS`, which a busy cluster may never reach. This many polls after the first
+ * idle poll, `wait` returns as soon as no handler is running.
  */
 const MAX_SETTLE_POLLS = 20;
 
@@ -48,7 +48,7 @@ const FLAGS = {
     range: COUNT,
     value: 'n',
     default: DEFAULT_RUNS,
-    describe: 'For log: runs shown, 0 for all.',
+    describe: 'For log: the number of runs to show; 0 shows all.',
   },
   ...FORMAT_FLAGS,
   ...RPC_FLAGS,

@@ -3,8 +3,6 @@ import { formatDuration } from '../../../base/duration.ts';
 import { clock } from '../../../history/format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
-/** Formats handlers and their runs as text. */
-
 const GAP = '  ';
 /** Commands are truncated to this width on a narrow terminal. JSON output is never truncated. */
 const MIN_COMMAND_WIDTH = 20;
@@ -110,7 +108,7 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   const cause = run.cause === 'event' ? '' : ` (${run.cause})`;
   const attempt = run.attempt > 1 ? `, attempt ${run.attempt}` : '';
   const took = run.duration_ms === undefined ? '' : ` after ${formatDuration(run.duration_ms)}`;
-  // A renderer's result is always worth showing; a handler's exit code 0 is not.
+  // Omit the result of a successful handler run, which is only exit code 0. Always show a renderer's result.
   const silent = run.state === 'ok' && run.kind !== 'renderer';
   const exit = run.exit === undefined || silent ? '' : `: ${printable(run.exit)}`;
   const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event)}${cause}${attempt}`;

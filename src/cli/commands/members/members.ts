@@ -62,7 +62,7 @@ export const command = defineCommand({
       out.line("Deprecation warning: 'Role' has been replaced with 'Tags'");
       tagWords.push(`role=${flags.role}`);
     }
-    // Add fields to machine-readable output only on request: older clients and Serf clients do not expect them.
+    // Request extra fields only for a terminal or with `-detailed`, because existing scripts do not expect them.
     const forPeople = format === 'text' && context.screen.interactive;
     const asked = {
       ...(flags.detailed && program !== 'serf' && { agents: true }),

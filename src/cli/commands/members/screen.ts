@@ -4,8 +4,6 @@ import type { Screen } from '../../screen.ts';
 import { clip, palette, printable, shownText } from '../../style.ts';
 import { membersSummary, membersTable } from './table.ts';
 
-/** The full-screen display of `members --watch`. */
-
 export interface WatchState {
   readonly members: readonly MemberInfo[];
   /** Why the agent is unreachable, or undefined while connected. */

@@ -84,7 +84,7 @@ async function follow(
     try {
       for await (const _ of untilAborted(events, over)) wake.abort();
     } catch {
-      // The next request reports the error.
+      // Ignore the error here, because the next request fails too and reports it.
     }
     wake.abort();
   })();

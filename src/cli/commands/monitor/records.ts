@@ -7,8 +7,6 @@ import type { StreamedEvent } from '../../../rpc/protocol.ts';
 import { type Json, payloadJson } from '../../format.ts';
 import { memberJson } from '../members/table.ts';
 
-/** Events as `monitor` shows them. */
-
 /** Converts an event to JSON. `type` is the event type, or `gap` if events were lost. */
 export function eventJson(event: StreamedEvent): Json {
   switch (event.type) {

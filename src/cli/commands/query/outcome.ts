@@ -60,7 +60,7 @@ export class QueryTally {
   }
 }
 
-/** Longer answers are not status reports, and not worth parsing as JSON. */
+/** Maximum size of a response that is parsed as JSON to detect a reported failure. */
 const MAX_REPORT_BYTES = 64 * 1024;
 
 const FAILURE_WORDS = /^\s*(?:error|fail|failed|failure|critical)(?::|\s+-\s|\s*$)/i;

@@ -126,7 +126,7 @@ export const command = defineCommand({
   },
 });
 
-/** Whether stderr is read by a person, rather than by a program that parses JSON from the same terminal. */
+/** True if a person reads stderr, rather than a program that parses JSON from the same terminal. */
 function isHumanOutput({ format, json }: ReportFlags, { screen }: CommandContext): boolean {
   const isText = !json && format === 'text';
   return screen.showsErrors && (isText || !screen.interactive);
@@ -168,7 +168,7 @@ function reportFor(
   }
 }
 
-/** Names beyond this limit are only counted. */
+/** Maximum number of missing members that are listed by name. The rest are only counted. */
 const NAMES_SHOWN = 20;
 
 /** Lists members that did not respond. Uses stderr, so that stdout stays compatible with scripts. */
@@ -181,7 +181,10 @@ function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: Command
   out.error(`No answer from: ${names.join(', ')}${more}`);
 }
 
-/** A reported failure takes precedence over a missing response, because only the failure is certain. */
+/**
+ * Returns the exit code for `--strict`. A reported failure takes precedence over a missing response, because only the
+ * failure is certain.
+ */
 function strictExit({ failed, missing, nobodyAsked }: QueryOutcome, out: Output): number {
   if (failed.length > 0) {
     out.error(`Failure reported by: ${failed.join(', ')}`);

@@ -5,8 +5,6 @@ import { unifiedDiff } from '../../../render/diff.ts';
 import { goJson, type Json } from '../../format.ts';
 import type { NextStep } from './agents.ts';
 
-/** Text and JSON output of `recipe add`. */
-
 const STATE_LABELS = {
   new: 'new',
   same: 'unchanged',
@@ -73,7 +71,7 @@ export function nextLines({ plan, written, next }: AddReport, program: string): 
   ];
 }
 
-/** The message after `-now` has run the next step. */
+/** Formats the message shown after `-now` has run its command. */
 export function doneText({ plan, next }: AddReport, program: string): string {
   return `\nRan: ${next.command}\n      (check the status with '${program} ${showing(plan)}')`;
 }

@@ -127,7 +127,7 @@ export const command = defineCommand({
   },
 });
 
-/** Runs the next step for `-now`. Requires the service, because a plain agent would stay in the foreground. */
+/** Runs the command for `-now`. Refuses to start an agent outside systemd, as it would stay in the foreground. */
 function execute({ command, isReload }: NextStep): void {
   if (!isReload && !command.startsWith('systemctl ')) {
     throw failure(

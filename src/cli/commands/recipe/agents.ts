@@ -19,7 +19,7 @@ export interface ProcessEntry {
   readonly pid: number;
   readonly parent: number;
   readonly words: readonly string[];
-  /** Its working directory, or `/` if that is not readable. */
+  /** The working directory of the process, or `/` if it cannot be read. */
   readonly directory: string;
   readonly isUnit: boolean;
 }
@@ -114,7 +114,7 @@ export interface NextStep {
   readonly isReload: boolean;
 }
 
-/** Includes `daemon-reload`, because the unit may have a new drop-in. */
+/** The command that starts the service. It includes `daemon-reload`, because the unit may have a new drop-in. */
 const START = 'systemctl daemon-reload && systemctl enable --now reeve';
 
 /** True if the packaged systemd unit is installed and reads this directory. */
@@ -122,7 +122,7 @@ export function isUnits(directory: string): boolean {
   return hasServiceUnit() && directory === DEFAULT_CONFIG_DIR;
 }
 
-/** systemd sets up the sandbox only when the unit starts. */
+/** Restarts the service. A reload cannot change the sandbox, which systemd sets up only when the unit starts. */
 const RESTART: NextStep = {
   command: 'systemctl daemon-reload && systemctl restart reeve',
   why: 'sandbox changes take effect when the unit starts',

@@ -1,6 +1,6 @@
 import { cells } from '../../style.ts';
 
-/** Lines longer than this are tiring to read, however wide the terminal is. */
+/** Maximum line width, even on a wider terminal, because longer lines are hard to read. */
 const MAX_WIDTH = 100;
 
 /** Wraps a page of Markdown for a terminal. Code, tables and headings stay as they are. */

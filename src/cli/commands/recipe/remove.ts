@@ -55,7 +55,7 @@ export const command = defineCommand({
     const target = spec?.target ?? installed.target;
     const before = targetState(target, spec?.block);
     if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
-    // Remove the block first, so that a failure leaves everything unchanged.
+    // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
     const cleaned =
       flags.clean && !flags['dry-run'] && spec?.block !== undefined
         ? await cleanBlock(target, spec.block, env['PATH'])

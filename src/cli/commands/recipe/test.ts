@@ -35,12 +35,15 @@ export const command = defineCommand({
     ['./mine -update', 'Regenerate the expected files of your own recipe'],
   ],
   describe: [
-    'Tests recipes against their fixtures. A fixture is a member list and the expected output file. Each is rendered and compared. If the program that reads the file is installed, it also validates the output.',
-    'An installed copy is tested with its options and your edits. It must render, its program must accept the output, and it must not list members that the recipe excludes. An unedited copy from an older release passes, and the command that updates it is printed. Exits 1 if any test fails. Nothing is written outside a temporary directory.',
+    'Tests recipes against their fixtures. A fixture is a member list and the expected output file. The template is rendered with each member list, and the result is compared with the expected file. If the program that reads the file is installed, it also validates the output.',
+    'An installed recipe is tested with its options and your edits. Its template must render, the program must accept the output, and the output must not list members that the recipe excludes. An unedited copy from an older release passes, and the command that updates it is printed. Exits 1 if any test fails. Nothing is written outside a temporary directory.',
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,
-    verbose: { type: 'boolean', describe: 'Show every fixture, and how an edited copy differs.' },
+    verbose: {
+      type: 'boolean',
+      describe: 'List every fixture, and show how your edits to an installed recipe change its output.',
+    },
     update: { type: 'boolean', describe: 'Regenerate the expected files of a recipe given as a directory.' },
   },
   flagsAnywhere: true,

@@ -27,7 +27,8 @@ const FLAGS = {
   },
   'dry-run': {
     type: 'boolean',
-    describe: 'Compare only; run and change nothing. Exit codes: 0 unchanged, 2 would change, 1 error.',
+    describe:
+      'Compare the rendered output with the current file, without running commands or writing. Exit codes: 0 unchanged, 2 would change, 1 error.',
   },
   diff: { type: 'boolean', describe: 'With -dry-run: show what would change.' },
   members: {

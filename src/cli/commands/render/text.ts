@@ -8,8 +8,6 @@ import { plural } from '../../../base/text.ts';
 import { clock } from '../../../history/format.ts';
 import { columns } from '../../format.ts';
 
-/** Formats renderers as text. */
-
 /** Limits a failed command's output in the list, so that it does not crowd out other renderers. */
 const LISTED_LINES = 20;
 
@@ -50,7 +48,7 @@ function problems({ name, holds, leftOut, damped, attempts }: RendererRecord): r
   ];
 }
 
-/** Describes what would change, and any holds that block the change. */
+/** Describes what a render would change, and any guards that are blocking the change. */
 export function previewText(name: string, found: PreviewRecord, withDiff: boolean): string {
   const lines: string[] = [];
   if (withDiff && found.diff !== '') lines.push(found.diff);

@@ -10,7 +10,7 @@ import { failure } from '../../command.ts';
 
 /** Reads the simulator's input files: a scenario and an agent configuration. */
 
-/** Scenarios are small, so a larger file was probably given by mistake. */
+/** Maximum size of a scenario file. A larger file was probably given by mistake. */
 const MAX_FILE_BYTES = 1 << 20;
 
 /** Parses a JSON file. A syntax error is reported with its position. */
@@ -25,7 +25,7 @@ export function readJsonFile(path: string): unknown {
     throw failure(`Cannot read the scenario '${path}': ${why}`, error);
   }
   try {
-    // This parser reports the line and column.
+    // Check the syntax with reeve's own parser first, because its error includes the line and column.
     parseWholeJson(text);
     return JSON.parse(text);
   } catch (error) {

@@ -21,7 +21,7 @@ const FAULTS = {
   partition: {
     type: 'array',
     value: 'who:for[@at]',
-    describe: 'Partition nodes from the rest for a duration. They can still reach each other.',
+    describe: 'Isolate a group of nodes for a duration. Nodes within the group can still reach each other.',
   },
 } as const;
 
