@@ -35,7 +35,7 @@ import {
 } from './lib/project.mjs';
 
 const DIST = join(ROOT, 'dist');
-/** Staging folders sit beside dist/ so that source maps point at the sources from both. */
+/** Staging folders are siblings of dist/, so that relative paths in source maps stay valid after the move. */
 const STAGE_PREFIX = '.build-';
 
 function filesBelow(folder) {
@@ -46,7 +46,7 @@ function filesBelow(folder) {
   });
 }
 
-/** Removes staging folders whose build has died. */
+/** Removes staging folders left by build processes that are no longer running. */
 function sweep() {
   for (const name of readdirSync(ROOT)) {
     const pid = name.startsWith(STAGE_PREFIX) ? Number(name.slice(STAGE_PREFIX.length)) : Number.NaN;

@@ -62,7 +62,7 @@ async function prepare() {
   return { folder, files, serf, haproxy, show: new Show(), cast: new DemoProcesses(folder) };
 }
 
-/** The arguments that every node of the demo is started with, whichever program runs it. */
+/** Returns the arguments that every demo node gets, whether it runs reeve or Serf. */
 function nodeArgs({ files }, name, address, role) {
   return [
     `-node=${name}`,
@@ -116,7 +116,7 @@ async function membersAre(expected, address = SEED) {
   }
 }
 
-/** The last column of a hosts file's lines, or the second word of a load balancer's `server` lines. */
+/** Extracts member names: the last column of a hosts file, or the second word of HAProxy's `server` lines. */
 const namesIn = {
   hosts: (text) =>
     text
@@ -145,7 +145,7 @@ async function forming(stage) {
   show.follow(files.hosts, 'hosts');
   show.follow(files.haproxy, 'haproxy.cfg');
   await addRecipe(stage, 'hosts', `-target=${files.hosts}`);
-  // Two of the three servers will be removed, which the recipe's guard would hold by default.
+  // The demo removes two of the three servers. By default, the recipe's guard would block that change.
   const check = haproxy ? [] : ['-set', 'check=true'];
   const own = ['-set', 'max_removed=2', '-set', `reload=${files.reload}`, ...check];
   await addRecipe(stage, 'haproxy', `-target=${files.haproxy}`, ...own);
@@ -228,7 +228,7 @@ async function returning(stage) {
   const { show, files } = stage;
   show.section('It comes back at another address');
   startReeve(stage, 'beta', NEW_ADDRESS, 'web');
-  // The name of a member that left can be reused immediately. After a failure, that takes 30 seconds.
+  // The name of a member that left can be reused immediately. A failed member's name is free after 30 seconds.
   await show.expect('haproxy.cfg lists beta at its new address', 20, () =>
     textOf(files.haproxy).includes(`server beta ${NEW_ADDRESS}:`),
   );

@@ -11,7 +11,10 @@ import { join, relative } from 'node:path';
 import { flagValue, httpAddress, nodeName, rpcAddress } from './lib/flags.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main, ROOT, run } from './lib/project.mjs';
 
-/** Ctrl-C arrives from the terminal and again from npm. A second signal would stop the agent immediately. */
+/**
+ * Repeated signals within this time count as one. Ctrl-C arrives from both the terminal and npm, and a second signal
+ * would stop the agent immediately.
+ */
 const SAME_SIGNAL_MS = 700;
 const ORPHAN_CHECK_MS = 1_000;
 const EVENT_LOG_BYTES = 1024 * 1024;
@@ -66,7 +69,7 @@ async function prepare(args) {
   return { ...paths, http, conf: await keepHosts(folder, paths.hosts) };
 }
 
-/** Prints what is added to a file from now on. */
+/** Prints everything that is appended to a file from now on. */
 function follow(path) {
   let shown = sizeOf(path);
   return watch(path, () => {
@@ -100,7 +103,7 @@ await main(async () => {
   const paths = await prepare(args);
   process.stdout.write(`Hosts file of this node: ${relative(process.cwd(), paths.hosts)}\n`);
   if (paths.http !== 'none') process.stdout.write(`The cluster in a browser: http://${paths.http}/\n`);
-  // In a process group of its own: a terminal's signals then reach the agent through this process only.
+  // Use a separate process group, so that the terminal's signals reach the agent only through this process.
   const agent = spawn(
     process.execPath,
     [AGENT, 'run', `-config-file=${paths.settings}`, `-config-dir=${paths.conf}`, ...args],

@@ -10,7 +10,7 @@ const QUICK = ['--project=fast', '--project=smoke'];
 
 await main(async () => {
   await installIfNeeded();
-  // Tests of the installed command run what is in dist/.
+  // Build first, because tests of the installed command run the files in dist/.
   await buildIfStale();
   const args = process.argv.slice(2).filter((word) => word !== '--all');
   const isChosen = args.some((word) => word.startsWith('--project') || existsSync(join(ROOT, word)));

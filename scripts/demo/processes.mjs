@@ -37,7 +37,7 @@ export class DemoProcesses {
     return join(this.#folder, `${name}.log`);
   }
 
-  /** The last lines a daemon printed. */
+  /** Returns the last lines of a daemon's output. */
   lastWords(name) {
     return readFileSync(this.logOf(name), 'utf8').trimEnd().split('\n').slice(-12).join('\n');
   }
@@ -59,13 +59,13 @@ export class DemoProcesses {
   }
 }
 
-/** Runs the command line against one agent; its output, or its error text when it fails. */
+/** Runs a CLI command against one agent. Returns its output, or its error text if it fails. */
 export async function agent(rpcAddress, ...args) {
   const [command, ...rest] = args;
   return output(process.execPath, [AGENT, command, `-rpc-addr=${rpcAddress}`, ...rest]);
 }
 
-/** What a program prints, whether it succeeds or not. */
+/** Runs a program and returns its output, even if it fails. */
 export async function output(program, args) {
   try {
     return (await execute(program, args, { timeout: MAX_COMMAND_MS })).stdout;

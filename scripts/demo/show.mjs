@@ -6,11 +6,11 @@ const WATCH_MS = 100;
 
 const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, cyan: 36 };
 
-/** The lines that differ, in order, each with `-` or `+` before it. */
+/** Returns a line diff: removed lines start with `-`, and added lines with `+`. */
 function difference(before, after) {
   const a = before.split('\n');
   const b = after.split('\n');
-  // Longest common subsequence from the end; the files here have a few dozen lines.
+  // Compute the longest common subsequence. Quadratic cost is fine, because the files have a few dozen lines.
   const longest = Array.from({ length: a.length + 1 }, () => new Array(b.length + 1).fill(0));
   for (let i = a.length - 1; i >= 0; i -= 1) {
     for (let j = b.length - 1; j >= 0; j -= 1) {

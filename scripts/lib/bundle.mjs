@@ -11,7 +11,7 @@ import { bundlePage } from './bundle-page.mjs';
 import { ROOT } from './project.mjs';
 
 const UNUSED = join(ROOT, 'scripts/lib/unused.mjs');
-/** A sixth of the agent's code, which most agents never run. Like Node's built-in modules, it is loaded lazily. */
+/** The regular expression engine. It is a sixth of the agent's code and rarely used, so it is loaded lazily. */
 const EXPRESSIONS = relative(ROOT, fileURLToPath(import.meta.resolve('re2js')));
 
 const OPTIONS = {
@@ -23,7 +23,7 @@ const OPTIONS = {
   // Keep identifiers, so that stack traces in bug reports are readable.
   minifySyntax: true,
   minifyWhitespace: true,
-  // Node.js prints the whole source line of an uncaught error.
+  // Keep lines short, because Node.js prints the whole source line of an uncaught error.
   lineLimit: 160,
   sourcemap: 'linked',
   legalComments: 'none',
@@ -47,7 +47,7 @@ const OPTIONS = {
  */
 function loadLate(text) {
   const names = new Set();
-  // Long lines are broken anywhere between two words.
+  // esbuild may break a long line between any two words, so the pattern must allow newlines there.
   const declared = text.replace(/\b(import_\w+)=\s*require\(\s*("[^"]+")\s*\)/g, (_, name, module) => {
     names.add(name);
     return `${name}=$late(${module})`;
@@ -102,8 +102,8 @@ function partsOf(outputs) {
 }
 
 /**
- * V8 allocates a list of all objects in a code cache while reading it. The C library then keeps as much memory per
- * thread as the largest block ever freed. With the agent in one file, that would permanently cost 2 MiB.
+ * The size limit per agent bundle. Reading a code cache makes V8 allocate a list of all its objects, and the C
+ * library then retains that much memory per thread. A single file for the agent would permanently cost 2 MiB.
  */
 const FILE_BYTES = 240_000;
 
@@ -212,7 +212,7 @@ async function bundleCommand(outdir) {
   return [program, await bundleLauncher('bin/launch.ts', names, join(outdir, 'bin/agent.js'))];
 }
 
-/** A script that starts the program, which is in the files `names`. */
+/** Bundles the launcher, a script that starts the program from the files in `names`. */
 function bundleLauncher(entry, names, outfile) {
   return build({
     ...OPTIONS,
@@ -242,12 +242,12 @@ function bundleLibrary(outdir) {
   });
 }
 
-/** The folder in node_modules that an input lies in. */
+/** Returns the package folder in node_modules that contains an input file. */
 function packageOf(input) {
   return /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1];
 }
 
-/** The licences of the packages that became part of the bundles. */
+/** Returns the licence texts of the bundled packages. */
 function notices(inputs) {
   const folders = [...new Set(inputs.map(packageOf).filter((folder) => folder !== undefined))].sort();
   return folders.map((folder) => {
@@ -259,7 +259,7 @@ function notices(inputs) {
   });
 }
 
-/** Writes the bundles below `outdir`; returns the text of the licences that go with them. */
+/** Writes all bundles under `outdir`, and returns the licence texts of the bundled packages. */
 export async function bundleAll(outdir) {
   const built = [...(await bundleCommand(outdir)), await bundleLibrary(outdir), await bundlePage(outdir)];
   const texts = notices(built.flatMap(({ metafile }) => Object.keys(metafile.inputs)));

@@ -45,7 +45,7 @@ function section(name: string, summary: string, command: Command, run: Command):
   ].join('\n');
 }
 
-/** The options table. Commands that accept every option of `run` link to it instead of repeating them. */
+/** Renders a command's options table. A command that accepts every option of `run` links to that table instead. */
 function options(command: Command, run: Command): string[] {
   const shown = Object.entries(command.builder);
   const inherits =

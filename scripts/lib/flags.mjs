@@ -33,8 +33,8 @@ function joined(host, port) {
 }
 
 /**
- * A loopback address for an agent bound to `bind`. Its port is offset from `usual` as the gossip port is from 7946, so
- * agents with distinct gossip addresses do not collide. The address is never reachable from other hosts.
+ * Returns a loopback address for an agent bound to `bind`. The port is `usual` plus the gossip port's offset from 7946,
+ * so agents with distinct gossip addresses do not collide. Other hosts can never reach the address.
  */
 function defaultAddressFor(bind, usual) {
   const { host, port } = hostAndPort(bind, GOSSIP_PORT);

@@ -16,7 +16,7 @@ export function isRunning(pid) {
   }
 }
 
-/** The process that holds a lock file; undefined when the file is gone, NaN while its holder still writes it. */
+/** Returns the PID in a lock file: undefined if the file is missing, or NaN if the PID is not written yet. */
 function holderOf(path) {
   try {
     return Number.parseInt(readFileSync(path, 'utf8'), 10);

@@ -19,7 +19,7 @@ export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** The built command. */
 export const AGENT = join(ROOT, 'dist/bin/agent.js');
 
-/** Written last by a build; its time is when that build began. */
+/** A file that each build writes last. Its modification time is set to the time when the build began. */
 export const BUILD_STAMP = join(ROOT, '.build/built');
 
 export const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc');
@@ -29,7 +29,7 @@ export const BUILD_LOCK = join(ROOT, '.build/lock');
 const LOCKFILE = join(ROOT, 'package-lock.json');
 /** npm's own record of what it installed. */
 const INSTALLED = join(ROOT, 'node_modules/.package-lock.json');
-/** What a build reads. */
+/** The files and folders that a build reads. */
 const BUILD_INPUTS = [
   'src',
   'bin',
@@ -45,14 +45,14 @@ function modified(path) {
   return existsSync(path) ? statSync(path).mtimeMs : Number.NEGATIVE_INFINITY;
 }
 
-/** The newest modification below a path; folders count, so that a removed file is noticed. */
+/** Returns the latest modification time under a path. Folders are included, so that deletions are detected. */
 function newest(path) {
   const own = modified(path);
   if (!existsSync(path) || !statSync(path).isDirectory()) return own;
   return Math.max(own, ...readdirSync(path).map((name) => newest(join(path, name))));
 }
 
-/** Runs a command to its end with this terminal's output; resolves to its exit code (128 + signal number style). */
+/** Runs a command with this terminal's output. Resolves to its exit code, or after a signal to 130 (SIGINT) or 143. */
 export function run(command, args, options = {}) {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd: ROOT, stdio: 'inherit', ...options });
@@ -65,7 +65,7 @@ function installNeeded() {
   return !existsSync(COMPILER) || modified(LOCKFILE) > modified(INSTALLED);
 }
 
-/** Installs the dependencies unless they are there and as new as the lockfile. */
+/** Installs the dependencies if they are missing or older than the lockfile. */
 export async function installIfNeeded() {
   if (!installNeeded()) return;
   await withLock(BUILD_LOCK, async () => {
@@ -87,7 +87,7 @@ export async function installIfNeeded() {
   });
 }
 
-/** True when dist/ lacks the command or is older than what it is built from. */
+/** True if the built command is missing from dist/ or is older than its sources. */
 export function buildNeeded() {
   if (!existsSync(AGENT)) return true;
   const built = modified(BUILD_STAMP);
@@ -114,7 +114,7 @@ export function linkCommands() {
   }
 }
 
-/** Makes dist/ current. */
+/** Rebuilds dist/ if it is out of date. */
 export async function buildIfStale() {
   if (!buildNeeded()) {
     linkCommands();
@@ -125,7 +125,7 @@ export async function buildIfStale() {
   if (code !== 0) throw new Error('the build failed; its messages are above');
 }
 
-/** Runs a script's body; a failure is one line on stderr and exit code 1. */
+/** Runs a script's body. If it throws, prints one line on stderr and sets exit code 1. */
 export async function main(body) {
   try {
     process.exitCode = (await body()) ?? 0;

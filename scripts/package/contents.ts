@@ -11,7 +11,7 @@ import type { Runtime } from './single.ts';
 const NODE_LICENCES = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/node/LICENSE', 'LICENSE'];
 const LINE = `\n${'-'.repeat(78)}\n\n`;
 
-/** The licences of the program, of the packages that became part of it, and of Node.js. */
+/** Returns the licence texts of reeve, its bundled packages and Node.js. */
 export function licencesOf({ path, version }: Runtime): string {
   const file = NODE_LICENCES.map((name) => join(dirname(path), name)).find((each) => existsSync(each));
   if (file === undefined) {
@@ -36,7 +36,7 @@ interface Sbom {
   readonly [field: string]: unknown;
 }
 
-/** npm's CycloneDX list of installed packages, without development dependencies, plus Node.js and its components. */
+/** Builds a CycloneDX bill of materials: the installed production packages, Node.js and its components. */
 export function billOfMaterials(runtime: Runtime, date: number): string {
   const words = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only'];
   const all = JSON.parse(

@@ -22,7 +22,7 @@ export interface Release {
   /** Unix time in seconds. No file in the package is newer. */
   readonly date: number;
   readonly arch: string;
-  /** The text of every licence in it. */
+  /** The text of every licence that applies to the package. */
   readonly licences: string;
   /** An executable that runs on this machine, used to generate shell completions. */
   readonly program: string;
@@ -38,7 +38,7 @@ export const DESCRIPTION = `Cluster membership agent compatible with Serf
  .
  The package includes its own Node.js runtime.`;
 
-/** Writes the package of the program in the file `executable` to `out`; `root` is an empty folder. */
+/** Writes a Debian package that contains `executable` to `out`. `root` is an empty staging folder. */
 export async function writeDebianPackage(
   executable: string,
   release: Release,

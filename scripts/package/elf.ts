@@ -6,7 +6,7 @@
 
 const SEGMENT_BYTES = 56;
 const SECTION_BYTES = 64;
-/** The largest page of any Linux on x86-64 and arm64. */
+/** The largest memory page size that Linux uses on x86-64 and arm64. */
 const PAGE = 0x1_0000;
 
 const SEGMENT = { load: 1, note: 4, table: 6 } as const;
@@ -14,7 +14,7 @@ const SECTION = { strings: 3, note: 7 } as const;
 const READABLE = 4;
 const ALLOCATED = 2;
 
-/** Fields of the file's header. */
+/** Byte offsets of the fields in the ELF header. */
 const AT = {
   segments: 32,
   sections: 40,
@@ -41,7 +41,7 @@ interface Section {
 
 const up = (value: number, step: number): number => Math.ceil(value / step) * step;
 
-/** The program with `bytes` as the note `name`. Throws for anything but a 64-bit little-endian program for Linux. */
+/** Returns `program` with `bytes` added as the ELF note `name`. Throws unless it is 64-bit little-endian ELF. */
 export function withNote(program: Buffer, name: string, bytes: Uint8Array): Buffer {
   if (program.readUInt32BE(0) !== 0x7f454c46 || program.readUInt16BE(4) !== 0x0201) {
     throw new Error('The file is not a 64-bit Linux (ELF) executable.');
@@ -127,7 +127,7 @@ function segmentEntry(segment: Segment): Buffer {
   return entry;
 }
 
-/** The loaded sections. Linkers put them first in the table, so references by section index remain valid. */
+/** Returns the sections loaded at run time. Linkers list them first, so dropping the rest changes no index. */
 function loadedSections(program: Buffer): readonly Section[] {
   const at = Number(program.readBigUInt64LE(AT.sections));
   const entry = (number: number): Buffer =>
@@ -160,7 +160,7 @@ function sectionEntry(
   return entry;
 }
 
-/** The table and the names it refers to, for the place `offset` in the file. */
+/** Encodes the section names and the section header table, to be written at `offset` in the file. */
 function sectionTable(
   sections: readonly Section[],
   offset: number,

@@ -83,7 +83,7 @@ await main(async () => {
   process.stdout.write(`${written.join('\n')}\n`);
 });
 
-/** The commit time in seconds. Using the build time would make builds unreproducible. */
+/** Returns the commit time in seconds. Using the build time would make builds unreproducible. */
 function dateOfSources(): number {
   const given = process.env['SOURCE_DATE_EPOCH'];
   if (given !== undefined) return Number(given);

@@ -15,14 +15,17 @@ const MOVED = {
 } as const;
 const DEBIAN_ONLY = ['DEBIAN', 'lib', 'usr/share/lintian', 'usr/share/doc/reeve/changelog.gz'];
 
-/** Each Debian maintainer script, its argument, and the condition on RPM's instance count under which it runs. */
+/**
+ * Each row has an RPM scriptlet, the Debian maintainer script that it runs, that script's argument, and a shell line
+ * that skips the script during an upgrade.
+ */
 const SCRIPTS = [
   ['%post', 'postinst', 'configure', ''],
   ['%preun', 'prerm', 'remove', '[ "$1" = 0 ] || exit 0\n'],
   ['%postun', 'postrm', 'remove', '[ "$1" = 0 ] || exit 0\n'],
 ] as const;
 
-/** The name of the package for a release, or undefined where `rpmbuild` is missing. */
+/** Returns the RPM file name for a release, or undefined if `rpmbuild` is not installed. */
 export function rpmName({ version, arch }: Release): string | undefined {
   return spawnSync('rpmbuild', ['--version']).status === 0
     ? `reeve-${version}-1.${ARCHITECTURES[arch]}.rpm`

@@ -7,7 +7,7 @@ import { compile } from '../lib/compile.mjs';
 import { ROOT } from '../lib/project.mjs';
 import { withNote } from './elf.ts';
 
-/** Node.js runs what it finds in this note, if the fuse in its file ends with a 1. */
+/** The ELF note that holds the application. Node.js runs it if the fuse (a marker in the executable) ends in 1. */
 const NOTE = 'NODE_SEA_BLOB';
 const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:';
 
@@ -69,7 +69,7 @@ function compiledName(name: string, use: string, { path, version, arch }: Runtim
   return `${name}.${use}-${version}-${arch}-${statSync(path).size}`;
 }
 
-/** Copies the program with a fresh code cache from this Node.js, because earlier runs left other caches in dist/. */
+/** Copies the built program and regenerates its code cache, because dist/ may hold caches from other runs. */
 async function compiledProgram(runtime: Runtime, work: string): Promise<string> {
   const bin = join(work, 'bin');
   cpSync(join(ROOT, 'dist/bin'), bin, { recursive: true });
@@ -78,7 +78,7 @@ async function compiledProgram(runtime: Runtime, work: string): Promise<string> 
   return bin;
 }
 
-/** All files of a folder by their paths, compressed, always in the same order. */
+/** Packs a folder's files and their paths into one compressed buffer. The file order is deterministic. */
 function packed(folder: string): Buffer {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

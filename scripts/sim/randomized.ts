@@ -37,9 +37,9 @@ const from = values.from === 'fresh' ? randomInt(FRESH_SEEDS) : wholeNumber(USAG
 const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
 
 const PROGRESS_MS = 5_000;
-/** Failing seeds made smaller at the end. */
+/** The maximum number of failing seeds whose scenarios are minimized at the end of the run. */
 const MAX_SHRUNK_SEEDS = 5;
-/** Queries in the fault-free phase are not retried, so gossip may miss a few. */
+/** The share of fault-free queries that must be answered. It is below 1 because gossip may miss a few. */
 const REACHED_SHARE = 0.98;
 
 const started = performance.now();
@@ -93,13 +93,13 @@ function stop(): void {
   print('stopping after the seeds in progress');
 }
 
-/** How long the rest takes at this rate. */
+/** Estimates the remaining run time at the given rate. */
 function remainingTime(rate: number): string {
   if (count === Number.POSITIVE_INFINITY) return 'until Ctrl-C';
   return rate === 0 ? 'time to go unknown' : `${Math.round((count - done) / rate)} s to go`;
 }
 
-/** Every fault and how often it fired; returns those that never did. */
+/** Prints how often each fault type was injected, and returns the types that were never injected. */
 function printFaults(counts: FaultCounts): string[] {
   print('\nfault              fired        what it is');
   for (const name of FAULT_NAMES) {

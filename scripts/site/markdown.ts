@@ -8,7 +8,7 @@ import MarkdownIt, { type Token } from 'markdown-it';
 /** The project's folder. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** One page of Markdown, by its path from the project's folder. */
+/** A Markdown page. Its path is relative to the project's folder. */
 export interface Source {
   readonly path: string;
   readonly text: string;
@@ -25,7 +25,7 @@ export interface Section {
 export interface Rendered {
   readonly html: string;
   readonly sections: readonly Section[];
-  /** Other files of the project that it shows or links to. */
+  /** The project files, other than pages, that this page embeds or links to. */
   readonly files: readonly string[];
 }
 
@@ -54,7 +54,7 @@ function quietComments(code: string, language: string): string {
   return markdown.utils.escapeHtml(code).replace(sign, '$1<span class="quiet">$2</span>');
 }
 
-/** Renders a page; `pages` are the titles of all that the site has, by path. */
+/** Renders a page. `pages` maps the path of every page in the site to its title. */
 export function renderPage({ path, text }: Source, pages: ReadonlyMap<string, string>): Rendered {
   const tokens = markdown.parse(text, {});
   const files: string[] = [];

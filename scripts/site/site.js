@@ -1,4 +1,4 @@
-/* The search, and the menu of narrow windows. Both work from a folder, without a server. */
+/* Implements the site search and the menu for narrow screens. Both work from local files, without a server. */
 const root = document.currentScript.dataset.root;
 const input = document.querySelector('search input');
 const list = document.querySelector('search ul');

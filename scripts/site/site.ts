@@ -29,7 +29,7 @@ const LICENCES = ['@fontsource-variable/atkinson-hyperlegible-next/LICENSE', 'mi
 /** A file of the site: its text, or the project file to copy. */
 export type SiteFile = { readonly text: string } | { readonly copy: string };
 
-/** Every page that the site is made of. */
+/** Reads the Markdown source of every page in the site. */
 export function sources(): readonly Source[] {
   const below = FOLDERS.flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
@@ -45,7 +45,7 @@ interface Entry {
   readonly path: string;
 }
 
-/** The groups of the table of contents, each with its pages. */
+/** Parses the table of contents into groups of pages. */
 function contents(text: string): ReadonlyMap<string, readonly Entry[]> {
   const groups = new Map<string, Entry[]>();
   let group: Entry[] = [];
@@ -64,7 +64,7 @@ function contents(text: string): ReadonlyMap<string, readonly Entry[]> {
   return groups;
 }
 
-/** All files of the site by their paths in it. */
+/** Builds all files of the site, keyed by their path in the site. */
 export function siteFiles(pages: readonly Source[] = sources()): ReadonlyMap<string, SiteFile> {
   const titles = new Map(pages.map(({ path, text }) => [path, /^# (.*)$/m.exec(text)?.[1] ?? path]));
   const menu = contents(pages.find(({ path }) => path === CONTENTS)?.text ?? '');

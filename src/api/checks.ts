@@ -25,11 +25,11 @@ export type CheckRun = s.Infer<typeof CHECK_RUN>;
 export const CHECK_RECORD = s.object({
   name: s.text,
   kind: s.oneOf(CHECK_KINDS),
-  /** The command, URL, address or unit. */
+  /** The command, URL, address or systemd unit that is checked. */
   target: s.text,
   /** The member tag that the check sets. */
   tag: s.text,
-  /** Null before the first result. */
+  /** The check's current verdict. Null before the first result. */
   verdict: s.nullable(s.oneOf(VERDICTS)),
   /** When the verdict last changed. */
   since: s.nullable(s.time),

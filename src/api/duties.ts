@@ -6,10 +6,10 @@ import * as s from './schema.ts';
 
 /** The tag that lists the duties a member offers, such as `nightly,vip:3`. A weight of 1 is omitted. */
 const OFFERS_TAG = 'duties';
-/** The tag `duty.NAME` exists while a member owns NAME. Its value is the epoch. */
+/** A member has the tag `duty.NAME` while it owns the duty NAME. The value is its epoch (fencing token). */
 const OWNED_PREFIX = 'duty.';
 
-/** At most 15 digits, so that the next epoch is still a safe integer. */
+/** Matches a valid epoch. The limit of 15 digits ensures that the next epoch is still a safe integer. */
 const EPOCH = /^[1-9]\d{0,14}$/;
 /** The largest epoch, used to reserve space in the tags. */
 export const MAX_EPOCH_LENGTH = 999_999_999_999_999;
@@ -17,7 +17,7 @@ export const MAX_WEIGHT = 1_000;
 
 type Tagged = Pick<MemberInfo, 'tags' | 'agent'>;
 
-/** A warning about manually set tags that are reserved for duties; undefined if there are none. */
+/** Returns a warning if manually set tags use names that are reserved for duties, and undefined otherwise. */
 export function strayDutyTags(names: Iterable<string>): string | undefined {
   const stray = [...names].filter((name) => name === OFFERS_TAG || name.startsWith(OWNED_PREFIX));
   if (stray.length === 0) return undefined;
@@ -94,7 +94,7 @@ export type DutyRecord = s.Infer<typeof DUTY_RECORD>;
 export const DUTY_LIST = s.object({ node: s.text, duties: s.list(DUTY_RECORD) });
 export type DutyList = s.Infer<typeof DUTY_LIST>;
 
-/** All duties of the live members. */
+/** Lists the duties that alive or leaving members offer or own. */
 export function dutiesOf(members: readonly MemberInfo[]): readonly DutyRecord[] {
   const found = new Map<string, { owners: DutyRecord['owners']; offered: DutyRecord['offered'] }>();
   const at = (name: string) => {

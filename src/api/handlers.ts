@@ -18,7 +18,7 @@ export const RUN_CAUSES = [
 ] as const;
 export type RunCause = (typeof RUN_CAUSES)[number];
 
-/** The kinds of run other than handler runs. */
+/** Renderer and check runs are recorded like handler runs, and are marked with one of these kinds. */
 const RUN_KINDS = ['renderer', 'check'] as const;
 export type RunKind = (typeof RUN_KINDS)[number];
 
@@ -27,14 +27,14 @@ export const RUN_RECORD = s.object({
   id: s.count,
   /** The name of the handler or renderer. */
   handler: s.text,
-  /** Absent for a handler run. It distinguishes a handler from a renderer or check with the same name. */
+  /** Set for renderer and check runs only, to distinguish them from runs of a handler with the same name. */
   kind: s.optional(s.oneOf(RUN_KINDS)),
   cause: s.oneOf(RUN_CAUSES),
   /** The event in Serf's format, such as `user-event: deploy`. For a view handler, the view's size and generation. */
   event: s.text,
   attempt: s.count,
   started: s.time,
-  /** `interrupted`: the agent exited during the run. */
+  /** The state of the run. `interrupted` means that the agent exited during the run. */
   state: s.oneOf(['running', 'ok', 'failed', 'interrupted']),
   duration_ms: s.optional(s.number),
   exit: s.optional(s.text),
@@ -51,7 +51,7 @@ export type RunRecord = s.Infer<typeof RUN_RECORD>;
 const HANDLER_STATUS_FIELDS = {
   state: s.oneOf(['idle', 'running', 'waiting', 'held', 'retrying', 'starting']),
   queued: s.count,
-  /** Runs in progress. */
+  /** The number of runs in progress. */
   running: s.count,
   runs: s.count,
   failures: s.count,
@@ -80,10 +80,10 @@ export type OutcomeRecord = s.Infer<typeof OUTCOME_RECORD>;
 
 export const HANDLER_TEST_REQUEST = s.request({
   name: s.text,
-  /** An event as JSON, or the id of a recorded run. Absent for a view handler. */
+  /** The test event as JSON. Alternatively, `run` selects a recorded run. A view handler needs neither. */
   event: s.optional(s.text),
   run: s.optional(s.count),
-  /** If true, the handler is run. No query response is sent. */
+  /** If true, the test really runs the handler. If the event is a query, no response is sent. */
   execute: s.flag,
 });
 export type HandlerTestRequest = s.Infer<typeof HANDLER_TEST_REQUEST>;

@@ -4,11 +4,11 @@ import * as s from './schema.ts';
 /** The health and member records that `reeve health -json` and the HTTP server return. */
 
 const HEALTH_PROBLEM = s.object({
-  /** A short machine-readable kind, such as `peers` or `renderer`. */
+  /** A short machine-readable category of the problem, such as `peers` or `renderer`. */
   what: s.text,
   /** `critical` means that the agent cannot do its job. */
   severity: s.oneOf(['warning', 'critical']),
-  /** One plain sentence, without a full stop. */
+  /** The problem in one sentence, without a final period. */
   text: s.text,
   /** The suggested next step. */
   next: s.text,
@@ -45,13 +45,13 @@ export const MEMBER_RECORD = s.object({
   self: s.flag,
   /** Estimated round trip from this node, in milliseconds. */
   rtt_ms: s.optional(s.number),
-  /** Coordinates on a plane where one unit is one millisecond of round-trip time. */
+  /** The member's position on a 2D map, on which one unit of distance is one millisecond of round-trip time. */
   position: s.optional(s.point),
 });
 export type MemberRecord = s.Infer<typeof MEMBER_RECORD>;
 
 export const MEMBER_LIST_RECORD = s.object({
-  /** The reporting node. */
+  /** The name of the node that produced this list. */
   node: s.text,
   now: s.time,
   /** Reasons why the list may be inaccurate. */

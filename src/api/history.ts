@@ -53,7 +53,7 @@ export const HISTORY_ENTRY = s.object({
   name: s.optional(s.text),
   /** A human-readable, one-line description. */
   text: s.optional(s.text),
-  /** Set for `failed` and `leave`. */
+  /** For `failed` and `leave`: the evidence that the member is gone. */
   proof: s.optional(s.oneOf(PROOFS)),
   /**
    * For `failed`: the number of confirmations and the duration of the suspicion. For `stalled`: the duration of the
@@ -113,7 +113,7 @@ export type WhyAnswer = s.Infer<typeof WHY_ANSWER>;
 export const HISTORY_PAGE = s.object({
   /** Problems with this node's own network, which may make the history out of date. */
   warnings: s.texts,
-  /** The history is complete from this id onward. 0 if there are no entries. */
+  /** The oldest id from which no entry is missing. 0 if the history is empty. */
   first: s.count,
   last: s.count,
   entries: s.list(HISTORY_ENTRY),
@@ -124,14 +124,14 @@ export type HistoryPage = s.Infer<typeof HISTORY_PAGE>;
 export const MEMBER_DETAIL = s.object({
   member: MEMBER_RECORD,
   why: EXPLANATION,
-  /** Oldest first. */
+  /** The history entries that involve this member, oldest first. */
   history: s.list(HISTORY_ENTRY),
 });
 export type MemberDetail = s.Infer<typeof MEMBER_DETAIL>;
 
 /** The response of `GET v1/events`. */
 export const EVENT_LIST = s.object({
-  /** The history is complete from this id onward. 0 if there are no entries. */
+  /** The oldest id from which no entry is missing. 0 if the history is empty. */
   first: s.count,
   last: s.count,
   events: s.list(HISTORY_ENTRY),

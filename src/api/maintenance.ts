@@ -5,7 +5,7 @@ import * as s from './schema.ts';
 /** The query that asks another member to start or end maintenance. Its payload is a `MaintRequest` as JSON. */
 export const MAINT_QUERY = 'reeve:maint';
 
-/** New fields must be `optional`, so that requests from older releases remain valid. */
+/** A request to start or end maintenance. New fields must be `optional`, because older releases omit them. */
 export const MAINT_REQUEST = s.request({
   on: s.flag,
   /** Empty if no reason was given. */
@@ -33,7 +33,7 @@ export type MaintRecord = s.Infer<typeof MAINT_RECORD>;
 /** The answer to a `MAINT_QUERY`. */
 export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: string };
 
-/** Longer reasons and names are truncated. */
+/** The maximum length of a reason or a requester's name. Longer text is truncated. */
 const MAX_TEXT_CHARS = 200;
 
 /** Makes text safe for files, packets and terminals: one line, with no control or partial characters. */

@@ -15,7 +15,7 @@ import { PREVIEW_RECORD, RENDER_RUN_RECORD, RENDERER_RECORD } from './renderers.
 import * as s from './schema.ts';
 
 export interface Operation {
-  /** Over RPC, a field's name starts with a capital letter, and a missing field has its zero value. */
+  /** The request schema. Over RPC, field names are capitalized, and a missing field gets its Go zero value. */
   readonly request: s.RequestSchema;
   readonly reply: s.Schema;
   /**
@@ -135,7 +135,7 @@ export type OperationHandlers = {
 
 export const OPERATION_LIST = Object.entries(OPERATIONS) as readonly [OperationName, Operation][];
 
-/** An object with one value for each operation that is an RPC command. */
+/** Builds an object that maps each operation available over RPC to the result of `make`. */
 export function mapRpcOperations<T>(make: (operation: Operation, name: OperationName) => T) {
   const rows = OPERATION_LIST.filter(([, { access }]) => access !== undefined);
   return Object.fromEntries(rows.map(([name, row]) => [name, make(row, name)])) as Record<

@@ -18,7 +18,7 @@ const COMMAND_RECORD = s.object({
   /** `ok`, `exit 1`, `signal SIGKILL`, `timeout after 30s`, or the reason why the command did not start. */
   outcome: s.text,
   durationMs: s.number,
-  /** The end of each output stream. */
+  /** The last part of the command's standard output and standard error. */
   stdout: s.text,
   stderr: s.text,
 });
@@ -28,7 +28,7 @@ export type CommandRecord = s.Infer<typeof COMMAND_RECORD>;
 const RENDER_ATTEMPT = s.object({
   at: s.time,
   durationMs: s.number,
-  /** `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
+  /** What triggered the attempt: `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
   reason: s.text,
   /** `unchanged`, `confirmed`, `created`, `replaced`, `in-place`, or `failed`. */
   outcome: s.text,
@@ -54,12 +54,12 @@ export const RENDERER_RECORD = s.object({
   leftOut: s.list(LEFT_OUT),
   damped: s.texts,
   holds: s.list(HOLD_RECORD),
-  /** Members that are gone but remain in the file because of a hold. Absent if there are none. */
+  /** Members that are gone but remain in the file, because a guard blocks the update. Absent if there are none. */
   kept: s.optional(s.texts),
   /** How long a guard has blocked the renderer, in milliseconds. Absent if it is not blocked. */
   heldMs: s.optional(s.number),
   counters: s.map(s.number),
-  /** Oldest first. */
+  /** The recent render attempts, oldest first. */
   attempts: s.list(RENDER_ATTEMPT),
 });
 export type RendererRecord = s.Infer<typeof RENDERER_RECORD>;
@@ -82,7 +82,7 @@ const PREVIEW_FIELDS = {
 export const PREVIEW = s.object(PREVIEW_FIELDS);
 export type Preview = s.Infer<typeof PREVIEW>;
 
-/** A preview, with the holds that would block the render. */
+/** The result of a dry run, plus the guards that would block a real render. */
 export const PREVIEW_RECORD = s.object({ ...PREVIEW_FIELDS, holds: s.list(HOLD_RECORD) });
 export type PreviewRecord = s.Infer<typeof PREVIEW_RECORD>;
 

@@ -7,7 +7,7 @@ import * as v from 'valibot';
 
 export interface Schema<T = unknown, Kind extends string = string> {
   readonly type: Kind;
-  /** Exists only for the compiler. */
+  /** Carries the type `T` for type inference. It is never set at run time. */
   readonly '~value'?: T;
 }
 
@@ -35,7 +35,7 @@ export interface RequestSchema<T = unknown> extends Schema<T> {
 const toValibot = (schema: Schema): v.GenericSchema => schema as v.GenericSchema;
 
 export const text: Schema<string, 'string'> = v.string();
-/** ISO 8601, UTC. */
+/** A timestamp in ISO 8601 format, in UTC. */
 export const time: Schema<string, 'string'> = v.pipe(v.string(), v.isoTimestamp());
 export const flag: Schema<boolean, 'boolean'> = v.boolean();
 export const number: Schema<number, 'number'> = v.number();
@@ -57,7 +57,7 @@ export const object = <F extends Fields>(fields: F): Schema<Shape<F>> =>
 export const request = <F extends RequestSchema['entries']>(fields: F) =>
   object(fields) as RequestSchema<Shape<F>>;
 
-/** The value without its unknown fields, or undefined if it does not match the schema. */
+/** Validates `value` and returns it without unknown fields. Returns undefined if it does not match the schema. */
 export function parse<T>(schema: Schema<T>, value: unknown): T | undefined {
   const result = v.safeParse(toValibot(schema), value);
   return result.success ? (result.output as T) : undefined;

@@ -65,7 +65,7 @@ export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): 
   const { cluster, settings } = agent;
   const { anchors } = settings.config.values;
   if (anchors.length === 0) return;
-  // Anchors are always retried, at a fixed interval.
+  // Anchor addresses are contacted at a fixed interval, even when this agent already has peers.
   void rejoinLoop({
     ...schedule(context, ANCHOR_INTERVAL_MS, ANCHOR_INTERVAL_MS),
     what: 'anchors',
@@ -134,7 +134,7 @@ function schedule({ processHost, log, until }: DiscoveryContext, firstMs: number
   };
 }
 
-/** The agent's environment without its secrets, for `exec:` sources. */
+/** Returns the agent's environment without its secrets, for running `exec:` sources. */
 function withoutSecrets(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_NAMES.includes(name)));
 }

@@ -10,11 +10,11 @@ import type { ReachReport } from '../runtime/network/join-failures.ts';
  * is down.
  */
 export const ANCHOR_INTERVAL_MS = 30_000;
-/** The first backoff of an agent that is alone. It doubles up to a cap. */
+/** The first retry delay of an agent that has no peers. The delay doubles up to a maximum. */
 export const INITIAL_BACKOFF_MS = 1_000;
-/** Interval between attempts to reach configured addresses without a live member, while the agent is not alone. */
+/** How often an agent that has peers retries the configured join addresses at which no member is alive. */
 export const ABSENT_INTERVAL_MS = 10_000;
-/** The average number of members that make such an attempt per interval, whatever the cluster size. */
+/** The average number of members that retry those addresses per `ABSENT_INTERVAL_MS`, in a cluster of any size. */
 export const ABSENT_RETRIERS = 4;
 /** How often the agent checks whether it needs to search for members. */
 export const IDLE_CHECK_MS = 5_000;
@@ -23,7 +23,7 @@ export interface Schedule {
   /** The first delay. If it equals `capMs`, the interval is constant. */
   readonly firstMs: number;
   readonly capMs: number;
-  /** Uniform in [0, 1). Scales each delay to between 50% and 100% of its nominal value; 1 disables this jitter. */
+  /** Returns a number in [0, 1) that scales each delay to 50-100%. Returning 1 disables this jitter. */
   readonly random: () => number;
   /** Resolves after `ms`, or immediately when the signal aborts. */
   readonly sleep: (ms: number) => Promise<void>;
@@ -60,11 +60,11 @@ export function backoffMs(attempt: number, firstMs: number, capMs: number, chanc
 export interface RejoinOptions extends Schedule {
   /** Describes the targets in log lines. */
   readonly what: string;
-  /** False while no search is needed. */
+  /** Returns true if the agent should search for members now. */
   readonly wanted: () => boolean;
   /** Resolves the addresses again and contacts those that have no live member. */
   readonly reach: () => Promise<ReachReport>;
-  /** Logs missing members at DEBUG, because they may be gone permanently. */
+  /** If true, missing members are logged only at DEBUG, because they may be gone permanently. */
   readonly isQuiet?: boolean;
 }
 
@@ -90,11 +90,11 @@ export async function rejoinLoop(options: RejoinOptions): Promise<void> {
 export interface RetryJoinOptions extends Schedule {
   /** Maximum number of retries after the first attempt; 0 retries indefinitely. */
   readonly maxAttempts: number;
-  /** Whether past events are replayed. Used in Serf's log line, which scripts wait for. */
+  /** True if past events are replayed. It appears in a Serf-compatible log line that scripts wait for. */
   readonly replay: boolean;
-  /** One attempt. Rejects if no address responded. */
+  /** Makes one join attempt. Rejects if no address responded. */
   readonly join: () => Promise<number>;
-  /** True if no other member is known. The response then came from this node itself, which does not count as a join. */
+  /** True if no other member is known. In that case the node only reached itself, which does not count as a join. */
   readonly isAlone: () => boolean;
 }
 

@@ -6,7 +6,7 @@ import type { Environment } from '../system/programs.ts';
 
 /** Maximum number of search domains tried, the same limit as in Kubernetes. */
 const MAX_SEARCH_DOMAINS = 32;
-/** The cap that resolv.conf(5) documents. */
+/** The maximum value of `ndots`, according to resolv.conf(5). */
 const MAX_NDOTS = 15;
 
 export interface SearchList {
@@ -21,7 +21,7 @@ export async function systemSearchList(env: Environment): Promise<SearchList> {
   return parseSearchList(text, env, hostname());
 }
 
-/** The last `search` or `domain` line wins, `LOCALDOMAIN` overrides it, and the default is the domain of the host name. */
+/** Parses resolv.conf. `LOCALDOMAIN` overrides the last `search` or `domain` line; the default is the host's domain. */
 export function parseSearchList(resolvConf: string, env: Environment, host: string): SearchList {
   let domains = host.includes('.') ? [host.slice(host.indexOf('.') + 1)] : [];
   const options: string[] = [];

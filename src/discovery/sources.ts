@@ -141,7 +141,7 @@ export async function lookUpService(service: string, lookup: ServiceLookup): Pro
 /** Maximum size of a file or command output with join addresses. Anything larger is unlikely to be a seed list. */
 export const MAX_SOURCE_BYTES = 64 * 1024;
 
-/** Join addresses separated by any whitespace; `#` starts a comment that ends with its line. */
+/** Parses whitespace-separated join addresses. `#` starts a comment that runs to the end of the line. */
 export function addressesIn(text: string): readonly string[] {
   return text.replace(/#.*/g, '').match(/\S+/g) ?? [];
 }
@@ -165,7 +165,7 @@ async function readSource(path: string): Promise<string> {
 }
 
 const COMMAND_TIMEOUT_MS = 10_000;
-/** How much of the end of a failed command's standard error is quoted in the message. */
+/** An error message quotes this many characters from the end of a failed command's standard error. */
 const ERROR_TAIL_CHARS = 200;
 
 interface CommandOptions {

@@ -27,7 +27,7 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
   if (isFromOtherSite(headers)) {
     return { reason: 'other-site', status: 403, error: 'cross-origin requests are not allowed' };
   }
-  // With a token, DNS rebinding is harmless: another site does not know the token.
+  // Check `Host` only if no token is set. A token already defeats DNS rebinding, because other sites lack it.
   if (rules.token === '' && !isOwnName(headers.host, rules.hosts)) {
     const error = `the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts`;
     return { reason: 'host', status: 421, error };

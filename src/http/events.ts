@@ -12,7 +12,7 @@ import { repeat } from '../system/timers.ts';
 /** The number of entries returned if the request has no limit. */
 const DEFAULT_LIMIT = 1_000;
 
-/** Entries buffered for a slow client. On overflow, the client is notified of the gap and gets the retained entries. */
+/** Maximum entries buffered for a slow client. After an overflow, it catches up from the stored history. */
 const BUFFERED = 1_000;
 
 /** Heartbeats let a client detect a dead agent while there are no events. */
@@ -60,10 +60,10 @@ export async function streamEvents(
 ): Promise<void> {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
-  // nginx buffers a proxied response by default, which delays events indefinitely. The second header turns that off.
+  // `x-accel-buffering` stops nginx from buffering the proxied response, which would delay events indefinitely.
   response.writeHead(200, { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' });
   const seen = filter.after ?? (filter.since === undefined ? history.last : 0);
-  // Ids derive from the clock. If it was set back, the client's last id is too high and would hide new entries.
+  // Ids derive from the clock. If it was set back, the client's last id may be too high and hide new entries.
   let last = Math.min(seen, history.last);
   let isBehind = last < history.last;
   const entries = history.follow({

@@ -49,7 +49,7 @@ function jsonSchemas(): Record<string, object> {
   });
 }
 
-/** Matches earlier releases: objects forbid extra properties, and nullable values use `oneOf` or `enum`. */
+/** Converts a schema to the form that earlier releases published: no extra properties, and no `anyOf` for null. */
 function releasedForm(schema: JsonSchema): JsonSchema {
   if (schema.properties !== undefined) return { ...schema, additionalProperties: false };
   const [value, nothing] = schema.anyOf ?? [];

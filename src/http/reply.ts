@@ -26,7 +26,7 @@ export const HEADERS: Readonly<Record<string, string>> = {
 };
 
 export interface Refusal {
-  /** The name of the counter for this refusal. */
+  /** The name of the counter that this refusal increments. */
   readonly reason?: string;
   readonly status: number;
   /** The error message, with a suggested fix. */

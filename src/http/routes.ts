@@ -24,7 +24,7 @@ export interface RouteParts {
   readonly port: () => number;
 }
 
-/** Fits a fully percent-encoded node name, with some margin. */
+/** The maximum length of a URL path segment. It fits a fully percent-encoded node name, with some margin. */
 const MAX_SEGMENT_LENGTH = 1_024;
 
 export function routesOf(parts: RouteParts): Routes {

@@ -13,7 +13,7 @@ import { type Routes, refusalOfError, routesOf } from './routes.ts';
 
 export { Histograms };
 
-/** Allows many browsers and scrapers, but leaves enough file descriptors for gossip. */
+/** The connection limit. It allows many browsers and scrapers, but leaves enough file descriptors for gossip. */
 const MAX_CLIENTS = 256;
 
 /** The limit for the request line and headers together. A browser sends about 1 KiB. */
@@ -120,7 +120,7 @@ export class HttpServer {
         resolve();
       });
     });
-    // For example, accepting a connection fails when no file descriptor is free.
+    // Report errors that occur after startup, such as a failed accept when no file descriptor is free.
     this.#server.on('error', (error) => onError(error.message));
   }
 

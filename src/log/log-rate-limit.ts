@@ -5,19 +5,19 @@ import type { TraceLevel, TraceRecord } from '../base/trace.ts';
 /** Maximum lines of one kind per window. Debug levels allow many more, but not enough to fill the disk. */
 const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 100, WARN: 20, ERR: 20 } as const;
 const WINDOW_MS = 10_000;
-/** Large enough to log every member event when a large cluster joins at once. Only a sustained flood is limited. */
+/** The burst limit for INFO lines. It is high enough to log every member event when a large cluster joins at once. */
 const INFO_BURST = 10_000;
 const INFO_PER_WINDOW = 1_000;
-/** Any local user can trigger this line by connecting, regardless of permissions. */
+/** This line is rate-limited because any local user can trigger it by connecting, regardless of permissions. */
 const VISIT = 'Accepted client';
 
 interface Kind {
   readonly record: TraceRecord;
-  /** Lines allowed in a burst, and then per window. */
+  /** The number of lines allowed in a burst, and the number allowed per window after that. */
   readonly limit: number;
   readonly perWindow: number;
   since: Millis;
-  /** Lines counted against the limit. Each window subtracts its allowance. */
+  /** The number of lines counted against the limit. It drops by the per-window allowance after each window. */
   lines: number;
   suppressed: number;
 }
@@ -99,9 +99,7 @@ export function logLine(time: string, level: TraceLevel, source: string, text: s
   return `${time} [${level}] ${source}: ${visible(text)}`;
 }
 
-/**
- * Maximum length of a line that quotes a peer. A name can have 60,000 characters, and 512 lines are kept for monitors.
- */
+/** Maximum length of a line with text from a peer. It bounds the ring buffer: a name can have 60,000 characters. */
 export const QUOTING_LINE_CHARS = 2048;
 
 /** Fast path: nearly all lines contain only printable ASCII. */

@@ -12,7 +12,7 @@ import type { LineWriter } from './output.ts';
 /** Maximum lines buffered until the banner has been printed. Startup never writes this many. */
 const GATE_LINES = 4096;
 
-/** The higher, the more severe. */
+/** The numeric rank of each log level. Higher is more severe. */
 const SEVERITY = { TRACE: 0, DEBUG: 1, INFO: 2, WARN: 3, ERR: 4 } as const satisfies Readonly<
   Record<TraceLevel, number>
 >;
@@ -41,7 +41,7 @@ interface Line {
   readonly level: TraceLevel;
   readonly source: string;
   readonly text: string;
-  /** True if the text may quote a peer and has not yet been reduced to one line. */
+  /** True if the text may contain untrusted input from a peer and has not yet been reduced to one line. */
   readonly isQuote: boolean;
   written: string | undefined;
 }
@@ -76,7 +76,7 @@ export class AgentLog implements Trace {
     this.#level = level;
   }
 
-  /** Logs a trace record. It may quote a peer, so it is reduced to one line and rate-limited. */
+  /** Logs a trace record. It may contain text from a peer, so it is reduced to one line and rate-limited. */
   note(record: TraceRecord): void {
     const now = this.#clock();
     for (const { record: kind, count } of this.#rateLimiter.takeSuppressed(now)) {

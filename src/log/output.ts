@@ -8,9 +8,9 @@ import type { JsonLine } from './json-lines.ts';
 /** Maximum bytes buffered for a stalled reader. Further lines are dropped, so that logging cannot exhaust memory. */
 const MAX_BACKLOG_BYTES = 1 << 20;
 
-/** A stream of lines that never throws and never grows without bound. */
+/** A line writer that never throws and buffers only a limited amount. */
 export interface LineWriter {
-  /** Writes `text` and a newline; false when it had to be dropped. */
+  /** Writes `text` and a newline. Returns false if the line was dropped. */
   line(text: string): boolean;
   /** Resolves when all output has been written or can no longer be written. */
   flush(): Promise<void>;
@@ -99,7 +99,7 @@ export function lineWriter(
   };
 }
 
-/** Flushes `first` before each line, so that the two streams stay in order on a terminal. */
+/** Wraps `writer` to flush `first` before each line, so that the two streams stay in order on a terminal. */
 export function writerAfter(first: LineWriter, writer: LineWriter): LineWriter {
   return {
     line: (text) => {
@@ -113,7 +113,7 @@ export function writerAfter(first: LineWriter, writer: LineWriter): LineWriter {
 /** The agent's announcements in Serf's format: `==> ` before a heading, four spaces before a detail. */
 export interface Announcer {
   heading(text: string): void;
-  /** An empty string prints an empty line, without indentation. */
+  /** Prints an indented detail line. An empty string prints an empty line, without indentation. */
   detail(text: string): void;
   /** Prints an error as a heading. */
   error(text: string): void;

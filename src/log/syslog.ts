@@ -18,9 +18,9 @@ import type { LogTap } from './logging.ts';
  * Maximum lines queued while `logger` is slow or down. The oldest are dropped first, and the loss is reported later.
  */
 const QUEUE_LINES = 1_024;
-/** Maximum bytes pending in the pipe before lines are queued here. */
+/** Once this many bytes are pending in the pipe to `logger`, further lines wait in the queue. */
 const PIPE_BYTES = 64 * 1024;
-/** Longest message; `logger` would split a longer one. */
+/** The maximum message size. `logger` would split a longer message. */
 const MAX_MESSAGE_BYTES = 8_192;
 const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
@@ -113,7 +113,7 @@ export class Syslog implements LogTap {
     await gone;
   }
 
-  /** `<133>agent: text`: facility and severity in one number, as `logger --prio-prefix` reads it. */
+  /** Formats a line for `logger --prio-prefix`, such as `<133>agent: text`. 133 encodes facility and severity. */
   #line(level: TraceLevel, text: string): string {
     return `<${this.#facility * 8 + SEVERITIES[level]}>${oneLine(text)}\n`;
   }
@@ -211,7 +211,7 @@ export class Syslog implements LogTap {
   }
 }
 
-/** Whether the socket exists. A directory does not count, and `/var/run/log` is often a directory. */
+/** True if the socket path exists and is not a directory (`/var/run/log` often is one). */
 function isThere(socket: string): boolean {
   return statSync(socket, { throwIfNoEntry: false })?.isDirectory() === false;
 }

@@ -17,7 +17,7 @@ export class MetricsHub implements Metrics {
   readonly #sinks: readonly MetricsSink[];
   readonly #hostName: string;
   readonly #clock: () => number;
-  /** Set after the first measurements, because modules that startup does not need are loaded later. */
+  /** Also receives measurements. It misses the earliest ones, because its module is loaded after startup. */
   listener: Metrics | undefined;
 
   /** @param clock returns monotonic time in milliseconds */
@@ -81,7 +81,7 @@ const MAX_KEY_CHARS = 512;
  */
 const UNSAFE = /[\s:|@#\p{Cc}]/gu;
 
-/** `serf-agent.NAME:VALUE|KIND` and a newline; gauges have the host's name in their key. */
+/** Formats `serf-agent.NAME:VALUE|KIND` and a newline. A gauge's key also contains the host name. */
 export function metricLine(name: string, value: number, kind: LineKind, hostName: string): string {
   const path = kind === 'g' ? `${PREFIX}.${hostName}.${name}` : `${PREFIX}.${name}`;
   return `${path.slice(0, MAX_KEY_CHARS).replace(UNSAFE, '_')}:${value.toFixed(6)}|${kind}\n`;

@@ -30,17 +30,17 @@ interface Connection {
   readonly isOpen: boolean;
   /** Bytes accepted but not yet sent. */
   readonly waiting: number;
-  /** Accepts only complete lines. */
+  /** Sends `lines`, which must contain only complete lines. */
   send(lines: string): void;
   close(): Promise<void>;
 }
 
 interface ConnectionEvents {
-  /** The connection is ready, or a send succeeded. */
+  /** Called when the connection is ready or a send has succeeded. */
   works(): void;
-  /** These lines could not be sent. */
+  /** Called with lines that could not be sent. */
   lost(lines: string, why: string): void;
-  /** The connection has closed and must be replaced. */
+  /** Called when the connection has closed and must be replaced. */
   broken(why: string): void;
 }
 
@@ -88,7 +88,7 @@ export class MetricsSender implements MetricsSink {
     await this.#connection?.close();
   }
 
-  /** Lines stay buffered while there is no connection. */
+  /** Sends the buffered lines. They stay buffered while there is no connection. */
   #flush(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;

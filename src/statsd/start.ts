@@ -61,7 +61,7 @@ function measureRuntime(metrics: Metrics, until: AbortSignal): void {
   until.addEventListener('abort', () => observer.disconnect(), { once: true });
 }
 
-/** Undefined if no file descriptor is free, because reading the memory usage needs one. */
+/** Returns the memory usage, or undefined if no file descriptor is free to read it. */
 function memoryNow(): NodeJS.MemoryUsage | undefined {
   try {
     return process.memoryUsage();

@@ -23,10 +23,10 @@ const MAX_POINTERS = 16;
 const MAX_TEXT_BYTES = 255;
 
 const HEADER_BYTES = 12;
-/** Bits of the header's second word. */
+/** Bit masks for the flags field of the DNS header. */
 const Flag = { response: 0x8000, authoritative: 0x0400, truncated: 0x0200 } as const;
 const CLASS_IN = 1;
-/** In a question's class, requests a unicast response. */
+/** The top bit of a question's class field. If it is set, the sender requests a unicast response. */
 const CLASS_TOP_BIT = 0x8000;
 const POINTER = 0xc0;
 
@@ -114,7 +114,7 @@ export function nameSize(name: string): number {
   return bytesOfText(name).length + 2;
 }
 
-/** A length-prefixed string. */
+/** Encodes a string with a length prefix. */
 function counted(text: string, limit: number): Uint8Array {
   const bytes = bytesOfText(text);
   assert(bytes.length <= limit, 'a text of DNS fits its limit');
@@ -211,7 +211,7 @@ class Reader {
     return (this.uint8() << 8) | this.uint8();
   }
 
-  /** A view of the next `length` bytes. */
+  /** Consumes the next `length` bytes and returns them without copying. */
   take(length: number): Uint8Array {
     const start = this.at;
     this.at += length;

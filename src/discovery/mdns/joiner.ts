@@ -5,11 +5,11 @@ import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 
-/** A batch is joined once no new address has arrived for this long. */
+/** Discovered addresses are joined as one batch once no new address has arrived for this long. */
 export const QUIET_MS = 100;
 /** Maximum addresses per batch. The next poll finds any that did not fit. */
 export const MAX_BATCH = 64;
-/** Maximum addresses remembered. The least recently seen is evicted, and at worst is joined again. */
+/** Maximum addresses remembered. The least recently seen is evicted first, so it may be joined a second time. */
 export const MAX_SEEN = 4_096;
 
 export interface JoinerParts {
@@ -25,7 +25,7 @@ export interface JoinerParts {
  */
 export class Joiner {
   readonly #parts: JoinerParts;
-  /** Least recently seen first. */
+  /** The addresses discovered so far, least recently seen first. */
   readonly #seen = new Set<string>();
   #batch: string[] = [];
   #quiet: Timer | undefined;

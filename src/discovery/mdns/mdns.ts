@@ -14,7 +14,7 @@ import { type Announcement, agentsIn, createZone, pollQuery, responsesTo, type Z
 
 export const POLL_INTERVAL_MS = 60_000;
 export const POLL_LISTEN_MS = 1_000;
-/** High enough for the polls of a large cluster, but low enough to prevent flooding a spoofed source address. */
+/** The response rate limit. It allows a large cluster's polls, but prevents flooding a spoofed source address. */
 export const MAX_ANSWERS_PER_SECOND = 200;
 
 export interface MdnsOptions {
@@ -62,12 +62,12 @@ export class Mdns {
     return this.#joiner.tried;
   }
 
-  /** A live view of dropped messages, by reason. */
+  /** The number of dropped messages, by reason. The returned map keeps updating. */
   get counters(): ReadonlyMap<string, number> {
     return this.#counters.values;
   }
 
-  /** Idempotent. Resolves when every socket is closed. */
+  /** Stops discovery, and resolves when every socket is closed. Idempotent. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#joiner.close();

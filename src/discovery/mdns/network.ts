@@ -21,7 +21,7 @@ export interface MdnsSocket {
   close(): Promise<void>;
 }
 
-/** The network interface of discovery. Tests supply their own. Both methods reject with the system's error. */
+/** The socket operations that discovery uses; tests replace them. Both methods reject with the system's error. */
 export interface MdnsNetwork {
   /** Receives from the family's multicast group, sharing the port with other programs on this host. */
   listen(family: Family, receive: Receive): Promise<MdnsSocket>;

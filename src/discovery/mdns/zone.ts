@@ -26,7 +26,7 @@ export interface Announcement {
   readonly address: Address;
 }
 
-/** Records, and the questions that they answer. */
+/** DNS records, together with the name and the query types for which they are returned. */
 type Answer = readonly [name: string, types: readonly number[], records: readonly DnsRecord[]];
 
 /** The records that one agent serves. Names are compared byte by byte, so they are case-sensitive. */

@@ -14,7 +14,7 @@ import type { HttpBackend, NodeMetrics } from '../backend.ts';
 
 /** The metrics that `/metrics` computes for each scrape. They follow Prometheus conventions. */
 
-/** Limits label cardinality, because a partition can fail thousands of members at once. */
+/** Maximum members that get their own metric label. A partition can fail thousands of members at once. */
 const MAX_NAMED_MEMBERS = 100;
 
 const MS_PER_SECOND = 1_000;
@@ -284,7 +284,7 @@ function processMetrics(): readonly MetricFamily[] {
   ];
 }
 
-/** Some values cannot be read without a free file descriptor, and are then omitted. */
+/** Reads a value, or returns no sample if that fails, as it can when no file descriptor is free. */
 function optional(read: () => number): readonly Value[] {
   try {
     return [[read()]];

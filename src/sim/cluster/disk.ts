@@ -20,7 +20,7 @@ const EPOCH_SECONDS = 1_700_000_000;
 
 export type CrashOutcome = 'kept' | 'lost' | 'torn';
 
-/** A node's simulated snapshot file: its written lines, its unflushed lines, and the resulting state. */
+/** A node's simulated snapshot file. It tracks written lines, unflushed lines, and the state that they describe. */
 export class VirtualDisk {
   #lines: string[] = [];
   #bytes = 0;
@@ -42,7 +42,7 @@ export class VirtualDisk {
     else this.#write(now - FLUSH_MS);
   }
 
-  /** The process exits gracefully, so everything is written. */
+  /** Flushes all pending lines, as on a graceful exit. */
   close(): void {
     this.#write(Number.POSITIVE_INFINITY);
   }

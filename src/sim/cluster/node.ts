@@ -74,7 +74,7 @@ export class SimNode {
     return this.#serf;
   }
 
-  /** The gossip layer of the running machine: incarnations and SWIM statuses, for checkers. */
+  /** The SWIM layer of the running process. Invariant checks read incarnations and statuses from it. */
   get swim(): Swim {
     assert(this.#swim !== undefined, `${this.name} is not running`);
     return this.#swim;
@@ -148,7 +148,7 @@ export class SimNode {
     return this.#leaving;
   }
 
-  /** Broadcasts an event. Returns false if backpressure refuses it. */
+  /** Broadcasts a user event. Returns false if the event is rejected because of backpressure. */
   userEvent(name: string, payload: Uint8Array | null): boolean {
     let hasCapacity = false;
     this.#cluster.world.command(this.#address, (now) => {

@@ -9,9 +9,9 @@ import type { Keyring } from '../../wire/keyring.ts';
 
 /** The configuration of a simulated node. Omitted settings have the agent's defaults. */
 export interface NodeSettings {
-  /** Default lan. */
+  /** The timing profile. The default is `lan`. */
   readonly profile?: ProfileName;
-  /** Serf protocol 2..5; default 5. */
+  /** The Serf protocol version, from 2 to 5. The default is 5. */
   readonly protocolVersion?: number;
   /** Encryption keys of 16, 24 or 32 bytes, primary first. Keys installed later survive a restart. */
   readonly keys?: readonly Uint8Array[];
@@ -32,7 +32,7 @@ export interface BootState {
   readonly persistKeyring: SerfConfig['persistKeyring'];
 }
 
-/** The whole configuration of a node at an address, as the real host builds it. */
+/** Builds the full configuration of a node at an address, in the same way as the real agent. */
 export function nodeConfig(
   name: string,
   address: Address,

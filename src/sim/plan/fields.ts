@@ -36,7 +36,7 @@ export type Readers<T> = Readonly<
   Record<string, { [K in keyof T]-?: readonly [K, (value: unknown, place: string) => T[K]] }[keyof T]>
 >;
 
-/** Reads an object with `readers`, omitting absent keys. `below` separates `place` from the key in errors. */
+/** Reads an object with `readers`, omitting absent keys. Errors name a field as `place` + `below` + key. */
 export function readBy<T>(value: unknown, place: string, readers: Readers<T>, below = '.'): Partial<T> {
   return readKnown(objectOf(value, place, Object.keys(readers)), place + below, readers);
 }
@@ -132,7 +132,7 @@ export function shown(value: unknown): string {
   return text.length <= MAX_SHOWN_LENGTH ? text : `${text.slice(0, MAX_SHOWN_LENGTH)}…`;
 }
 
-/** The network conditions by their names in scenario files. */
+/** The readers for network conditions, keyed by their names in scenario files. */
 export const CONDITION_READERS: Readers<NetworkConditions> = {
   latency: ['latencyMs', timeOf],
   jitter: ['jitterMs', timeOf],
@@ -159,7 +159,7 @@ function interval(value: unknown, place: string): number {
   return ms >= MIN_INTERVAL_MS ? ms : throwInvalid(place, 'must be at least 1ms');
 }
 
-/** memberlist's timings by their names in scenario files. */
+/** The readers for memberlist's timing settings, keyed by their names in scenario files. */
 export const TIMINGS: Readers<SwimProfile> = {
   probe_interval: ['probeIntervalMs', interval],
   probe_timeout: ['probeTimeoutMs', interval],

@@ -84,7 +84,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings 
   };
 }
 
-/** The user events sent before the first fault. By default there are none if the scenario has its own. */
+/** Returns the step that sends user events before the first fault. It is off by default if `steps` sends events. */
 function eventSteps(typed: number | undefined, steps: readonly PlanStep[]): PlanStep[] {
   const hasOwn = steps.some(({ action }) => action.type === 'event');
   const count = typed ?? (hasOwn ? 0 : EVENTS);

@@ -40,7 +40,7 @@ export type PlanAction =
       readonly count: number;
       readonly bytes: number;
       readonly everyMs: Millis;
-      /** If absent, each event is sent from a random node. */
+      /** The node that sends the events. If absent, each event is sent from a random node. */
       readonly from?: string;
     }
   | { readonly type: 'leave'; readonly who: NodeSelector }
@@ -55,16 +55,16 @@ export interface PlanStep {
 
 /** A whole simulation as plain data. The same plan always gives an identical run. */
 export interface Plan {
-  /** A 32-bit integer. */
+  /** The random seed, a 32-bit integer. */
   readonly seed: number;
   /** The initial number of nodes, which are named n1…nN. */
   readonly nodes: number;
   readonly settings: NodeSettings;
   /** The network conditions once the cluster has formed. */
   readonly weather: Partial<NetworkConditions>;
-  /** In order of time. */
+  /** The steps, sorted by time. */
   readonly steps: readonly PlanStep[];
-  /** The duration after the cluster has formed. If absent, the run ends when all nodes agree or that wait times out. */
+  /** How long to run after the cluster has formed. If absent, the run ends when it converges or times out. */
   readonly durationMs?: Millis;
 }
 

@@ -5,7 +5,7 @@ import type { Simulation } from '../run/simulation.ts';
 import { actionText } from './format.ts';
 import { lineChart, type Mark, type Series } from './line-chart.ts';
 
-/** More points per curve slow the page down without adding visible detail. */
+/** The maximum number of points per curve. More would slow the page down without adding visible detail. */
 const MAX_POINTS = 500;
 
 type Point = readonly [x: number, y: number];

@@ -25,7 +25,7 @@ export interface LineChart {
   readonly series: readonly Series[];
   /** Time ranges to highlight behind the curves. */
   readonly marks?: readonly Mark[];
-  /** Pixels. */
+  /** The chart size in pixels. */
   readonly width?: number;
   readonly height?: number;
 }
@@ -46,7 +46,7 @@ const BOTTOM = 52;
 const LEGEND_LINE = 20;
 /** The estimated character width in the legend, sufficient for every common font. */
 const LETTER = 6.9;
-/** The height of the line of mark labels, their letter width, and the shortest useful label. */
+/** Sizes for mark labels: the line height, the character width, and the minimum length worth showing. */
 const MARK_LINE = 16;
 const MARK_LETTER = 6;
 const MIN_MARK_LETTERS = 5;
@@ -243,13 +243,12 @@ export interface Scale {
   readonly format: (value: number) => string;
   /** True if the scale can represent the value, even outside the limits. */
   has(value: number): boolean;
-  /** 0 at the lower limit, 1 at the upper. */
+  /** Returns a value's position on the axis, from 0 at the lower limit to 1 at the upper limit. */
   at(value: number): number;
 }
 
 const TARGET_TICKS = 6;
 
-/** Lays out an axis for these values. */
 export function scaleOf(axis: Axis, values: readonly number[]): Scale {
   return (axis.scale ?? linearScale)(axis, values);
 }

@@ -206,13 +206,13 @@ th:first-child,td:first-child{text-align:left;padding-left:0;white-space:normal}
 .note{font-size:13px;margin-top:10px}footer{color:var(--soft);margin-top:8px;font-size:13.5px}
 `;
 
-/** Pixels. */
+/** The size of each chart in pixels. */
 const CHART = { width: 720, height: 400 };
 const GAP = 16;
 const HEADER = 104;
 const WIDTH = 2 * CHART.width + 3 * GAP;
 
-/** The plots alone, as one SVG with a heading: for embedding in a page or a ticket. */
+/** Renders only the plots and a heading as one SVG, for embedding in a page or a ticket. */
 export function resultsPicture(simulation: Simulation, results: Results, command: string): string {
   const charts = chartsOf(simulation);
   const height = HEADER + Math.ceil(charts.length / 2) * (CHART.height + GAP);

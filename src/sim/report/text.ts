@@ -30,7 +30,7 @@ export function resultsText(results: Results, paint: TextPaint): string[] {
   return lines;
 }
 
-/** Explains the digest. An interrupted simulation cannot be reproduced from its command line alone. */
+/** Describes the trace hash. An interrupted simulation cannot be reproduced from its command line alone. */
 export function traceText({ trace_hash: hash, complete }: Results): string {
   return complete
     ? `Trace ${hash}: the same command always produces this trace.`
@@ -141,7 +141,7 @@ function remarks({ detection, leaves, user_events: events }: Results, paint: Tex
   return lines;
 }
 
-/** A node that receives a member's death before its leave intent reports a failure. */
+/** Describes members that left gracefully but were declared failed, because their leave intent arrived late. */
 export function leaversText({ called_failed: { announcements, members } }: Results['leaves']): string {
   const who = `${members} ${members === 1 ? 'member that left was' : 'members that left were'}`;
   return `${who} declared failed ${announcements} ${announcements === 1 ? 'time' : 'times'}: the leave arrived late`;

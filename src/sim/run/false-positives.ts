@@ -3,10 +3,10 @@ import type { SimNode } from '../cluster/node.ts';
 import type { Cut } from '../world/network/conditions.ts';
 
 /**
- * The class of a reported failure. `right`: the member has died. `leaver`: it left gracefully, but this node received
- * its death before its leave intent. `unreachable`: it runs, but a partition or pause separated the two within the last
- * suspicion timeout. `aftermath`: the two reach each other, but there was a partition, pause or restart elsewhere
- * within that time, and the isolated nodes' suspicions spread. `quiet`: only the network conditions explain it.
+ * Why a member was declared failed. `right`: it really died. `leaver`: it left gracefully, but its leave intent arrived
+ * late. `unreachable`: it is running, but a partition or pause separated it from the reporting node within the last
+ * suspicion timeout. `aftermath`: the two nodes are connected, but suspicions spread from a partition, pause or restart
+ * elsewhere within that time. `quiet`: only the network conditions explain it.
  */
 export type FailureClass = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
 

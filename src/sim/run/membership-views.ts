@@ -1,4 +1,4 @@
-/** Notified when all nodes agree, and when none or all of them consider a member alive. */
+/** Notified when the cluster converges, and when the number of nodes that consider a member alive changes. */
 export interface ViewWatcher {
   /** Called when the cluster converges: every running node now considers exactly the running nodes alive. */
   agreed(): void;
@@ -69,7 +69,7 @@ export class MembershipViews {
     return true;
   }
 
-  /** A node starts with an empty view. */
+  /** Marks a node as running. Initially it considers no member alive. */
   start(node: number): void {
     if (this.isRunning(node)) return;
     const aliveCount = this.aliveCount(node);

@@ -6,7 +6,7 @@ import { FalsePositives } from './false-positives.ts';
 import { MembershipViews } from './membership-views.ts';
 import { EventDeliveries, MemberPropagation } from './propagation.ts';
 
-/** How many members the running nodes believed alive at one instant. */
+/** One sample of how many members each running node considers alive: the minimum, mean and maximum. */
 export interface KnownPoint {
   readonly at: Millis;
   readonly running: number;
@@ -30,7 +30,7 @@ export class Observer implements Watcher {
   readonly #indexes = new Map<string, number>();
   readonly #nodes: SimNode[] = [];
 
-  /** `graceMs`: see `FalsePositives`. */
+  /** @param graceMs how long after an outage a reported failure is attributed to that outage */
   constructor(cluster: SimCluster, capacity: number, graceMs: Millis) {
     this.#cluster = cluster;
     this.falsePositives = new FalsePositives(graceMs);

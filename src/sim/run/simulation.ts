@@ -10,7 +10,7 @@ import { TrafficMeter } from './traffic.ts';
 
 /** The interval between node starts while the cluster forms. */
 const START_EVERY_MS = 20;
-/** The quiet period between the cluster's formation and the first step, in which the joins' broadcasts are sent. */
+/** The pause between the cluster's formation and the first step. It lets pending join broadcasts finish. */
 const QUIET_MS = 10_000;
 /** How long the simulation continues after all nodes have agreed. */
 const TAIL_MS = 5_000;
@@ -28,7 +28,7 @@ export class Simulation {
   readonly cluster: SimCluster;
   readonly observer: Observer;
   readonly steps: StepRunner;
-  /** Measured from `zero`. */
+  /** Measures traffic from the time at which the plan's steps begin. */
   traffic: TrafficMeter | undefined;
   /** How long the cluster took to form. Undefined until it has converged. */
   formedMs: Millis | undefined;

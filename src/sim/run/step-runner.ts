@@ -93,7 +93,7 @@ export class StepRunner implements Watcher {
           agreedMs: undefined,
         };
         this.done.push(done);
-        // A leave takes some time, so no node has noticed it yet.
+        // Skip the convergence check for a leave, because it takes time and no node has noticed it yet.
         if (step.action.type === 'leave') return;
         world.after(done.until - world.now, () => {
           if (this.#observer.views.isAgreed) done.agreedMs ??= 0;
@@ -214,7 +214,7 @@ export class StepRunner implements Watcher {
     const others = this.#cluster.running.filter((node) => node !== sender);
     const audience = new Map(others.map((node) => [this.#observer.indexOf(node), node.startCount]));
     const name = this.#observer.events.begin(this.#now, audience);
-    // A refused event reaches no node, which the report shows.
+    // If the sender rejects the event, the report shows it as having reached no node.
     sender.userEvent(name, this.#random.bytes(bytes));
   }
 

@@ -50,7 +50,7 @@ export class TrafficMeter {
     this.#watched.push({ node, since: now, from, last: sentBytes(from) });
   }
 
-  /** Adds a point if a window has ended. Call it frequently. */
+  /** Records a `TrafficPoint` if the current window has ended. Must be called frequently. */
   sample(now: Millis): void {
     const spanMs = now - this.#windowFrom;
     if (spanMs < WINDOW_MS) return;

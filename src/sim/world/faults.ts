@@ -32,7 +32,6 @@ export const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS;
 
-/** Every fault's name, in the order of the table. */
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[];
 
 export type FaultCounts = Readonly<Record<FaultName, number>>;

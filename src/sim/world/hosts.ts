@@ -116,7 +116,7 @@ export class Hosts {
     }
   }
 
-  /** Delivers stream input. Its buffer needs no limit, because the sender waits for an answer before sending more. */
+  /** Delivers stream input. No buffer limit is needed, because senders wait for an answer before sending more. */
   stream(host: Host, id: StreamId, input: StreamInput): void {
     if (host.state === 'paused' || host.state === 'blocked') {
       this.#keep(host, () => this.stream(host, id, input));
@@ -141,7 +141,7 @@ export class Hosts {
     if (!isAwake(host)) return;
     const local = this.#enter(host, KIND.tick);
     try {
-      // Converting between clocks rounds, so the wake-up may come slightly before the deadline.
+      // Clock conversion has rounding errors, so the wake-up may come slightly before the deadline.
       const now = Math.max(local, due);
       host.lastLocal = now;
       if (now > host.dueAt) host.machine.lagged?.(now, now - host.dueAt);
@@ -252,5 +252,5 @@ export type WorldRecord =
       readonly to: Address | undefined;
     };
 
-/** Receives each occurrence, and each input just before the machine does. It must not modify the world. */
+/** Receives every simulation event, including each input just before its delivery. Must not modify the world. */
 export type WorldObserver = (record: WorldRecord) => void;

@@ -3,7 +3,7 @@ import { NodeClock } from './time/timeline.ts';
 
 export interface Startable extends Machine {
   start(now: Millis): void;
-  /** Called before a tick that comes `lateMs` after its deadline, as on a real host. */
+  /** Called before a timer tick that is `lateMs` overdue, so that the machine can detect a stall. */
   lagged?(now: Millis, lateMs: Millis): void;
 }
 
@@ -54,11 +54,11 @@ export interface StreamEnd {
   retryMs: Millis;
   /** If true, data sent from this end never arrives. */
   isBlackholed: boolean;
-  /** Bytes this connection still carries before it is cut; shared by both ends. */
+  /** The bytes left until an injected reset cuts the connection. Both ends share this counter. */
   budget: { left: number } | undefined;
 }
 
-/** A permanent address. Its process may die and be replaced. */
+/** A simulated address. It outlives its process, which may die and be replaced. */
 export interface Site {
   /** A sequential ID, assigned when the address is first used. */
   readonly id: number;
@@ -68,7 +68,7 @@ export interface Site {
   host: Host | undefined;
   /** The number of processes started at this address. */
   boots: number;
-  /** A host without power does not even refuse connections. */
+  /** True if the host has no power. It then ignores connection attempts instead of refusing them. */
   isPoweredOff: boolean;
 }
 
@@ -76,7 +76,7 @@ export class Sites {
   readonly #byIp = new Map<string, Site[]>();
   #count = 0;
 
-  /** The site of an address, or undefined when nothing ever ran there. */
+  /** Returns the site of an address, or undefined if the address was never used. */
   find({ ip, port }: Address): Site | undefined {
     return this.#byIp.get(ip)?.find(({ address }) => address.port === port);
   }

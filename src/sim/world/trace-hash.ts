@@ -55,7 +55,7 @@ export class TraceHash {
     for (let i = 0; i < text.length; i += 1) this.word(text.charCodeAt(i));
   }
 
-  /** Sixteen hexadecimal digits. */
+  /** The hash as 16 hexadecimal digits. */
   get digest(): string {
     return [this.#a, this.#b].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('');
   }

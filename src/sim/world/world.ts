@@ -19,9 +19,9 @@ const CLOG_DATAGRAMS = 1_000;
 
 /** Buffer limits. Datagrams beyond a limit are dropped and counted. */
 export interface WorldLimits {
-  /** Datagrams kept for a paused process, in bytes; default 2 MiB. */
+  /** Maximum datagram bytes buffered for a paused process. The default is 2 MiB. */
   readonly inboxBytes?: number;
-  /** Datagrams held by a clogged link; default 1,000. */
+  /** Maximum datagrams queued on a clogged link. The default is 1,000. */
   readonly clogDatagrams?: number;
 }
 
@@ -30,7 +30,7 @@ export interface WorldLimits {
  * Simultaneous events run in the order in which they were scheduled.
  */
 export class World {
-  /** Receives every occurrence, for readable traces. It costs nothing while undefined. */
+  /** Receives every simulation event, for printing traces. If undefined, tracing has no cost. */
   observer: WorldObserver | undefined;
   readonly #timeline = new Timeline();
   readonly #sites = new Sites();
@@ -77,7 +77,7 @@ export class World {
     this.#hash.text(text);
   }
 
-  /** Counts a fault. Node owners call this for faults that they inject, such as a restart or a torn write. */
+  /** Counts a fault. Also called for faults injected outside this class, such as a restart or a torn write. */
   count(fault: FaultName, from?: Address, to?: Address): void {
     this.#tally.add(fault);
     this.observer?.({ type: 'fault', at: this.now, fault, from, to });

@@ -9,7 +9,7 @@ export class DeniedError extends Error {
   }
 }
 
-/** Long enough for a busy agent, while still detecting a dead one. */
+/** The request timeout. It is long enough for a busy agent, but still detects a dead agent. */
 const TIMEOUT_MS = 10_000;
 
 /** The storage key of the token. The browser keeps it per agent, so that it has to be entered only once. */

@@ -8,11 +8,11 @@ import { DeniedError, read } from './api.ts';
 import { ahead, answer, handlers, health, link, now, past, recent, renderers } from './state.ts';
 import { follow } from './stream.ts';
 
-/** The number of entries kept for the lanes and for the activity list. */
+/** The number of history entries kept for the lanes (per-member timelines) and for the activity list. */
 const MAX_PAST_ENTRIES = 20_000;
 const MAX_RECENT_ENTRIES = 400;
 
-/** Coordinates, round-trip times and health change without a history entry, so they are polled. */
+/** The polling interval for coordinates, round-trip times and health, which change without a history entry. */
 const REFRESH_MS = 15_000;
 /** Entries arrive in bursts. This delay combines the resulting refreshes into one. */
 const SETTLE_MS = 400;
@@ -62,7 +62,7 @@ async function loadAll(): Promise<number> {
     past.value = lanes.events;
     recent.value = newest.events;
   });
-  // The live stream repeats any entries added between the two responses.
+  // Resume from the lower id, so that the live stream delivers any entries added between the two responses.
   return Math.min(lanes.last, newest.last);
 }
 
@@ -94,7 +94,7 @@ function joined(
   return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
 }
 
-/** Also detects an agent that died silently, whose event stream can stay open for a long time. */
+/** Reloads the polled data. This also detects a dead agent whose event stream still appears to be open. */
 async function refresh(): Promise<void> {
   if (link.value.state === 'starting' || link.value.state === 'locked') return;
   await Promise.all([loadMembers(), loadRest()]).catch(lose);

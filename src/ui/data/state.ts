@@ -25,7 +25,7 @@ export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undef
 export const past = signal<readonly HistoryEntry[]>([]);
 /** The newest entries of all kinds, oldest first. */
 export const recent = signal<readonly HistoryEntry[]>([]);
-/** How far the agent's clock is ahead of the browser's. */
+/** How many milliseconds the agent's clock is ahead of the browser's. */
 export const ahead = signal(0);
 /** The agent's time, which is the reference for all other times. Updated every few seconds. */
 export const now = signal(Date.now());

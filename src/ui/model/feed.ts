@@ -11,7 +11,7 @@ export interface ActivityGroup {
   readonly subjects: readonly string[];
 }
 
-/** Entries this close together belong to one burst. */
+/** Entries at most this far apart in time belong to the same burst. */
 const BURST_MS = 5000;
 
 export function activityOf(entries: readonly HistoryEntry[], max: number): ActivityGroup[] {
@@ -46,8 +46,8 @@ function belongs(entry: HistoryEntry, at: number, last: { group: ActivityGroup; 
   const { type, entry: newest } = last.group;
   if (entry.type !== type || last.oldest - at > BURST_MS || entry.ok !== newest.ok) return false;
   if (describeEntry(withoutReporter(entry)) !== describeEntry(withoutReporter(newest))) return false;
-  // An entry without a subject is a count of rate-limited entries, and is never grouped.
+  // An entry without a subject only reports how many entries were rate-limited, so it is never grouped.
   if (subjectOf(entry) === '' || last.group.subjects.includes('')) return false;
-  // Membership entries are grouped across reporters, but events only if they have the same sender.
+  // Group membership entries regardless of who reported them. Group events only if they have the same sender.
   return entry.name === undefined || entry.by === newest.by;
 }

@@ -111,7 +111,7 @@ const RENDER_PHRASES = new Map<string | undefined, string>([
   ['confirmed', 'found its file up to date and finished an interrupted reload'],
 ]);
 
-/** A phrase that follows the name of the entry's subject. `text` is the agent's own description. */
+/** Describes an entry as a phrase to show after its subject's name. `text` is the agent's own description. */
 export function describeEntry(entry: HistoryEntry): string {
   const { type, by, text = '', ok, exit, changed = [] } = entry;
   switch (type) {
@@ -163,7 +163,7 @@ export function describeEntry(entry: HistoryEntry): string {
   }
 }
 
-/** Keeps only the entries about a member. The agent's response also includes its reports about other members. */
+/** Keeps only the entries about the member. The response also has entries in which it reported on others. */
 export function entriesAbout(name: string, entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
 }

@@ -75,7 +75,7 @@ export function laneOf(histories: MemberHistories, member: MemberRecord, stretch
     if (entry.type === 'stop') before = state;
     enter(stateAfter(entry, state, member.self ? 'alive' : before), at);
   }
-  // The member list is more recent than the retained history.
+  // If the history and the member list disagree, use the member list, which is more recent.
   if (statusIn(state) !== member.status) {
     enter(member.status as LaneState, member.since === undefined ? stretch.from : Date.parse(member.since));
   }

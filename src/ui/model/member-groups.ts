@@ -17,11 +17,11 @@ interface Placed {
   readonly at: readonly [number, number];
 }
 
-/** Sites are at least this far apart. */
+/** The minimum round-trip time between two sites. */
 const APART_MS = 5;
-/** Distances within a site are similar. A distance that is larger by this factor indicates another site. */
+/** A distance this many times larger than the distances within a site indicates a separate site. */
 const JUMP = 3;
-/** Below this, differences are noise. */
+/** Round-trip differences below this value are treated as measurement noise. */
 const NOISE_MS = 0.5;
 
 /** The cluster's sites, largest first. Members without a coordinate are omitted. */

@@ -16,7 +16,7 @@ function conditionsOf(text: string): Condition[] {
   });
 }
 
-/** Quotes only group words in a search, so quotes in tag values are ignored too. */
+/** Removes quotes. A search uses quotes only to group words, so they are ignored in tag values too. */
 function unquoted(text: string): string {
   return text.replaceAll('"', '');
 }
@@ -29,7 +29,7 @@ export function finder(text: string): (member: MemberRecord) => boolean {
     );
 }
 
-/** The agent version can be searched like a tag. */
+/** True if the member has the tag with this value. The agent version can be searched like a tag. */
 function isTagged({ tags, agent }: MemberRecord, key: string, value: string): boolean {
   const tag = Object.hasOwn(tags, key) ? tags[key] : key === 'agent' ? agent : undefined;
   return tag !== undefined && unquoted(tag) === value;

@@ -11,7 +11,7 @@ export const SERVICE_STATUS_LABELS: Readonly<Record<ServiceStatus, string>> = {
   warning: 'checks warn',
 };
 
-/** Undefined if the member is healthy or not alive. */
+/** Returns the problem that a member announces, or undefined if it is healthy or not alive. */
 export function serviceStatusOf({
   status,
   tags,
@@ -21,7 +21,7 @@ export function serviceStatusOf({
   return why ?? (tags[HEALTH_TAG] === 'warning' ? 'warning' : undefined);
 }
 
-/** True for a live member that should get no work. */
+/** True if the member is alive but out of service. */
 export function isOut(member: Pick<MemberRecord, 'status' | 'tags'>): boolean {
   const unfit = serviceStatusOf(member);
   return unfit === 'maintenance' || unfit === 'failing';

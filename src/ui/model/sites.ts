@@ -29,7 +29,7 @@ const LABEL_HALF_WIDTH = 38;
 const EDGE = 5;
 
 const MIN_RADIUS = 0.8;
-/** About the size of a fingertip. */
+/** The maximum radius of a member's dot, in pixels. */
 const MAX_RADIUS = 7;
 
 /** Lays out members on a map. Distances between sites reflect round-trip times; dots within a site do not overlap. */
@@ -101,7 +101,7 @@ function within(value: number, min: number, max: number): number {
   return min > max ? (min + max) / 2 : Math.min(max, Math.max(min, value));
 }
 
-/** Runs one iteration. Returns false if nothing overlaps. */
+/** Moves overlapping discs apart by one step. Returns false if no discs overlap. */
 function pushApart(discs: readonly Disc[]): boolean {
   let moved = false;
   for (const [index, a] of discs.entries()) {
@@ -120,11 +120,11 @@ function pushApart(discs: readonly Disc[]): boolean {
   return moved;
 }
 
-/** The spacing of the sunflower spiral in radii, chosen so that dots do not overlap. */
+/** The spacing of the spiral on which a site's dots are placed, in dot radii. It keeps them from overlapping. */
 const SEED = 1.62;
 const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
 
-/** A dot keeps its position as long as its site has the same members. */
+/** Places a site's dots. Each dot keeps its position as long as the site has the same members. */
 function dotsOf({ members, x, y }: Site, radius: number): Dot[] {
   return members.map((member, index) => {
     const away = radius * SEED * Math.sqrt(index + (members.length > 1 ? 0.5 : 0));

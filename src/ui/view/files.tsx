@@ -14,7 +14,7 @@ interface Line {
   readonly reasons: readonly string[];
 }
 
-/** Lists rendered files and handlers, with their holds. */
+/** Lists the rendered files and the handlers, with any guards that block them. */
 export function Files(): JSX.Element {
   const files = (renderers.value ?? []).map(fileLine);
   const scripts = (handlers.value ?? []).map(handlerLine);
@@ -48,7 +48,7 @@ export function Files(): JSX.Element {
 
 function fileLine(record: PublicRendererStatus): Line {
   const { name, target, members, holds, last } = record;
-  // A successful render may leave the file unchanged. During a hold, `members` may differ from the file's content.
+  // Omit the member count while a guard blocks the render, because it may differ from the file's content.
   const count = holds.length > 0 ? '' : `${countOf(members, 'member')}, `;
   const when =
     last?.ok === true ? `${count}up to date at ${timeOf(Date.parse(last.at), now.value)}` : 'failed';
@@ -63,7 +63,7 @@ function handlerLine(record: PublicHandlerStatus): Line {
   return { key: `handler ${name}`, name, ...stateOf(record, 'event', text) };
 }
 
-/** Current problems take precedence over the last result. */
+/** Returns the state to display. Current problems take precedence over the last result. */
 function stateOf(
   { name, state, holds, last }: ShownRecord,
   shape: string,

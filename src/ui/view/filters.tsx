@@ -16,7 +16,7 @@ export function Filters(): JSX.Element {
   );
 }
 
-/** Pressing `/` focuses the search field. */
+/** The search field. Pressing `/` focuses it. */
 function Search(): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -47,7 +47,7 @@ function Search(): JSX.Element {
   );
 }
 
-/** Adds a tag to the search text, where the user can see and edit it. */
+/** The tag filter. Choosing a tag adds it to the search text, where the user can see and edit it. */
 function TagChoice(): JSX.Element | null {
   const facets = facetsOf(members.value);
   if (facets.length === 0) return null;

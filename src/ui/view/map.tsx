@@ -8,7 +8,7 @@ import { type Chart, chartOf, type Dot, type Site } from '../model/sites.ts';
 /** The maximum height as a fraction of the width. */
 const HEIGHT = 0.8;
 
-/** A click within this distance selects a dot. */
+/** A click within this many pixels of a dot selects it. */
 const REACH = 12;
 
 /** A map of the members, based on their round-trip times. */

@@ -59,7 +59,7 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
   const [found, setFound] = useState<MemberDetail>();
   const [error, setError] = useState('');
   const last = memberHistories.value.of.get(name)?.at(-1)?.id;
-  // A change in `last` means that the response is out of date.
+  // `last` is a dependency, because a newer history entry makes the fetched details out of date.
   useEffect(() => {
     let isWanted = true;
     read<MemberDetail>(`v1/members/${encodeURIComponent(name)}`).then(

@@ -5,7 +5,7 @@ import { countOf, dayOf, timeOf } from '../model/format.ts';
 import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
 import { percent } from './lane.tsx';
 
-/** The number of bars that a wide screen can resolve. */
+/** The number of time buckets in the chart. Even a wide screen cannot show more detail. */
 const PARTS = 240;
 
 /** Possible tick intervals in minutes. The axis fits six ticks. */

@@ -4,7 +4,7 @@ import { useCallback, useLayoutEffect, useState } from 'preact/hooks';
 /** Extra rows rendered outside the viewport, so that scrolling shows no blank rows. */
 const BEYOND = 8;
 
-/** Rows must be tall enough to click, and short enough to look like a list. */
+/** The row height limits in pixels: tall enough to click, and short enough to look like a list. */
 const MIN_ROW_HEIGHT = 26;
 const MAX_ROW_HEIGHT = 52;
 /** The row height on narrow screens: two lines, and large enough to tap. */

@@ -146,7 +146,7 @@ export class Network {
     return delay;
   }
 
-  /** When a datagram leaves a clogged link; undefined when the link is full. */
+  /** Returns the time at which a datagram leaves a clogged link, or undefined if the link's queue is full. */
   #hold(now: Millis, from: Site, to: Site): Millis | undefined {
     const link = linkOf(from, to);
     const clog = this.#clogs.get(link);

@@ -10,7 +10,7 @@ const CONNECT_RETRY_MS = 1_000;
 const SEND_RETRY_MS = 200;
 /** The maximum backoff. */
 const MAX_RETRY_MS = 30_000;
-/** A stream is cut within this many bytes, which is less than any push/pull. */
+/** An injected reset occurs within this many bytes of a stream, so that it always interrupts a push/pull. */
 const CUT_WITHIN_BYTES = 2_000;
 
 /** TCP-like connections: ordered, lossless, and retried across a partition until one end gives up. */
@@ -149,7 +149,7 @@ export class Connections {
 
   #arrive(end: StreamEnd, input: StreamInput): void {
     if (!isOpen(end)) {
-      // The kernel of a dead process answers bytes with a reset.
+      // If the process is dead, its kernel responds to incoming data with a reset.
       if (end.host.state === 'down' && input.type === 'data') this.#reset(end);
       return;
     }

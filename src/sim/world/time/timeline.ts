@@ -50,7 +50,7 @@ export class NodeClock {
   #localFrom: Millis = 0;
   #rate = 1;
 
-  /** Node milliseconds per world millisecond; 0 while the clock stands still. */
+  /** The clock's speed relative to virtual time: 1 is exact, and 0 means that the clock is stopped. */
   get rate(): number {
     return this.#rate;
   }
