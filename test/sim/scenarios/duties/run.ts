@@ -37,7 +37,7 @@ async function makeTable(): Promise<void> {
   await Promise.all(Array.from({ length: jobs }, work));
   if (!values.write) return;
   const page = readFileSync(PAGE, 'utf8');
-  const made = `<!-- table -->\n\n${tableOf(rows)}\n\n${seeds} runs of each, made by \`npm run sim -- duties --seeds ${seeds} --write\`.\n\n<!-- /table -->`;
+  const made = `<!-- table -->\n\n${tableOf(rows)}\n\nEach scenario was simulated ${seeds} times. To regenerate the table, run \`npm run sim -- duties --seeds ${seeds} --write\`.\n\n<!-- /table -->`;
   writeFileSync(
     PAGE,
     page.replace(/<!-- table -->.*<!-- \/table -->/s, () => made),
