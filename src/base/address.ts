@@ -39,7 +39,7 @@ export function ipText(bytes: Uint8Array): string | undefined {
   return `${hex.slice(0, start).join(':')}::${hex.slice(start + length).join(':')}`;
 }
 
-/** A quick check that returns false if the text neither starts with a digit nor contains a colon. */
+/** Quickly rules out text that cannot be an IP address: it neither starts with a digit nor contains a colon. */
 export function mayBeIpText(text: string): boolean {
   const first = text.charCodeAt(0);
   return (first >= ZERO && first <= NINE) || text.includes(':');

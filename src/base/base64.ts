@@ -26,12 +26,11 @@ export function decodeBase64(text: string): Uint8Array {
   return Uint8Array.from(Buffer.from(text, 'base64'));
 }
 
-/** Base64 with padding, on one line. */
 export function encodeBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
-/** The padding that starts at `at` must be in a valid position, be complete, and end the text. */
+/** Throws unless the padding that starts at `at` is in a valid position, is complete, and ends the text. */
 function checkPadding(text: string, at: number, inQuantum: number): void {
   if (inQuantum < 2) throw illegal(at);
   let next = skipLineEnds(text, at + 1);

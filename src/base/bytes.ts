@@ -3,7 +3,7 @@
 /** A shared empty array; never written to. */
 export const NO_BYTES = new Uint8Array(0);
 
-/** Up to this length, a loop is faster than creating a view. */
+/** Up to this length, copying in a loop is faster than creating a subarray for a native copy. */
 const SHORT_COPY = 160;
 
 /** Up to this length, a loop is faster than a native comparison. */
@@ -12,14 +12,14 @@ const SHORT_COMPARISON = 32;
 const INVALID_LOW = 0xdc80;
 const INVALID_HIGH = 0xdcff;
 
-/** A Buffer over the same memory. */
+/** Wraps the bytes in a Buffer without copying them. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /**
- * Allocates a large buffer outside malloc: V8 maps resizable buffers directly. The C library adapts its thresholds to
- * the largest block ever freed, and would then retain that much memory in every thread.
+ * Allocates a large buffer as a resizable buffer, which V8 maps directly instead of calling malloc. After freeing a
+ * large block, malloc would keep that much memory in every thread.
  */
 export function ownPages(length: number): Buffer<ArrayBuffer> {
   // TypeScript's library types do not declare the second argument yet.

@@ -34,7 +34,7 @@ export type Block = ReadonlyMap<string, BlockValue>;
 export type BlockValue = string | number | boolean | readonly string[] | ReadonlyMap<string, string> | Block;
 
 export interface BlocksFacts {
-  /** The name for one block in messages, such as `handler`. */
+  /** What messages call one block, such as `handler`. */
   readonly noun: string;
   readonly fields: BlockFields;
   /** Validates a whole block whose fields are individually valid. Returns an error message or undefined. */
@@ -75,7 +75,7 @@ function presetOf({ type, default: preset }: BlockField): BlockValue | undefined
   return type === 'duration' && typeof preset === 'string' ? parseDuration(preset) : preset;
 }
 
-/** Matches names whose values must be masked, because a string map may pass secrets to a program. */
+/** Matches keys of a string map whose values may be secrets and must therefore be masked. */
 export const NAMES_A_SECRET = /encrypt|key|auth|secret|token|passw|credential|\bheaders\b/i;
 
 /** The value each type of key holds once decoded. Durations are milliseconds. */

@@ -21,7 +21,7 @@ export class Counters {
     this.metrics = metrics;
   }
 
-  /** Adds to a counter; names are constant strings, so their number is bounded by the program. */
+  /** Adds to a counter. Use only constant names, so that the number of counters stays bounded. */
   add(name: string, amount = 1): void {
     this.#values.set(name, (this.#values.get(name) ?? 0) + amount);
   }
@@ -43,7 +43,7 @@ export class Counters {
     return this.values.get(name) ?? 0;
   }
 
-  /** A live view, except that tallies are added only when this getter is called. */
+  /** Returns the live map of counters, after adding the pending amounts of all tallies to it. */
   get values(): ReadonlyMap<string, number> {
     for (const [name, tally] of this.#tallies) {
       if (tally.pending > 0) this.add(name, tally.pending);

@@ -29,7 +29,7 @@ export class WireError extends Error {
   }
 }
 
-/** The path prefix through which this process accesses an open directory. It is meaningless to users. */
+/** Matches the `/proc/self/fd` prefix of a path inside an open directory, which would be meaningless in a message. */
 const HELD_DIRECTORY = /\/proc\/self\/fd\/\d+\//g;
 
 /** A human-readable message for any thrown value. */

@@ -1,4 +1,4 @@
-/** Maximum number of costly classes in an untrusted regular expression. Each blocks the agent for up to 8 ms. */
+/** The limit on `costlyClasses` for an untrusted regular expression. Each class takes up to 8 ms to compile. */
 export const MAX_COSTLY_CLASSES = 8;
 
 /**

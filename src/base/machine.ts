@@ -12,7 +12,7 @@ export interface Address {
 /** Identifies a stream. The host assigns IDs and never reuses them for the same state machine. */
 export type StreamId = number;
 
-/** Identifies an asynchronous operation. The state machine settles it exactly once. */
+/** Identifies an asynchronous operation. The state machine reports its result exactly once. */
 export type OperationId = number;
 
 /** Why a stream could not be opened or broke. `local` is an error on this host. */
@@ -50,7 +50,7 @@ export interface Machine {
  */
 export interface NetworkEffects {
   sendDatagram(to: Address, bytes: Uint8Array): void;
-  /** Starts connecting; `opened` or `failed` follows as stream input, never during this call. */
+  /** Starts connecting. The result arrives later as an `opened` or `failed` stream input, never during this call. */
   openStream(to: Address): StreamId;
   writeStream(id: StreamId, bytes: Uint8Array): void;
   /** Flushes and closes a stream. No further input arrives for `id`. */

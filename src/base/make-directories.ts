@@ -17,7 +17,7 @@ export function makeDirectories(path: string, make: (path: string) => void): voi
   }
 }
 
-/** Undefined for `/` and for a relative name without a directory. */
+/** Returns the parent directory, or undefined for `/` and for a relative name without a directory. */
 function parentOf(path: string): string | undefined {
   const trimmed = path.replace(/\/+$/, '');
   const slash = trimmed.lastIndexOf('/');

@@ -12,7 +12,7 @@ const LOG10_2_LOW = 3.694239077158931e-13;
 const INVERSE_LN2 = Math.LOG2E;
 const INVERSE_LN10 = Math.LOG10E;
 const SQRT2 = Math.SQRT2;
-/** 2^54, which makes a subnormal number normal. */
+/** 2^54. Multiplying a subnormal floating-point number by it gives a normal number. */
 const TWO54 = 18_014_398_509_481_984;
 const EXPONENT_BIAS = 1023;
 
@@ -92,7 +92,7 @@ export function log10(x: number): number {
   return Math.abs(value - whole) < 1e-12 && POWERS_OF_TEN[whole] === x ? whole : value;
 }
 
-/** All of these are exactly representable. */
+/** The powers of ten that a double represents exactly. */
 const POWERS_OF_TEN: readonly number[] = [
   1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
   1e20, 1e21, 1e22,

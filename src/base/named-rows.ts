@@ -13,7 +13,7 @@ export class NamedRows<T extends { readonly name: string }> {
   readonly #seed: number;
   readonly #free: number[] = [];
   #items = new Array<T | undefined>(FIRST_ROWS);
-  /** Open addressing: 0 for an empty slot, else a row's number plus one. */
+  /** The name index, an open-addressing hash table. Each slot holds a row number plus one, or 0 if it is empty. */
   #slots = new Uint32Array(slotsFor(FIRST_ROWS));
   #top = 0;
   #size = 0;
@@ -99,7 +99,7 @@ export class NamedRows<T extends { readonly name: string }> {
     this.#slots[slot] = row + 1;
   }
 
-  /** Clears a row's slot and shifts later entries back, so that no search stops early. */
+  /** Removes a row from the index. Later entries are shifted back, because a gap would end a search too early. */
   #unlink(row: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;

@@ -1,4 +1,4 @@
-/** Must equal the version in package.json. A constant needs no file read and survives bundling. */
+/** Must equal the version in package.json. It is duplicated here so that no file has to be read, even in a bundle. */
 export const VERSION = '0.2.0';
 
 /** The name that identifies reeve in lists that also contain other kinds of agent. */

@@ -8,9 +8,9 @@ export type QueryUntil = (typeof QUERY_ENDS)[number];
 export interface QueryParams {
   readonly name: string;
   readonly payload: Uint8Array | null;
-  /** Only these nodes answer; empty for all. */
+  /** The names of the nodes that should answer. If empty, all nodes do. */
   readonly filterNodes: readonly string[];
-  /** Tag → RE2 expression searched in its value; all must match. */
+  /** An RE2 expression for each tag name. A node answers only if each expression matches within its tag's value. */
   readonly filterTags: ReadonlyMap<string, string>;
   readonly requestAck: boolean;
   /** How many random members relay a copy of each reply, 0..255. */
@@ -48,9 +48,9 @@ export const KEY_ACTIONS = ['install', 'use', 'remove', 'list'] as const;
 /** A change of every member's keyring, or a request to list the keys. */
 export interface KeyRequest {
   readonly action: (typeof KEY_ACTIONS)[number];
-  /** In base64. Ignored when listing keys. */
+  /** The key in base64. Ignored when listing keys. */
   readonly key?: string;
-  /** Removes a key even if that may lock members out. Serf's agents ignore this field. */
+  /** True to remove a key even if that may lock members out. Serf agents ignore this field. */
   readonly force?: boolean;
   /** How many random members relay a copy of each reply, 0..255. */
   readonly relayFactor?: number;
@@ -66,7 +66,7 @@ export interface KeyReport {
   readonly messages: ReadonlyMap<string, string>;
   /** How many members have each key, indexed by the key in base64. Empty unless keys were listed. */
   readonly keys: ReadonlyMap<string, number>;
-  /** How many members encrypt with each key. Empty for a change, and in every report from `RpcClient`. */
+  /** How many members use each key for encryption. Set only when keys were listed, and never by `RpcClient`. */
   readonly primaryKeys: ReadonlyMap<string, number>;
   /** Why the operation failed; absent when every member confirmed it. */
   readonly error?: string;

@@ -42,7 +42,7 @@ export class Ring<T> {
     return item;
   }
 
-  /** Oldest first. */
+  /** Iterates from the oldest entry to the newest. */
   [Symbol.iterator](): Iterator<T> {
     return this.#items.slice(this.#taken)[Symbol.iterator]();
   }

@@ -3,7 +3,7 @@
 /** Longer words are not compared, because the cost is quadratic and they are unlikely to be typos. */
 const MAX_WORD_LENGTH = 64;
 
-/** The closest candidate within one edit per three of its letters (at least one edit), or undefined. */
+/** Returns the most similar candidate, if any. Allows one edit per three letters of the candidate, and at least one. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   if (word.length > MAX_WORD_LENGTH) return undefined;
   let best: string | undefined;

@@ -3,8 +3,8 @@
  * window, clear it or hide lines, and bidirectional marks can reverse text. All of them are shown as escapes.
  */
 
-// Regular expressions with Unicode classes are inside the functions, because creating them at load time would slow
-// every start.
+// The regular expressions are created inside the functions, because compiling their Unicode classes at load time would
+// slow down every start.
 
 /** Escapes multi-line text, keeping newlines and tabs. */
 export function escapeForTerminal(text: string): string {

@@ -1,6 +1,4 @@
-/** Small string utilities. */
-
-/** Names of recipes, renderers and handlers. They go into file names, log lines and command lines without quotes. */
+/** Matches valid names of recipes, renderers and handlers, which are safe unquoted in paths, logs and commands. */
 export const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/;
 
 /** Formats a count with its noun: `1 member`, `3 members`. */

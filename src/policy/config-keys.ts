@@ -102,7 +102,7 @@ export const POLICY_FIELDS = {
   },
 } as const satisfies BlockFields;
 
-/** Long enough to combine a burst of joins into one change, and short enough to remove a dead backend promptly. */
+/** Default for the longest debounce. It combines a burst of joins, yet still removes a dead backend promptly. */
 const MAX_WAIT_MS = 10_000;
 
 /**

@@ -4,30 +4,30 @@ import type { Millis } from '../base/machine.ts';
 export type Amount = { readonly count: number } | { readonly share: number };
 
 export interface FlapConfig {
-  /** The penalty at which a node counts as flapping. Each return of the node adds 1. */
+  /** The penalty at which a node counts as flapping. The penalty rises by 1 each time the node comes back. */
   readonly threshold: number;
   readonly halfLifeMs: Millis;
-  /** The longest time that a node is left out after its last change. */
+  /** The longest time that a flapping node is left out of the view after its last change. */
   readonly holdMs: Millis;
 }
 
 /** The conditions that a view must meet before it is applied. */
 export interface GuardConfig {
-  /** Act after this time even without a push/pull. If undefined, wait indefinitely. */
+  /** How long to wait for the first push/pull before acting anyway. Undefined means indefinitely. */
   readonly settleMs: Millis | undefined;
-  /** Let an empty view replace one that was not empty. */
+  /** True if an empty view may replace a view that had members. */
   readonly allowEmpty: boolean;
-  /** Allow the view to become empty because its last members fail their checks. */
+  /** True if the view may become empty because its last members fail their checks. */
   readonly allowAllFailing: boolean;
   readonly minMembers: number;
   /** Maximum members removed within `removedWindowMs`; undefined for no limit. */
   readonly maxRemoved: Amount | undefined;
   readonly removedWindowMs: Millis;
-  /** Share (0 to 1) of the largest recent cluster that must be alive; 0 turns the guard off. */
+  /** The share (0 to 1) of recently seen members that must be alive; 0 turns the guard off. */
   readonly requireQuorum: number;
-  /** How long a member counts toward that cluster size after it was last alive, unless it left gracefully. */
+  /** How long a member counts as recently seen after it was last alive, unless it left gracefully. */
   readonly quorumWindowMs: Millis;
-  /** Do nothing while every other member is gone. */
+  /** True if actions are blocked while no other member is reachable. */
   readonly holdWhenIsolated: boolean;
   /** If undefined, flap damping is disabled. */
   readonly flap: FlapConfig | undefined;
@@ -40,7 +40,7 @@ export interface WaitConfig {
 }
 
 export interface RetryConfig {
-  /** The first delay. It doubles with each failure. */
+  /** The delay before the first retry. It doubles with each failure. */
   readonly firstMs: Millis;
   readonly maxMs: Millis;
 }

@@ -14,7 +14,7 @@ export class Debounce {
     this.#last = now;
   }
 
-  /** Called when the changes were applied or reverted. */
+  /** Forgets the pending changes, after they were applied or reverted. */
   clear(): void {
     this.#first = undefined;
   }

@@ -2,7 +2,7 @@ import type { Millis } from '../base/machine.ts';
 import type { FlapConfig } from './config.ts';
 
 interface Flapper {
-  /** The number of times that the node has returned, decayed exponentially up to time `at`. */
+  /** The node's flap score at time `at`. It rises by 1 each time the node comes back, and decays exponentially. */
   penalty: number;
   at: Millis;
   /** When the node last appeared, disappeared or changed its address. */

@@ -20,7 +20,7 @@ export interface ActingRules {
 
 export interface GovernorOptions extends ActingRules {
   readonly self: string;
-  /** The handler's or renderer's name. Together with the node name, it determines the splay. */
+  /** The handler's or renderer's name. Together with the node name, it determines the splay delay. */
   readonly name: string;
   readonly filter: ViewFilter;
   readonly retry: RetryConfig;
@@ -28,7 +28,7 @@ export interface GovernorOptions extends ActingRules {
 
 /** What the agent knows of the cluster at this moment. */
 export interface ClusterFacts extends SeenCluster {
-  /** Push/pulls completed with another member since the start. */
+  /** The number of push/pulls that this agent has completed since it started. */
   readonly exchanges: number;
   /** True if there is no configured or remembered address to join. */
   readonly nobodyToJoin: boolean;
@@ -50,16 +50,16 @@ export interface GovernorStatus {
   /** `starting` before the first action, `waiting` while a change is debounced. */
   readonly state: 'starting' | 'idle' | 'waiting' | 'held' | 'running' | 'retrying';
   readonly view: View;
-  /** Flapping nodes that are left out. */
+  /** The nodes that are left out of the view because they are flapping. */
   readonly damped: readonly string[];
   readonly holds: readonly Hold[];
   readonly heldSince: Millis | undefined;
-  /** Members that are gone but remain in the applied view because of a hold. */
+  /** Members that are gone, but are still in the applied view because a guard blocks their removal. */
   readonly kept: readonly string[];
 }
 
 export interface GuardState {
-  /** Names in the view that was last acted on successfully. */
+  /** The names of the members in the last view that was applied successfully. */
   readonly applied: readonly string[];
   readonly seen: RecentlySeen;
   /** The age of this state. */

@@ -19,7 +19,7 @@ import { type ClusterSize, RecentMembers } from './recent-members.ts';
 import { splayOf } from './splay.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 
-/** How often guards are evaluated again during a hold, because their time windows expire without an event. */
+/** How often guards are checked again during a hold. This needs polling: no event marks the end of a time window. */
 const HOLD_CHECK_MS: Millis = 1_000;
 /** How often to check whether the reachability sweep has finished, before a member is removed. */
 const ANSWERS_CHECK_MS: Millis = 100;
@@ -47,7 +47,7 @@ export class Governor {
   #applied: readonly MemberInfo[] | undefined;
   /** The member names that the previous agent process last applied. Used until this process has acted. */
   #former: readonly string[] = [];
-  /** This node's serialized tags and address, now and at the last action. */
+  /** This node's serialized tags and address. `#appliedSelf` holds their value at the last action. */
   #self = '';
   #appliedSelf = '';
   #hasContent = false;
@@ -68,7 +68,7 @@ export class Governor {
     this.#startedAt = now;
     this.#options = options;
     if (savedState === undefined) return;
-    // A view older than the quorum window cannot show which members are missing now.
+    // Ignore a saved view that is older than the quorum window: it cannot show which members are missing now.
     if (savedState.agoMs <= options.guards.quorumWindowMs) this.#former = savedState.applied;
     this.#recentMembers.restore(now, savedState.seen);
   }
@@ -106,7 +106,7 @@ export class Governor {
     const { filter, guards, self } = this.#options;
     const facts = this.#missing.observe(now, seen, self, guards);
     this.#facts = facts;
-    // A node with no join targets is the whole cluster. It stays settled when other nodes join it.
+    // A node with no addresses to join is the whole cluster, so it never has to wait for a first push/pull.
     this.#isSettled ||= facts.exchanges > 0 || facts.nobodyToJoin;
     this.#cluster = this.#recentMembers.observe(now, facts, guards.quorumWindowMs);
     const { members, leftOut, ...unfit } = select(facts.members, filter, self);
@@ -186,7 +186,7 @@ export class Governor {
     this.#hasContent = action.view.members.length > 0;
     const present = action.view.members.map(({ name }) => name);
     this.#removals.record(now, removed, present);
-    // Changes during the action were compared with the previous view, so compare again.
+    // Changes that arrived during the action were compared with the old view. Compare them with the new view.
     if (this.#isApplied()) this.#debounce.clear();
     else this.#debounce.touch(now);
   }
@@ -197,14 +197,14 @@ export class Governor {
    * @param isAskedFor true if a user is waiting, in which case the action does not wait for the reachability sweep
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
-    // If the guards changed, holds by the old guards no longer matter.
+    // If the guard settings changed, cancel the cooldown that follows a hold by the old guards.
     if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) this.#cooldown.clear();
     this.#options = options;
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
   }
 
-  /** Resyncs now, because another program may have undone the last action. */
+  /** Applies the unchanged view again now, because another program may have undone the last action. */
   resync(now: Millis): void {
     this.#resyncAt = now;
   }
@@ -227,7 +227,7 @@ export class Governor {
     return next <= now && this.#awaitsAnswers() ? now + ANSWERS_CHECK_MS : next;
   }
 
-  /** True if a member is about to be removed and the sweep has not yet shown which others are unreachable. */
+  /** True if a member's removal must wait until pings have shown whether other members are unreachable too. */
   #awaitsAnswers(): boolean {
     if (this.#isAskedFor || this.#urgent === 'approve') return false;
     return this.#missing.isOpen && this.#removedBy(this.#view).length > 0;
@@ -279,7 +279,7 @@ export class Governor {
 
   #withCooldown(now: Millis, { exchanges }: ClusterFacts, found: readonly Hold[]): readonly Hold[] {
     if (found.length > 0) {
-      // Without an earlier view no member can be missing.
+      // A cooldown is needed only if an earlier view exists, because otherwise no member can be missing.
       if (this.#applied !== undefined || this.#former.length > 0) this.#cooldown.held(found, exchanges);
       return isSettling(found) ? found.slice(0, 1) : found;
     }

@@ -23,7 +23,7 @@ export interface Hold {
 export interface GuardFacts {
   readonly now: Millis;
   readonly startedAt: Millis;
-  /** A push/pull with another member was completed. */
+  /** True once a push/pull with another member has completed. */
   readonly synced: boolean;
   /** True if there is no configured or remembered address to join, so this node is the whole cluster. */
   readonly nobodyToJoin: boolean;
@@ -39,7 +39,7 @@ export interface GuardFacts {
   readonly removedNow: number;
   /** Members of the view that are suspected of having failed. */
   readonly suspected: number;
-  /** The time until each earlier removal leaves the window, ascending. Members that have returned are excluded. */
+  /** For each recently removed member that has not returned, the time until it stops counting as removed. Ascending. */
   readonly removedLately: readonly Millis[];
 }
 
@@ -53,7 +53,7 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
   },
   allow_empty: ({ allowEmpty }, { size, hasContent }) =>
     size > 0 || allowEmpty || !hasContent ? undefined : 'an empty view would replace one that is not empty',
-  // One rollout can deliver a broken check to all members, which is more likely than all services failing at once.
+  // If all members fail their checks at once, a broken check is more likely than an outage of every service.
   allow_all_failing: ({ allowAllFailing }, { size, failing, hasContent }) =>
     size > 0 || failing === 0 || allowAllFailing || !hasContent
       ? undefined
@@ -75,7 +75,7 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
       endsIn === undefined ? '' : `; the hold ends in ${formatDuration(Math.ceil(endsIn / 1_000) * 1_000)}`;
     return `${removed} of ${plural(total, 'member')} would be removed${earlier}${soon}, but the limit is ${amountText(maxRemoved)}${end}`;
   },
-  // In a partition, members are declared failed one by one. Suspicion and silence reveal the partition sooner.
+  // Suspected and silent members do not count as alive: after a partition, declaring them all failed takes time.
   require_quorum: ({ requireQuorum }, { cluster: { alive, suspected, silent, largest } }) => {
     const needed = Math.ceil(requireQuorum * largest - 1e-9);
     const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
@@ -99,7 +99,7 @@ const GUARDS: Readonly<Record<GuardName, Guard>> = {
   },
 };
 
-/** True if this node has not synced with the cluster yet. The other guards' reasons are then not worth showing. */
+/** True if the `settle` guard is holding, which means that this node has not synced with the cluster yet. */
 export function isSettling(holds: readonly Hold[]): boolean {
   return holds[0]?.guard === 'settle';
 }
@@ -126,7 +126,7 @@ export class Removals {
     for (const name of present) this.#gone.delete(name);
   }
 
-  /** The remaining time in the window of each removed member that is not `present`, in ascending order. */
+  /** Returns how much longer each removed member that is not `present` counts as removed, in ascending order. */
   within(now: Millis, windowMs: Millis, present: ReadonlySet<string>): readonly Millis[] {
     for (const [name, at] of this.#gone) {
       if (now - at <= windowMs) break;
@@ -137,9 +137,9 @@ export class Removals {
   }
 }
 
-/** How many of `total` members an amount allows; a share is rounded down. */
+/** Converts a count or a share of `total` to a number of members, rounding down. */
 export function allowedOf(amount: Amount, total: number): number {
-  // The tiny addition undoes the rounding of binary fractions: 0.29 of 100 is 29.
+  // Adding a tiny value corrects floating-point error, so that 0.29 of 100 is 29 and not 28.
   return 'count' in amount ? amount.count : Math.floor(amount.share * total + 1e-9);
 }
 

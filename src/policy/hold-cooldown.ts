@@ -6,7 +6,6 @@ import type { GuardName, Hold } from './guards.ts';
 /** The cooldown ends after this multiple of `wait.maxMs`, even if the view keeps changing. */
 const MAX_WAITS = 6;
 
-/** The inputs that determine when the cooldown ends. */
 export interface HoldCooldownFacts {
   /** Push/pulls completed so far. */
   readonly exchanges: number;
@@ -39,7 +38,7 @@ export class HoldCooldown {
     this.#changedAt = now;
   }
 
-  /** The holds that remain during the cooldown. */
+  /** Returns the holds that stay in force until the cooldown ends. */
   holds(now: Millis, { exchanges, isAlone, wait: { maxMs } }: HoldCooldownFacts): readonly Hold[] {
     const isolating = ISOLATING.find((guard) => this.#guards.has(guard));
     const guard = isolating ?? [...this.#guards][0];

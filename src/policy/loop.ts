@@ -22,7 +22,7 @@ export interface Clock {
 
 export interface LoopContext {
   facts(): ClusterFacts;
-  /** False once the agent is leaving, because its view of the cluster must not be applied after that. */
+  /** Returns false once the agent is leaving the cluster. No view may be applied after that. */
   isStaying?(): boolean;
   /** Writes a line to the agent's log. `text` does not include the `agent: ` prefix. */
   log(level: TraceLevel, text: string): void;
@@ -38,7 +38,7 @@ export interface Governed {
   options(): GovernorOptions;
   /** Performs an action and calls `done` when it finishes. Returns false if there is nothing to do. */
   act(action: Action, done: (ok: boolean) => void): boolean;
-  /** Additional state to persist across restarts. */
+  /** Returns additional state to persist across restarts. */
   notes?(): Pick<SavedGuardState, 'foreign'>;
 }
 
@@ -85,13 +85,13 @@ export class GovernorLoop {
     this.#cancelTimer = Number.isFinite(next) ? this.#clock.wakeAt(next, () => this.wake()) : () => {};
   }
 
-  /** Calls the governor's `reload` with the current options. */
+  /** Reloads the governor with the current options, so that it acts again even if the view is unchanged. */
   reload(isAskedFor = false): void {
     this.governor.reload(this.#governed.options(), isAskedFor);
     this.wake();
   }
 
-  /** Resyncs now, in case another program has undone the last action. */
+  /** Applies the unchanged view again now, in case another program has undone the last action. */
   resync(): void {
     this.governor.resync(this.#clock.now());
     this.wake();
@@ -128,8 +128,8 @@ export class GovernorLoop {
     const guards = holds.map(({ guard }) => guard).join(' ');
     const isNew = guards !== this.#loggedHolds;
     const why = holds.map(({ guard, text }) => `${guard}: ${text}`).join('; ');
-    // Do not record `settle`, because every start briefly waits for its first push/pull. Record only the first reason;
-    // the log has all of them.
+    // Report only the first reason; the log has all of them. A `settle` hold is not reported, because it occurs briefly
+    // at every start.
     if (isNew) this.#context.onHold?.(kind, name, guards === 'settle' ? '' : (holds[0]?.text ?? ''));
     if (holds.length > 0 && (isNew || now - this.#loggedAt >= HOLD_LOG_INTERVAL_MS)) {
       // A `settle` hold is a warning only if it persists.

@@ -3,8 +3,8 @@ import type { GuardConfig } from './config.ts';
 import type { ClusterFacts } from './governor-types.ts';
 
 /**
- * For this long after a failure, members that do not respond to this node count as suspected. A member that is still
- * alive after that is reachable by others, so only the path from this node is broken.
+ * For this long after any member fails, members that do not answer this node's pings count as suspected. A member that
+ * is still alive after that time is reachable by others, so only the path from this node is broken.
  */
 const SWEEP_WINDOW_MS: Millis = 60_000;
 
@@ -30,8 +30,8 @@ export class Missing {
   }
 
   /**
-   * True while some member has neither responded since the last failure nor missed enough pings. This lasts at most a
-   * second or two.
+   * True while the ping sweep is incomplete: some member has neither responded since the last failure nor been found
+   * unreachable. This lasts at most a second or two.
    */
   get isOpen(): boolean {
     return this.#sweep?.isOver(this.#failedAt) === false;

@@ -2,7 +2,7 @@ import type { Millis } from '../base/machine.ts';
 import { FNV_OFFSET, hashName } from '../base/name-hash.ts';
 import type { MemberInfo } from '../events/event.ts';
 
-/** Minimum interval between sweeps, however many callers request one. */
+/** The minimum interval between sweeps (rounds of pings to all members), however many callers request one. */
 const SWEEP_INTERVAL_MS: Millis = 500;
 /** Consecutive missed pings before a member counts as unreachable. One is not enough, because packets get lost. */
 const MAX_MISSED_PINGS = 3;
@@ -11,7 +11,7 @@ const STALE_MS: Millis = 5_000;
 /** Maximum members pinged per sweep. In a larger cluster, the result is extrapolated from this sample. */
 const MAX_PINGED_MEMBERS = 500;
 
-/** Pings a live member. `answered` is called at most once. */
+/** Pings a live member, and calls `answered` at most once if the member responds. */
 export type Ping = (name: string, answered: () => void) => void;
 
 type Names = Pick<ReadonlySet<string>, 'has'>;
@@ -90,7 +90,7 @@ function isAbsent({ missed }: PingTarget): boolean {
   return missed >= MAX_MISSED_PINGS;
 }
 
-/** A stable pseudo-random order that is independent of where members are located. */
+/** Sorts names by their hash, so that a sample of them is stable and unrelated to where members are located. */
 function inDrawnOrder(names: readonly string[]): readonly string[] {
   const drawn = names.map((name) => ({ name, at: hashName(name, FNV_OFFSET) }));
   return drawn.sort((a, b) => a.at - b.at).map(({ name }) => name);

@@ -1,15 +1,15 @@
 import type { Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
 
-/** The most names that are remembered. In a larger cluster the quorum is not exact. */
+/** The maximum number of members that are remembered. In a larger cluster, the quorum is approximate. */
 const MAX_RECENT_MEMBERS = 100_000;
 
 export interface ClusterSize {
-  /** Members alive now, this node and suspected ones included. */
+  /** The number of members alive now, including this node and suspected members. */
   readonly alive: number;
   /** How many of the `alive` members are suspected of having failed. */
   readonly suspected: number;
-  /** Members that failed and may come back. */
+  /** The number of members that have failed and may come back. */
   readonly failed: number;
   /** True if no traffic has arrived from any member for longer than is normal for a live member. */
   readonly silent: boolean;
@@ -30,7 +30,7 @@ export function parseRecentlySeen(found: readonly unknown[], olderMs: Millis): R
 }
 
 export interface SeenCluster {
-  /** Every member of every status. */
+  /** All known members, whatever their status. */
   readonly members: readonly MemberInfo[];
   readonly suspects: ReadonlySet<string>;
   /** True if other members count as alive, but no traffic has arrived from any of them for abnormally long. */
@@ -70,7 +70,7 @@ export class RecentMembers {
     });
   }
 
-  /** Takes the whole member list, unfiltered; members not seen alive within the window are forgotten. */
+  /** Updates the recent members from the unfiltered member list, and forgets those not alive within the window. */
   observe(now: Millis, facts: SeenCluster, windowMs: Millis): ClusterSize {
     let alive = 0;
     let suspected = 0;
@@ -94,7 +94,7 @@ export class RecentMembers {
 
   #put(name: string, seen: Seen): void {
     const { place } = seen;
-    // Deleted first, so that the map stays in order of time with the oldest in front.
+    // Delete the entry before setting it again, so that the map stays ordered from oldest to newest.
     this.#seen.delete(name);
     this.#seen.set(name, seen);
     if (place === undefined) return;

@@ -5,9 +5,9 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { byName, compareText } from '../base/text.ts';
 import { type MemberInfo, type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 
-/** What a handler or renderer acts on: all members that pass its filter, never a list of changes. */
+/** The input of a handler or renderer: the complete list of members that pass its filter. */
 export interface View {
-  /** Sorted by name, by code unit. */
+  /** Sorted by name, in UTF-16 code unit order. */
   readonly members: readonly MemberInfo[];
   /** Increases by one whenever the members change. Valid only on this node and until the agent stops. */
   readonly generation: number;
@@ -72,7 +72,7 @@ function statusOf(text: string): MemberStatus {
   );
 }
 
-/** Returns a test for a full match. It runs in linear time, whatever peers put into names and tags. */
+/** Compiles an expression that must match a whole string. Matching takes linear time, even on hostile input. */
 function matching(field: string, text: string): (value: string) => boolean {
   const wrong = (why: string): CodedError => new CodedError('ERR_CONFIG_RANGE', `'${field}' is ${why}`);
   if (text.length > MAX_EXPRESSION_LENGTH) throw wrong(`longer than ${MAX_EXPRESSION_LENGTH} characters`);
@@ -85,7 +85,7 @@ function matching(field: string, text: string): (value: string) => boolean {
 }
 
 export interface Selection extends Pick<View, 'members' | 'leftOut'> {
-  /** How many are left out because their checks fail. */
+  /** The number of members that are left out because their checks fail. */
   readonly failing: number;
   readonly inMaintenance: ReadonlySet<string>;
 }
@@ -150,7 +150,6 @@ export function changeBetween(before: readonly MemberInfo[], after: readonly Mem
   return { added, changed, removed: before.filter(({ name }) => !names.has(name)) };
 }
 
-/** True when nothing was added, removed or changed. */
 export function isUnchanged(change: ViewChange): boolean {
   return change.added.length + change.removed.length + change.changed.length === 0;
 }

@@ -9,7 +9,7 @@ import type { Recipe } from './recipe.ts';
 
 const CHECK_TIMEOUT_MS = 30_000;
 
-/** Debian keeps daemons out of an ordinary user's PATH. */
+/** Directories with daemons, which Debian omits from an ordinary user's PATH. */
 const MORE_PATH = ['/usr/sbin', '/sbin', '/usr/local/sbin'];
 
 /** The search path, extended with the directories that contain daemons. */
@@ -35,8 +35,7 @@ export function findProgram(program: string, path: string | undefined): string |
 }
 
 /**
- * The program's error message for a rendered file, or undefined if it accepts the file.
- *
+ * Validates a rendered file with the recipe's checker program. Returns its error message, or undefined on success.
  * @param name the file name to use
  */
 export async function checkFile(

@@ -4,8 +4,6 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import type { Recipe } from './recipe.ts';
 
-/** Reads the templates, scripts and other files in a recipe's folder. */
-
 /**
  * The bytes of a file of the recipe.
  *

@@ -11,7 +11,7 @@ import type { Recipe } from './recipe.ts';
 
 /** A recipe's test cases: `fixtures/NAME.json`, with `NAME.before` and `NAME.expected` next to it. */
 
-/** The fixtures that every recipe about members must have. */
+/** The fixtures that every recipe must have, except duty recipes. */
 export const REQUIRED_FIXTURES: readonly string[] = [
   'none',
   'one',

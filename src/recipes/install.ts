@@ -36,7 +36,7 @@ export interface InstallPlan {
   readonly recipe: Recipe;
   readonly name: string;
   readonly directory: string;
-  /** In write order. The configuration comes last, so that it never refers to a missing file. */
+  /** The files in the order they are written. The configuration is last, so that it never refers to a missing file. */
   readonly files: readonly PlannedFile[];
   readonly fragment: JsonObject;
   readonly fragmentPath: string;
@@ -142,7 +142,7 @@ function installState(
 /** Lists and objects up to this length are written on one line. */
 const MAX_LINE_LENGTH = 100;
 
-/** True when a newer version of the recipe would write something else. */
+/** True if the current version of the recipe would install different files. */
 export function isOutdated(
   recipe: Recipe,
   { name, choice, recipe: source }: Installed,

@@ -9,7 +9,7 @@ import type { JsonObject, JsonValue, Recipe, RecipeOption } from './recipe.ts';
 /** An operator's choices: option values, and member tags that replace the recipe's. */
 export interface Choice {
   readonly values: ReadonlyMap<string, string>;
-  /** Undefined means the recipe's tags. */
+  /** The tags that select members. If undefined, the recipe's own tags apply. */
   readonly tags: ReadonlyMap<string, string> | undefined;
 }
 
@@ -25,7 +25,7 @@ const PATH: Grammar = {
   test: (text) => /^\/[^\p{C}\p{Zl}\p{Zp}]+$/u.test(text),
 };
 
-/** `$word` stands for a value. `$word?` also removes its key if the value is empty. */
+/** Matches a placeholder, `$word` or `$word?`. With `?`, the JSON key is removed if the value is empty. */
 const PLACEHOLDER = /^\$([a-z][a-z0-9_]*)(\?)?$/;
 
 /**
@@ -87,7 +87,7 @@ function optionGrammar(name: string, grammar: string): Grammar {
   return grammar === 'command' ? COMMAND : grammarOf(name, grammar);
 }
 
-/** The manual steps that remain for this choice. */
+/** Returns the manual steps that the operator must still perform, given the chosen options. */
 export function notesOf(recipe: Recipe, choice: Choice): readonly string[] {
   const values = optionValues(recipe, choice);
   return recipe.notes
@@ -136,7 +136,7 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
   };
 }
 
-/** Adds the member selection. The recipe's `members` takes precedence, except over tags that the operator chose. */
+/** Adds the member filter to a block. Tags that the operator chose override the recipe's `members` setting. */
 function selecting(block: JsonObject, { tags }: Choice, statuses: readonly string[] | undefined): JsonObject {
   const members = (block['members'] ?? {}) as JsonObject;
   const chosen = {

@@ -11,7 +11,7 @@ import { readText } from '../system/read-text.ts';
 /** The file that makes a folder a recipe. */
 const RECIPE_FILE = 'recipe.json';
 
-/** Recipes are small; a larger file was probably named by mistake. */
+/** The size limit for `recipe.json`. A larger file was probably specified by mistake. */
 const MAX_RECIPE_BYTES = 256 << 10;
 
 const OPTION = /^[a-z][a-z0-9_]*$/;
@@ -29,9 +29,9 @@ export type JsonObject = Readonly<Record<string, JsonValue>>;
 /** Something an operator may set with `-set NAME=VALUE`. */
 export interface RecipeOption {
   readonly what: string;
-  /** `path`, `command`, `number`, another grammar of renderers, or a regular expression between slashes. */
+  /** The allowed values: `path`, `command`, `number`, the name of a renderer grammar, or `/REGEXP/`. */
   readonly grammar: string;
-  /** Undefined if the option is required; empty if the recipe works without it. */
+  /** The default value. Undefined if the option is required; empty if the recipe works without it. */
   readonly default: string | undefined;
 }
 
@@ -70,7 +70,7 @@ export interface Recipe {
   /** What a sandboxed agent must be allowed to write: the target alone, its directory, or nothing. */
   readonly writable: 'file' | 'directory' | 'nothing';
   readonly checker: Checker | undefined;
-  /** Why there is no checker. */
+  /** The reason why the recipe has no checker program. */
   readonly unchecked: string;
   /** One-time manual steps that are needed before the file takes effect. */
   readonly notes: readonly RecipeNote[];
@@ -178,7 +178,7 @@ class Reader {
     return new Map(entries);
   }
 
-  /** All files are installed under the recipe's name, so their extensions must differ. */
+  /** Parses `files`. Their extensions must differ, because all are installed under the recipe's name. */
   #files(value: unknown): ReadonlyMap<string, string> {
     const files = new Map<string, string>();
     const endings = new Set(['.json', '.recipe']);

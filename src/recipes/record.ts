@@ -10,7 +10,7 @@ import type { Choice } from './options.ts';
 
 /** The record of a `recipe add`: the recipe, the chosen options, and the hashes of the written files. */
 
-/** An agent reads only the `.json` files of its configuration directory, and so ignores records. */
+/** The extension of record files. It is not `.json`, so the agent does not load them as configuration. */
 const RECORD_EXTENSION = '.recipe';
 
 export interface Installed {

@@ -27,12 +27,11 @@ export type HandlerLoader = (fragment: JsonObject, name: string) => SupervisedSp
 
 const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 
-/** Handler scripts are expected to finish quickly. */
 const RUN_TIMEOUT_MS = 20_000;
 
 export interface HandlerTrial {
   readonly spec: SupervisedSpec;
-  /** The configured target, which is never touched. */
+  /** The target path in the configuration. The test never touches that file. */
   readonly target: string;
   /** The real path of each file that the configuration names. */
   readonly files: ReadonlyMap<string, string>;
@@ -84,7 +83,7 @@ function runOnce(
     { inherited: { PATH: stubDirectory + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
     { rule: { inherit: undefined, set }, user: undefined, about: invocation.about },
   );
-  // Files replace Node's default sockets, on which a handler could not open `/dev/stdin` or `/dev/stderr`.
+  // Use files for stdin and stderr. With Node's default sockets, a handler cannot open `/dev/stdin` or `/dev/stderr`.
   const [input, errors] = [join(work, '.stdin'), join(work, '.stderr')];
   writeFileSync(input, invocation.input);
   writeFileSync(errors, '');

@@ -27,7 +27,7 @@ export interface TestRequest {
   readonly recipe: Recipe;
   readonly load: Loader;
   readonly path: string | undefined;
-  /** Rewrites the golden files with the actual results instead of comparing. */
+  /** True to overwrite the `.expected` files with the actual results instead of comparing them. */
   readonly update?: boolean;
   /** True for a user's own recipe, which may omit required fixtures. */
   readonly isOwn?: boolean;
@@ -42,7 +42,7 @@ export interface FixtureReport {
 
 export interface TestReport {
   readonly name: string;
-  /** Which recipe an installed copy came from; undefined for the recipe itself. */
+  /** The name of the source recipe if an installed copy was tested; otherwise undefined. */
   readonly installed: string | undefined;
   readonly ok: boolean;
   readonly fixtures: readonly FixtureReport[];
@@ -58,7 +58,7 @@ export interface TestReport {
   readonly fixedByUpdate?: readonly FixtureReport[];
 }
 
-/** Where tested recipes pretend to be installed. Nothing is written there. */
+/** The configuration directory that tests substitute into recipes. Nothing is written there. */
 const FAKE_CONFIG_DIR = '/etc/reeve';
 
 interface FixtureRun {
@@ -128,8 +128,8 @@ export async function testInstalled(request: TestRequest, copy: InstalledCopy): 
 }
 
 /**
- * Tests an unedited copy that an older version of the recipe installed. Newer fixtures find the bugs that have been fixed
- * since, so the copy passes if the current version passes with the same options.
+ * Tests an unedited copy that an older version of the recipe installed. Such a copy may fail newer fixtures that cover
+ * bugs fixed since, so it counts as passing if the current version passes with the same options.
  */
 export async function testOutdated(request: TestRequest, copy: InstalledCopy): Promise<TestReport> {
   const { recipe } = request;
@@ -236,7 +236,7 @@ async function tested(
     try {
       const { outcome, problems: found } = run(fixture);
       problems.push(...found);
-      // If a guard holds and there was no file, the program has nothing to read.
+      // If a guard blocked the render and the file did not exist before, there is no file to check.
       const isThere = !outcome.held || fixture.before !== undefined;
       if (program !== undefined && isThere) {
         const name = basename(targetOf(recipe, fixture.choice)) || 'file';

@@ -9,7 +9,7 @@ const MAX_NAMES = 8;
 export interface AttemptStart {
   readonly name: string;
   readonly reason: ActionReason;
-  /** Counts from 1; higher after failed attempts. */
+  /** The attempt number. It starts at 1 and rises with each retry. */
   readonly attempt: number;
   readonly at: Date;
   /** A short summary of the view and its changes. */
@@ -18,7 +18,7 @@ export interface AttemptStart {
 
 export interface AttemptEnd {
   readonly ok: boolean;
-  /** The agent stopped before the commands finished. */
+  /** True if the agent stopped before the commands finished. */
   readonly interrupted: boolean;
   /** Human-readable: what happened to the file, and how long each command took. */
   readonly text: string;
@@ -31,7 +31,7 @@ export interface AttemptEnd {
 
 /** Records attempts. Handlers and renderers share one run history. */
 export interface AttemptRecorder {
-  /** `saved` resolves when the start record is on disk or the wait times out; it never rejects. */
+  /** Records the start of an attempt. `saved` resolves once that is on disk or after a timeout, and never rejects. */
   begin(start: AttemptStart): {
     readonly saved: Promise<void> | undefined;
     readonly end: (end: AttemptEnd) => void;
@@ -41,9 +41,9 @@ export interface AttemptRecorder {
 type AttemptFacts = Pick<AttemptStart, 'name' | 'at'> & { readonly action: Action };
 
 /**
- * The record of one attempt. It is written before any change, so that a crash leaves a trace. An attempt that finds the
- * file up to date is recorded when it ends. A resync that finds it up to date is not recorded, so that idle periods do
- * not evict the rest of the history.
+ * The history entry for one render attempt. It is written before the file changes, so that it survives a crash. If the
+ * file is already up to date, the entry is written at the end instead. Periodic resyncs that change nothing are not
+ * recorded, because they would push everything else out of the history.
  */
 export class AttemptRecord {
   readonly #recorder: AttemptRecorder | undefined;

@@ -95,7 +95,7 @@ function commandOf(renderer: Renderer, step: Step): readonly string[] | undefine
   throw invalid(`'${step}' ${problem}`);
 }
 
-/** Two renderers of one file would overwrite each other, unless each manages a separate block. */
+/** Rejects renderers that have the same target, unless each manages a separate block of the file. */
 function refuseSharedTargets(specs: readonly RendererSpec[]): void {
   const targets = new Map<string, { first: RendererSpec; byMarker: Map<string, RendererSpec> }>();
   for (const spec of specs) {

@@ -3,8 +3,8 @@ import { type StructuredPatchHunk, structuredPatch } from 'diff';
 const CONTEXT_LINES = 3;
 
 /**
- * Limits of the search for the shortest diff, which blocks the agent's event loop. They apply to the text between the first and
- * the last difference. Beyond any of them, that text is shown as one change.
+ * Limits on the search for the shortest diff, which blocks the agent's event loop. They apply to the text between the
+ * first and the last difference. If a limit is exceeded, that whole text is shown as one change.
  */
 const MAX_EDITS = 1_000;
 const MAX_SEARCH_MS = 200;
@@ -16,7 +16,7 @@ export function unifiedDiff(path: string, before: string | undefined, after: str
   const { head, removed, added, tail } = trimCommonLines(before ?? '', after);
   const hunks = hunksBetween(removed, added);
   const headLines = linesOf(head);
-  // The library's formatter quotes file names and prints a range of one line as `3,1`, where `diff -u` prints `3`.
+  // Format the hunks here to match `diff -u`. The library would quote file names and print the range `3` as `3,1`.
   const body = hunks.map(({ oldStart, oldLines, newStart, newLines, lines }, at) => {
     const above = at === 0 ? headLines.slice(-CONTEXT_LINES) : [];
     const below = at === hunks.length - 1 ? linesOf(tail).slice(0, CONTEXT_LINES) : [];

@@ -85,14 +85,14 @@ export class Renderers implements Feature {
     this.#prepared = await Promise.all(settings.renderers.map(prepareRenderer));
   }
 
-  /** Applies the new set: remaining renderers render again, and removed ones stop and leave their files unchanged. */
+  /** Applies the reloaded configuration. Renderers that remain render again; removed ones stop and keep their files. */
   async reload(): Promise<void> {
     this.#waiting.clear();
     const known = new Map(this.#runners.map((runner) => [runner.spec.name, runner]));
     const fresh: RendererRunner[] = [];
     this.#runners = this.#prepared.map((one) => {
       const runner = known.get(one.spec.name);
-      // A different target is a different file, so no state about the old one applies.
+      // If the target path changed, discard the renderer's state, because it describes the old file.
       if (runner !== undefined && runner.spec.target === one.spec.target) {
         known.delete(one.spec.name);
         runner.replace(one);
@@ -139,7 +139,7 @@ export class Renderers implements Feature {
     return { ...found, holds: runner.report().holds };
   }
 
-  /** Renders now, unless a guard holds it. */
+  /** Renders now, unless a guard blocks the render. */
   async #run(name: string): Promise<RenderRunRecord> {
     this.#context.log('INFO', `Rendering by request: ${name}`);
     const runner = this.find(name);

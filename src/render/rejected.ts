@@ -6,7 +6,7 @@ import type { MemberInfo } from '../events/event.ts';
 /** If the check rejects more members than this, their individual values are unlikely to be the cause. */
 export const MAX_REJECTED = 16;
 
-/** The limit while the check has not accepted any file yet: the program or the rest of its configuration may be broken. */
+/** The lower limit used until the check has accepted a file, because until then the check itself may be broken. */
 const MAX_REJECTED_BEFORE_SUCCESS = 4;
 
 /** Runs the check on a file with these members. Resolves with its error message, or undefined if it accepts the file. */

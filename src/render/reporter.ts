@@ -24,7 +24,7 @@ export class RendererReporter {
     this.#log = log;
   }
 
-  /** The next failure is logged even if its text is the same. */
+  /** Makes the next failure be logged even if it repeats the previous one. Called after a configuration change. */
   reconfigured(): void {
     this.#loggedFailure = '';
   }
@@ -36,7 +36,7 @@ export class RendererReporter {
       const { code, message } = result.error;
       // Ignore numbers when comparing failures, because PIDs and line numbers differ between attempts.
       const failure = message.replaceAll(/\d+/g, '0');
-      // A failure that repeats is logged once at ERR. `reeve render --list` counts the others.
+      // A repeated failure is logged at ERR only the first time. `reeve render --list` shows the number of failures.
       const [level, what] =
         code === 'ERR_RENDER_FOREIGN' ? (['WARN', 'waits'] as const) : (['ERR', 'failed'] as const);
       this.#log(failure === this.#loggedFailure ? 'DEBUG' : level, `renderer '${name}' ${what}: ${message}`);

@@ -69,7 +69,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   }
 }
 
-/** The owner of a directory can substitute any of root's files for a template, which would expose its content. */
+/** As root, rejects a template that is not world-readable if another user could have substituted it to leak it. */
 function refuseSecret(template: string, { mode }: Stats): void {
   if (process.getuid?.() !== 0 || (mode & READ_BY_ALL) !== 0) return;
   const found = writableByOthers(template);
@@ -121,7 +121,7 @@ export class RendererRunner implements Governed {
       const state = await withTarget(spec.target, undefined, readTarget);
       this.#loop.governor.foundContent(holdsContent(spec, state?.bytes));
     } catch {
-      // The first render reports the problem with the target. If its directory is missing, no content can be lost.
+      // The target is unreadable, which the first render reports. Assume that it has content if its directory exists.
       this.#loop.governor.foundContent(existsSync(dirname(spec.target)));
     }
     this.wake();
@@ -201,13 +201,11 @@ export class RendererRunner implements Governed {
     clearTimeout(timer);
   }
 
-  /** Called by the governor loop. */
   options(): GovernorOptions {
     const { spec } = this;
     return { ...spec.policy, self: this.#context.self().name, name: spec.name };
   }
 
-  /** Called by the governor loop. */
   act(action: Action, done: (ok: boolean) => void): boolean {
     this.#running = this.#render(action).then((ok) => {
       this.#running = undefined;
@@ -216,7 +214,6 @@ export class RendererRunner implements Governed {
     return true;
   }
 
-  /** Called by the governor loop. */
   notes(): Pick<SavedGuardState, 'foreign'> {
     return this.#foreign === undefined ? {} : { foreign: this.#foreign };
   }
@@ -256,7 +253,8 @@ export class RendererRunner implements Governed {
   }
 
   /**
-   * Records the number of unmanaged lines. If lines are missing and nothing was written, they may still be restored.
+   * Records how many lines are outside the block after a render, and warns if some were lost. If the render wrote
+   * nothing, the old count is kept, because another program may still restore the lines.
    */
   #written({ name, target }: RendererSpec, { outcome, stats, foreignLines, overwritten }: Rendered): void {
     const known = this.#foreign?.target === target ? this.#foreign.lines : 0;

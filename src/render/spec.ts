@@ -4,14 +4,14 @@ import type { GovernorOptions } from '../policy/governor-types.ts';
 import type { BlockSpec } from './file/block.ts';
 import type { FieldRule } from './template/grammar.ts';
 
-/** Allowed text before a placeholder: the start of an option, never shell syntax. */
+/** Matches the text allowed before a placeholder in an argument, such as `--file=`. Shell syntax is not allowed. */
 const BEFORE_PLACEHOLDER = /^[A-Za-z0-9_.:/@=,+-]*$/;
 
 /** Values that commands get, as placeholders in their arguments and as variables in their environment. */
 const PLACEHOLDERS = ['staged', 'target', 'name'] as const;
 export type Placeholder = (typeof PLACEHOLDERS)[number];
 
-/** Environment variables with the same values. */
+/** The environment variable for each placeholder. */
 export const VARIABLES: Readonly<Record<Placeholder, string>> = {
   staged: 'REEVE_STAGED',
   target: 'REEVE_TARGET',
@@ -30,7 +30,7 @@ export interface ManagedBlock extends BlockSpec {
    * A member is left out if this field's value already appears as a word outside the block. Undefined disables this.
    */
   readonly unique: string | undefined;
-  /** Treats names with and without this domain as equal. For templates that write both forms. */
+  /** A domain suffix that `unique` ignores when comparing names. For templates that write short and full names. */
   readonly domain?: string | undefined;
 }
 
@@ -40,23 +40,23 @@ export interface RendererSpec {
   readonly target: string;
   /** The mode of a newly created file. An existing file keeps its mode. */
   readonly mode: number;
-  /** The file is always written in place, because a container or another program has it open or mounted. */
+  /** True to always write the file in place, because a container or another program has it open or mounted. */
   readonly inPlace: boolean;
   /** Undefined if reeve manages the whole file. */
   readonly block: ManagedBlock | undefined;
-  /** Only one member may have each value of this field; case does not matter. A block has its own `unique`. */
+  /** A field whose value must differ between members, ignoring case. For a block, `block.unique` is used instead. */
   readonly unique: string | undefined;
   /** As `block.domain`, for a file without a block. */
   readonly domain: string | undefined;
   readonly fields: readonly FieldRule[];
   readonly vars: ReadonlyMap<string, string>;
   readonly commands: { readonly [S in Step]: readonly string[] | undefined };
-  /** If the check fails because of a few members, they are left out and the file is written for the others. */
+  /** True to leave out a few members that make the check fail, and write the file for the others. */
   readonly leaveOutRejected?: boolean;
   readonly timeoutMs: Millis;
   /** Which members are listed, when the file is written, and which guards apply. */
   readonly policy: Omit<GovernorOptions, 'self' | 'name'>;
-  /** Equal only for equivalent specs. */
+  /** The renderer's serialized configuration, for detecting whether it has changed. */
   readonly fingerprint: string;
 }
 

@@ -23,7 +23,7 @@ import type { RendererSpec, Step } from './spec.ts';
 import { checkFailure, described, isRejection, runStep } from './step-command.ts';
 import type { Template } from './template/template.ts';
 
-/** Maximum number of rounds when other programs write the file concurrently. */
+/** How many times a render is tried if other programs keep changing the file concurrently. */
 const MAX_ROUNDS = 5;
 
 const NOTHING = new Uint8Array(0);
@@ -32,7 +32,7 @@ const NOTHING = new Uint8Array(0);
 export interface OtherWriters {
   /** Waits for the other writers to finish. Resolves with a reason if the file cannot be written yet. */
   quiet(): Promise<string | undefined>;
-  /** Whether one of them may have the file open and continue writing at its old offset. */
+  /** Resolves with true if another program may have the file open and continue writing at its old offset. */
   mayBeContinued(): Promise<boolean>;
   /** Records a version that this agent wrote, so that its renderers do not take it for another program's. */
   wrote(stats: Stats): void;
@@ -47,7 +47,7 @@ export interface Transaction {
   readonly emptyApproved?: boolean;
   /** Other programs that write the lines outside the block. */
   readonly others?: OtherWriters | undefined;
-  /** The file after the last render, if another program may have had it open. */
+  /** The content before and after the last render, if another program may have had the file open at the time. */
   readonly overwritten?: Overwritten | undefined;
   /** The environment of commands, in addition to the values of this render. */
   readonly env: Readonly<Record<string, string>>;
@@ -55,7 +55,7 @@ export interface Transaction {
   readonly spare?: string | undefined;
   /** Terminates commands early. Completed writes are kept, and the next start resumes from there. */
   readonly signal?: AbortSignal | undefined;
-  /** Awaited before the file is changed. Not called if it is up to date. */
+  /** A callback that is awaited before the file is changed. Not called if the file is up to date. */
   readonly begins?: (() => Promise<void>) | undefined;
 }
 
@@ -107,7 +107,7 @@ class Run {
   #rejected: readonly LeftOut[] = [];
   #foreignLines = 0;
   #overwritten: Overwritten | undefined;
-  /** Another program may have the file open, so its inode must not change. */
+  /** True if another program may have the file open. The file must then be written in place. */
   #isShared = false;
   #stats: Stats | undefined;
 
@@ -147,7 +147,7 @@ class Run {
     throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing it`);
   }
 
-  /** Undefined if the render must start again: another program changed the file, or the check rejected members. */
+  /** Tries the render once. Returns undefined to retry: another program changed the file, or members were rejected. */
   async #round(target: Target): Promise<Rendered['outcome'] | undefined> {
     const { spec, env, others } = this.#transaction;
     const busy = spec.block === undefined ? undefined : await others?.quiet();
@@ -190,7 +190,7 @@ class Run {
     return this.#transaction.spec.inPlace || this.#isShared;
   }
 
-  /** The content that the other writers intended. */
+  /** Returns the file's content, repaired if another program kept writing over the result of the last render. */
   #asMeant(known: FileState | undefined): Buffer | undefined {
     const { block } = this.#transaction.spec;
     if (known === undefined || block === undefined || this.#overwritten === undefined) return known?.bytes;
@@ -235,7 +235,7 @@ class Run {
     for (const step of ['reload', 'verify'] as const) {
       const record = await this.#command(step, target);
       if (record === undefined || record.ok) continue;
-      // The agent is stopping. At the next start it finds the marker and resumes.
+      // If the agent is stopping, leave the `pending` marker in place, so that the next start resumes this render.
       if (this.#transaction.signal?.aborted === true) {
         throw new CodedError(
           'ERR_RENDER_STOPPED',

@@ -1,6 +1,6 @@
 import type { Environment } from './programs.ts';
 
-/** The only variables that the commands of renderers and checks inherit from the agent, so that no secret can leak. */
+/** The commands of renderers and checks inherit only these variables from the agent, so that no secret can leak. */
 const INHERITED_VARIABLES = [
   'PATH',
   'HOME',

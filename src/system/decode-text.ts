@@ -4,7 +4,7 @@ import { CodedError } from '../base/errors.ts';
 
 /** The bytes of a file are not text in a supported encoding. The caller adds the file's name to the message. */
 export class EncodingError extends CodedError {
-  /** Counted from 1. */
+  /** The number of the line with the problem, starting at 1. */
   readonly line: number;
 
   /** @param before the text that precedes the problem */
@@ -15,7 +15,7 @@ export class EncodingError extends CodedError {
   }
 }
 
-/** Concatenating files leaves a byte order mark at the start of a later line too. */
+/** Matches byte order marks at the start of any line, where concatenating files can leave them. */
 const BYTE_ORDER_MARKS = /^\ufeff+/gm;
 
 /**
@@ -28,7 +28,7 @@ export function decodeText(bytes: Uint8Array): string {
   return decodeKeepingLineEnds(bytes).replace(/\r\n?/g, '\n');
 }
 
-/** Like `decodeText`, for templates: their line endings are part of the output. */
+/** Like `decodeText`, but keeps line endings, because in a template they are part of the output. */
 export function decodeKeepingLineEnds(bytes: Uint8Array): string {
   const text = decode(asBuffer(bytes));
   const nul = text.indexOf('\0');
@@ -38,7 +38,7 @@ export function decodeKeepingLineEnds(bytes: Uint8Array): string {
   return text.replace(BYTE_ORDER_MARKS, '');
 }
 
-/** Without a byte order mark, the zero bytes of the first character identify the encoding (YAML 1.2, section 5.2). */
+/** Decodes UTF-8 or UTF-16. Without a byte order mark, zero bytes identify the encoding (YAML 1.2, section 5.2). */
 function decode(bytes: Buffer): string {
   const head = bytes.toString('hex', 0, 4);
   if (/^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00))/.test(head)) {
@@ -63,7 +63,7 @@ function decodeUtf16(bytes: Buffer, order: 'LE' | 'BE'): string {
   );
 }
 
-/** Decoding replaces an invalid sequence with U+FFFD, so the first byte that changes in a round trip belongs to it. */
+/** Finds the first invalid UTF-8 sequence, by decoding and re-encoding the bytes and comparing the result. */
 function firstInvalidByte(bytes: Buffer): number {
   const replaced = Buffer.from(bytes.toString('utf8'));
   let at = 0;
@@ -71,7 +71,7 @@ function firstInvalidByte(bytes: Buffer): number {
   return at;
 }
 
-/** Western languages have single accented letters among ASCII; other scripts have runs of bytes above 127. */
+/** Guesses the encoding. Western text has isolated bytes above 127, whereas other scripts have runs of them. */
 function likelyEncoding(bytes: Buffer, at: number): string {
   if (bytes.includes(0)) return 'UTF-16 or binary data';
   const isRun = /[\x80-\xff]{3}/.test(bytes.toString('latin1', Math.max(0, at - 2), at + 3));

@@ -1,4 +1,4 @@
-/** Messages that operators and scripts know from Serf. Other codes use the operating system's message. */
+/** Serf's messages for these system error codes. Other codes use the operating system's message. */
 const TEXTS: ReadonlyMap<string, string> = new Map([
   ['EACCES', 'permission denied'],
   ['EADDRINUSE', 'address already in use'],

@@ -2,7 +2,7 @@ import { RE2JS } from 're2js';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { costlyClasses, MAX_COSTLY_CLASSES } from '../base/expression-cost.ts';
 
-/** Compile time and memory grow with the length. This allows a list of several hundred names. */
+/** The length limit for expressions, which bounds compile time and memory. Several hundred names fit. */
 const MAX_LENGTH = 8192;
 
 /** The time budget for all matching in one request. Matching blocks the event loop. */
@@ -21,7 +21,7 @@ export class Expressions {
     return text === '' ? undefined : this.matching(text);
   }
 
-  /** Caches the result for each string: thousands of entries refer to few members, and tags have few values. */
+  /** Returns a matcher that caches its results, because a request often tests the same names and tags many times. */
   matching(text: string): Matcher {
     const expression = this.#timed(text, () => this.#anchored(text));
     const answers = new Map<string, boolean>();

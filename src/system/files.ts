@@ -24,8 +24,8 @@ import { codeOf } from './errors.ts';
 import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './safe-path.ts';
 
 /**
- * Safe file writes. A crash, a full disk or another user can leave only the old or the new content, never a partial
- * file, and cannot redirect the write. All access uses descriptors opened without following symlinks.
+ * Safe file writes. After a crash or a full disk, a file has either its old or its new content, never a part. Other
+ * users cannot redirect a write, because all access uses descriptors opened without following symlinks.
  */
 
 /** Only the owner may read the agent's files, because they may contain keys. */
@@ -33,13 +33,13 @@ const PRIVATE_MODE = 0o600;
 
 /** Limits reads, because another user could plant a huge file. Large enough for a journal, the agent's largest file. */
 const MAX_FILE_BYTES = 1 << 28;
-/** Keys and tags need a few hundred bytes each. */
+/** The size limit for small files, such as those with keys or tags, whose entries take a few hundred bytes each. */
 const MAX_SMALL_FILE_BYTES = 1 << 20;
 
 /** Errors meaning that the file cannot be replaced by renaming, as with a bind mount or a read-only directory. */
 const NO_RENAME: ReadonlySet<string> = new Set(['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS']);
 
-/** Opening a pipe or a device in the file's place must not block. */
+/** Flags that refuse a symlink, and that avoid blocking if the path is a pipe or a device. */
 const SAFE_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 export const SAFE_READ_FLAGS = constants.O_RDONLY | SAFE_OPEN_FLAGS;
 
@@ -151,7 +151,7 @@ export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid }: 
   }
 }
 
-/** An unprivileged agent cannot change a file's owner. It rarely needs to, because it usually owns the old file. */
+/** Sets a file's owner if permitted. An unprivileged agent cannot, but it usually owns the old file anyway. */
 function setOwner(file: number, uid: number, gid: number): void {
   const made = fstatSync(file);
   if (made.uid === uid && made.gid === gid) return;
@@ -258,9 +258,8 @@ function openExisting(place: PinnedPath, flags: number): number {
 }
 
 /**
- * In a directory that other users can write to, a file with another hard link may be one of root's files, linked there
- * by an attacker to get it overwritten.
- *
+ * Rejects a file with a second hard link in a directory that other users can write to. An attacker may have linked one
+ * of root's files there to get it overwritten.
  * @throws CodedError `ERR_FOREIGN_LINK`, or `ERR_FILE_KIND` if it is not a regular file
  */
 export function requireOwnContent(place: PinnedPath, stats: Stats): void {
@@ -305,7 +304,7 @@ export function syncDirectory(place: PinnedPath): void {
   }
 }
 
-/** Renames a foreign entry that occupies one of the agent's paths. It is not deleted, because its owner may need it. */
+/** Renames another program's file that occupies one of the agent's paths. Its owner may still need it. */
 export function moveAside(at: string): void {
   renameSync(at, `${at}.${randomUUID()}`);
 }

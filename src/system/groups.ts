@@ -2,15 +2,15 @@ import type { ChildProcess } from 'node:child_process';
 import { codeOf } from './errors.ts';
 import { startTimer } from './timers.ts';
 
-/** Process groups: a program and everything it has started. */
+/** Signals and terminates process groups. A group contains a program and the processes that it has started. */
 
 const POLL_INTERVAL_MS = 20;
-/** The wait after KILL. Only a process stuck in the kernel survives this long, and it is abandoned. */
+/** How long to wait for a group to exit after SIGKILL. Only a process stuck in the kernel takes longer. */
 const KILL_WAIT_MS = 1_000;
 
 /**
- * Signals a child process; returns false if it has exited or never started. For a child that failed to spawn, Node's
- * `kill` would signal the agent and its whole process group until the error event is emitted.
+ * Signals a child process; returns false if it has exited or never started. The PID is checked because, just after a
+ * failed spawn, Node's `kill` would signal the agent and its whole process group instead.
  */
 export function signalChild(child: Pick<ChildProcess, 'pid' | 'kill'>, signal: NodeJS.Signals): boolean {
   return child.pid !== undefined && child.kill(signal);
@@ -28,7 +28,7 @@ export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 export interface GroupTermination {
-  /** Resolves when the group is empty, or with false if it survived KILL. */
+  /** Resolves with true once all processes in the group have exited, or with false if any survives SIGKILL. */
   readonly gone: Promise<boolean>;
   shortenGrace(graceMs: number): void;
 }

@@ -10,10 +10,10 @@ const BUSY_MS = 150;
 /** The minimum CPU time that produces enough garbage to justify a collection. */
 const MIN_WORK_MS = 500;
 
-/** Adding this many members produces enough garbage, however fast it was. For fewer, V8's own collection suffices. */
+/** A collection is also forced when the cluster first reaches this size, however little CPU time that took. */
 const MIN_NEW_MEMBERS = 300;
 
-/** Collections add at most a tenth to the CPU time of the work before them. */
+/** Work must use this many times the CPU time of a collection before the next collection is forced. */
 const WORK_TO_GC_RATIO = 10;
 
 /**
@@ -41,7 +41,7 @@ export class IdleGc {
     this.#seenMs = cpuMs();
   }
 
-  /** To be called every five seconds. */
+  /** Collects garbage if a busy period has just ended. Call this every five seconds. */
   poll(): void {
     const now = this.#cpuMs();
     const spent = now - this.#seenMs;
@@ -84,7 +84,7 @@ function collectAll(): void {
   for (const flag of flags) setFlagsFromString(`--${flag}`);
   try {
     const collect = runInNewContext('gc') as (how?: object) => void;
-    // Later releases keep the pages unless given options. With options, Node.js 20 would collect only new objects.
+    // Newer Node.js versions release pages only with these options. Node.js 20 would skip old objects if given them.
     if (process.version.startsWith('v20.')) collect();
     else collect({ type: 'major', flavor: 'last-resort' });
   } finally {

@@ -79,7 +79,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
       const descriptor = openSync(path, flags, PRIVATE_MODE);
       const stats = fstatSync(descriptor);
       if (isOurs(stats)) {
-        // A root script may have created it world-readable with flock(1).
+        // Make the lock file private. A root script that uses flock(1) may have created it world-readable.
         if (isOpen(stats)) fchmodSync(descriptor, PRIVATE_MODE);
         return { descriptor, isFile: true };
       }
@@ -92,7 +92,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
   }
 }
 
-/** False for a file that another user planted: either their own file or a hard link to one of root's. */
+/** True unless another user planted the file, either as their own file or as a hard link to one of root's files. */
 function isOurs(stats: Stats): boolean {
   return stats.isFile() && isTrustedUser(stats.uid) && (stats.nlink === 1 || !isOpen(stats));
 }
@@ -109,15 +109,15 @@ function isStillThere(path: string, descriptor: number): boolean {
 
 function writeHolder(descriptor: number): void {
   try {
-    // A file with another hard link may be an unrelated file.
+    // Do not write the PID if the file has a second hard link, because it may be an unrelated file.
     if (fstatSync(descriptor).nlink !== 1) return;
     writeAll(descriptor, Buffer.from(`${process.pid}\n`.padEnd(12)), 0);
   } catch {
-    // On a full disk, messages cannot name the holder. The lock still works.
+    // The PID is only used in messages. The lock still works if it cannot be written, as on a full disk.
   }
 }
 
-/** Removes the file while it is still locked. A process that opened it earlier finds it gone and retries. */
+/** Removes the lock file and then unlocks it. A process that is waiting for the lock finds it gone and retries. */
 function release(descriptor: number, path: string | undefined): void {
   try {
     if (path !== undefined && isStillThere(path, descriptor)) unlinkSync(path);
@@ -127,7 +127,7 @@ function release(descriptor: number, path: string | undefined): void {
   closeSync(descriptor);
 }
 
-/** Resolves with false if another process holds the lock for longer than `waitMs`. */
+/** Locks the descriptor. Resolves with false if another process holds the lock for longer than `waitMs`. */
 async function flock(descriptor: number, waitMs: number): Promise<boolean> {
   const { exit, stderr } = await runProgram({
     // Not every flock implementation supports a timeout.

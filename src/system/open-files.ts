@@ -2,7 +2,7 @@ import { readdirSync, readlinkSync } from 'node:fs';
 
 /** Lists the open files of processes. Works only on Linux, and an ordinary user sees only their own processes. */
 
-/** Limits the scan, which includes other users' processes. */
+/** The maximum number of processes to scan. It is needed because other users can start any number of them. */
 const MAX_PROCESSES = 4096;
 
 export interface OpenFile {

@@ -2,9 +2,9 @@ import type { Readable } from 'node:stream';
 
 /** Collects the output of child processes. */
 
-/** How long to wait for output after a program has exited. Its own output arrives well within this time. */
+/** How long to keep reading a program's output after it has exited. Whatever it wrote arrives well within this time. */
 export const OUTPUT_GRACE_MS = 300;
-/** The maximum number of abandoned outputs that are drained. Beyond this, the oldest is closed. */
+/** The maximum number of outputs that `leaveOutputs` drains at once. Beyond this, the oldest is closed. */
 const MAX_LEFT = 64;
 
 const left = new Set<Readable>();

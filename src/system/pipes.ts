@@ -6,7 +6,7 @@ import { codeOf } from './errors.ts';
 
 /** Linux's flag for a descriptor that names a file without reading or writing it; Node does not export it. */
 const O_PATH = 0o10000000;
-/** Each running handler needs two pipes; more than this are rarely in use at once. */
+/** The maximum number of unused pipes kept for reuse. Each running handler needs two. */
 const MAX_IDLE_PIPES = 64;
 const MAKE_TIMEOUT_MS = 5_000;
 
@@ -24,7 +24,7 @@ export interface InputEnds {
   readonly reader: number;
   /** Discards unwritten input. */
   close(): void;
-  /** Set if the caller streams the input. */
+  /** The stream to write the input to. Present only if the caller streams the input. */
   readonly writer?: Writable;
 }
 
@@ -78,8 +78,8 @@ export function discard(pipe: Pipe): void {
 }
 
 /**
- * Opens a pipe for input and writes as much as fits, which is everything except for huge events. The rest is written as
- * the script reads. Without `input`, the caller writes to `writer` for as long as the reader runs.
+ * Opens a pipe as a script's stdin and writes `input` to it. If a huge event does not fit, the rest is written as the
+ * script reads. Without `input`, the caller writes to `writer` for as long as the script runs.
  */
 export function openInput(pipe: Pipe, input?: Uint8Array): InputEnds {
   const path = pathOf(pipe);
@@ -122,7 +122,7 @@ export function outputStream({ reader }: OutputEnds): Readable {
   return new Socket({ fd: reader, readable: true, writable: false });
 }
 
-/** Supplies `openOutputPair`. One shell makes several pipes, so the rest are kept for the next call. */
+/** Unused pipes for `openOutputPair`. Pipes are created in batches, and the surplus is kept here. */
 const spare = new PipePool();
 
 /** Opens unused pipes for the stdout and stderr of one program. Returns undefined if the system cannot provide them. */
@@ -192,7 +192,7 @@ function makePipes(): Promise<Pipe[]> {
     });
     holder.stdin.on('error', () => {});
     holder.once('error', reject);
-    // The holder is also a reader of the pipes, so they are usable only after it has exited.
+    // Wait for the shell to exit, because until then it is also a reader of the pipes.
     holder.once('close', () => {
       if (pipes.length > 0) resolve(pipes);
       else reject(new Error('the shell made no pipes'));

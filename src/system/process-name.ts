@@ -15,7 +15,7 @@ export function nameProcess(name: string): void {
 
 /** Matches the value of a secret flag in the kernel's NUL-separated command line. */
 const SECRETS = /(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+/g;
-/** The field of `/proc/self/stat` with the start address of the command line, counted from after the name. */
+/** The index of the field in `/proc/self/stat` with the command line's address, counted after the process name. */
 const ARGUMENTS_START = 45;
 
 /**

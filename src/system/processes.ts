@@ -7,7 +7,7 @@ import { openFiles, processIds, seen } from './open-files.ts';
 
 /** Best-effort information about other processes, for messages. Most of it is available only on Linux. */
 
-/** The program of a process, with the script if it is an interpreter; undefined if it is not visible. */
+/** Returns the program that a process runs, plus the script for an interpreter. Undefined if it is not visible. */
 export function commandOf(pid: number): string | undefined {
   const name = readOrEmpty(`/proc/${pid}/comm`).trim();
   if (name === '') return undefined;
@@ -16,7 +16,7 @@ export function commandOf(pid: number): string | undefined {
   return script === undefined ? name : `${name} ${basename(script)}`;
 }
 
-/** A script installed as a command has no extension, so it is identified as node's first argument. */
+/** Finds a script that is installed as a command. It has no extension, so node's first argument is used. */
 function installedScript(program: string, words: readonly string[]): string | undefined {
   return basename(program) === 'node'
     ? words.find((word) => word !== '' && !word.startsWith('-'))
@@ -52,7 +52,7 @@ export function inodesOf(table: string, address: Address): readonly string[] {
   return rowsOf(table, address).flatMap((fields) => fields[INODE] ?? []);
 }
 
-/** Field indexes in a row of such a table. */
+/** Column indexes in a row of a socket table in `/proc/net`. */
 const USER = 7;
 const INODE = 9;
 

@@ -29,9 +29,9 @@ export interface ProgramOptions {
   readonly signal?: AbortSignal | undefined;
   /** How many trailing bytes of each output are kept. */
   readonly keepBytes: number;
-  /** The complete output is required, so a program that prints more than `keepBytes` is terminated. */
+  /** True if the complete output is required. A program that prints more than `keepBytes` is then terminated. */
   readonly needsAll?: boolean;
-  /** Set for commands that users write. They may open `/dev/stdout` or `/dev/stderr`, which fails on Node's default sockets. */
+  /** True to use real pipes instead of Node's sockets, so that a command can open `/dev/stdout` or `/dev/stderr`. */
   readonly realPipes?: boolean;
   /** Descriptors to pass to the program, numbered from 3. */
   readonly descriptors?: readonly number[];

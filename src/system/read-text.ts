@@ -3,7 +3,7 @@ import { decodeText } from './decode-text.ts';
 import { codeOf } from './errors.ts';
 import { sleep } from './timers.ts';
 
-/** How long the writer of a pipe may stay silent. */
+/** How long to wait for more data when the file is a pipe. */
 const PIPE_TIMEOUT_MS = 1_000;
 const PIPE_POLL_MS = 20;
 
@@ -32,7 +32,7 @@ export async function readTextAsync(path: string, maxBytes: number): Promise<str
   }
 }
 
-/** Yields whenever the caller must wait for the writer of a pipe. */
+/** Reads the file. The generator yields whenever the caller must wait for more data from a pipe. */
 function* read(path: string, maxBytes: number, timeoutMs: number): Generator<void, string> {
   const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {

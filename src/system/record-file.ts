@@ -3,12 +3,12 @@ import { messageOf } from '../base/errors.ts';
 import { openToAppend } from './files.ts';
 import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts';
 
-/** The file is compacted once it exceeds the live records by this much. */
+/** The file is compacted once it is this much larger than the records that are still current. */
 const MIN_SLACK_BYTES = 1 << 20;
 /** Maximum data queued for a slow disk. Further lines are dropped, and the file is rewritten when the disk recovers. */
 const MAX_PENDING_BYTES = 4 << 20;
 
-/** The backoff after a failed write is this multiple of its duration, because each retry rewrites the whole file. */
+/** After a failed write, the retry waits this many times as long as the write took. Retries rewrite the whole file. */
 const RETRY_FACTOR = 20;
 
 export interface RecordStore<T> {
@@ -24,7 +24,7 @@ export interface RecordFileOptions<T> {
   /** The file's description in messages, such as `record of handler runs`. */
   readonly what: string;
   readonly isRecord: (json: unknown) => json is T;
-  /** Called with a full sentence, once when errors begin. */
+  /** Logs a warning, given as a full sentence. Called only for the first of a series of errors. */
   readonly warn: (text: string) => void;
 }
 

@@ -24,26 +24,26 @@ import { codeOf, systemText } from './errors.ts';
 /** Linux's flag for a descriptor that names something without reading or writing it; Node.js does not export it. */
 export const O_PATH = 0o10000000;
 
-/** Whether descriptors can be accessed by path. If not, the directory's own path is used. */
+/** True if open descriptors can be accessed through `/proc`. Otherwise a directory's ordinary path is used. */
 export const HAS_DESCRIPTOR_NAMES = existsSync('/proc/self/fd');
 
 const DIRECTORY_FLAGS =
   constants.O_DIRECTORY | constants.O_NOFOLLOW | (HAS_DESCRIPTOR_NAMES ? O_PATH : constants.O_RDONLY);
 
-/** The kernel's limit. */
+/** The maximum number of symlinks followed in one path, as in the Linux kernel. */
 const MAX_SYMLINKS = 40;
 
 const GROUP_WRITES = 0o020;
 const OTHERS_WRITE = 0o002;
 const STICKY = 0o1000;
 
-/** A name in a directory that is held open. */
+/** A file name together with an open descriptor of its directory, so that the path cannot be redirected. */
 export interface PinnedPath {
   /** The path with all symlinks resolved, for messages and other programs. */
   readonly path: string;
   readonly directory: string;
   readonly name: string;
-  /** Other users can create entries here, so an existing entry may be a hard link to a file elsewhere. */
+  /** True if other users can create entries in the directory, such as a hard link to a file elsewhere. */
   readonly isShared: boolean;
   /** The path by which this process accesses the file or a sibling. Open it without following symlinks. */
   at(name?: string): string;
@@ -54,7 +54,7 @@ export interface PinnedPath {
 interface Held {
   readonly descriptor: number;
   readonly path: string;
-  /** Entries owned by root or the agent's user cannot have been created or moved here by another user. */
+  /** True if no other user can have created or moved an entry here that belongs to root or the agent's user. */
   readonly isTrusted: boolean;
   readonly isShared: boolean;
 }
@@ -210,7 +210,7 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
     const stats = lstatSync(at);
     const { uid, gid, mode } = stats;
     if (!isTrustedUser(uid) && uid !== user && uid !== userOfSudo()) {
-      // In a directory like /tmp, ownership implies no trust: the owner was merely first to create the entry.
+      // In a directory like /tmp, the owner is not trusted, because any user could have created the entry first.
       const isOwner = !isLikeTmp(dirname(at));
       const chown = stats.isSymbolicLink() ? 'chown -h' : 'chown';
       const found = { path: at, who: `user ${uid}`, remedy: `run: ${chown} root ${at}`, isOwner };
@@ -221,7 +221,7 @@ function writersAbove(path: string, user: number | undefined): WritableByOthers 
     const isClosed =
       stats.isSymbolicLink() ||
       (stats.isDirectory() && (isSticky(stats) || isWritableOnlyByEmptyGroup(stats)));
-    // A group with the same id as the user is that user's private group.
+    // Group write access is harmless if the gid equals the owner's uid, which indicates the owner's private group.
     if (!isClosed && isOpenToWriters(at, stats) && (isWorldWritable || gid !== uid)) {
       const who = isWorldWritable ? 'every user' : `group ${gid}`;
       return { path: at, who, remedy: `run: chmod go-w ${at}`, isOwner: false };
@@ -278,7 +278,7 @@ function isSticky({ mode }: Pick<Stats, 'mode'>): boolean {
   return (mode & STICKY) !== 0;
 }
 
-/** Root, the agent's user, and the owner of the system's files, which may be another uid in a user namespace. */
+/** True for root, the agent's user, and the owner of the system's files (not always uid 0 in a user namespace). */
 export function isTrustedUser(uid: number): boolean {
   return uid === 0 || uid === process.getuid?.() || uid === lstatSync('/').uid;
 }
@@ -288,7 +288,7 @@ function isOwnGroup(gid: number): boolean {
   return gid === 0 || gid === process.getgid?.();
 }
 
-/** Debian lets the group `staff` write to `/usr/local`, which is safe while that group has no members. */
+/** True if only a group without members has extra write access, as Debian's `staff` has to `/usr/local`. */
 function isWritableOnlyByEmptyGroup({ mode, gid }: Stats): boolean {
   return (mode & OTHERS_WRITE) === 0 && isEmptyGroup(gid);
 }

@@ -7,18 +7,18 @@ import { repeat, sleep } from './timers.ts';
  */
 
 /**
- * From this version on, the command waits until systemd has processed the message. Older versions exit immediately with
- * 0, and systemd drops the message if it can no longer find the sender's unit. That loss cannot be detected, so more
- * messages are sent.
+ * The first systemd version whose `systemd-notify` waits until the message was processed. Older versions exit at once,
+ * and systemd may then silently drop the message because it cannot find the sender's unit. With those versions, the
+ * agent sends more messages to compensate.
  */
 const FIRST_RELIABLE_VERSION = 246;
-/** Watchdog pings per `WatchdogSec`. One of them has to arrive. */
+/** How many watchdog pings are sent per `WatchdogSec` period. systemd needs to receive only one. */
 const PINGS = { reliable: 4, lossy: 20 } as const;
 /** Attempts to send `READY=1`. The delay between them grows by `RETRY_MS` each time. */
 const MAX_READY_ATTEMPTS = { reliable: 3, lossy: 10 } as const;
 const RETRY_MS = 1_000;
 const MAX_COMMAND_MS = 10_000;
-/** Each ping starts a process, so a very short `WatchdogSec` does not raise the rate further. */
+/** The minimum interval between watchdog pings, because each ping starts a process. */
 const MIN_PERIOD_MS = 200;
 
 /**
@@ -74,7 +74,7 @@ export class ServiceManager {
     const { retryMs = RETRY_MS } = this.#options;
     const delivery = await this.#delivery();
     const periodMs = this.periodMs(delivery);
-    // systemd ignores a repeated READY=1, so each ping is one more chance for it to arrive.
+    // If messages can get lost, repeat READY=1 with every ping. systemd ignores duplicates.
     const ping = delivery === 'lossy' ? ['READY=1', 'WATCHDOG=1'] : ['WATCHDOG=1'];
     if (periodMs > 0) repeat(() => void this.#ping(ping), periodMs, until);
     let failures = 0;
@@ -92,7 +92,7 @@ export class ServiceManager {
     }
   }
 
-  /** An unknown version counts as lossy, because extra messages are harmless. */
+  /** Determines from the systemd version whether messages can get lost. An unknown version counts as lossy. */
   async #delivery(): Promise<Delivery> {
     const { stdout } = await this.#run(['--version']);
     const version = Number(/^systemd (\d+)/.exec(stdout)?.[1]);

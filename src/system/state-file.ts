@@ -3,9 +3,9 @@ import { jsonIn } from '../base/text.ts';
 import { isSameFile, readFile, removeIfThere, replaceFile } from './files.ts';
 
 /**
- * The format version of reeve's own state files. It is the field `version` of a JSON file, and of every line of a JSON Lines
- * file. Releases that predate it ignore an unknown field, whereas a header line would be an error after a rollback.
- * Raise it only for a change that the previous release would misread.
+ * The format version of reeve's state files. It is stored in the `version` field of a JSON file, and of every line of a
+ * JSON Lines file. A field is used because older releases ignore unknown fields but would reject a header line. Raise
+ * the version only for a change that the previous release would misread.
  */
 export const STATE_VERSION = 1;
 
@@ -79,7 +79,7 @@ export class StateFile {
     return undefined;
   }
 
-  /** True if a newer release wrote the file. Checks again, because it may have been restored or become readable. */
+  /** True if a newer release wrote the file. Rereads the file, because it may have been restored or become readable. */
   isNewer(): boolean {
     const known = newerFiles.get(this.path)?.stats;
     const now = known && statsOf(this.path);
@@ -87,7 +87,7 @@ export class StateFile {
     try {
       this.read();
     } catch {
-      // Keep the previous result. Unless the file is known to be newer, the next write repairs it or reports the error.
+      // If the file is unreadable, keep the previous answer. A later write repairs the file or reports the error.
     }
     return newerFiles.has(this.path);
   }

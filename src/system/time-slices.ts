@@ -10,15 +10,15 @@ let lastTurn: Promise<void> = Promise.resolve();
 
 const immediate = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** Lets timers and sockets be served. One `setImmediate` can return before either, depending on the current phase. */
+/** Waits until timers and sockets have been served. A single `setImmediate` does not guarantee that. */
 export function yieldToEventLoop(): Promise<void> {
   lastTurn = lastTurn.then(immediate).then(immediate);
   return lastTurn;
 }
 
 /**
- * Runs a computation in time slices. It yields to the event loop before each, because the caller may have been busy too.
- * If `signal` aborts while slices remain, it rejects with the signal's reason.
+ * Runs a computation in time slices. It yields to the event loop even before the first slice, because the caller may
+ * have been busy too. If `signal` aborts while slices remain, it rejects with the signal's reason.
  */
 export async function runInSlices<T>(steps: Steps<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
@@ -39,7 +39,7 @@ export function runAtOnce<T>(steps: Steps<T>): T {
   }
 }
 
-/** Like `Array.prototype.map`, with a step for each item. */
+/** Like `Array.prototype.map`, but can be paused between items. */
 export function* mapSteps<T, U>(items: Iterable<T>, convert: (item: T) => U): Steps<U[]> {
   const results: U[] = [];
   for (const item of items) {

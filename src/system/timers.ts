@@ -7,7 +7,7 @@
 /** The longest delay that a single Node.js timer supports. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** A timer that `clearTimeout` cancels. `refresh` restarts a short timer at a third of the cost of a new one. */
+/** A timer that `clearTimeout` cancels. To restart a short timer, `refresh` is three times cheaper than a new timer. */
 export type Timer = NodeJS.Timeout;
 
 /** Calls `action` once, after `ms`. With `Infinity`, it is never called. */

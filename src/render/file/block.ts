@@ -63,7 +63,7 @@ export function splitAtBlock(path: string, text: string, { begin, end }: BlockSp
   };
 }
 
-/** The file with `inside` between its markers. Existing markers and the lines outside keep every byte; CRLF files stay CRLF. */
+/** Reassembles the file with `inside` between its markers. All other bytes are unchanged, and CRLF files stay CRLF. */
 export function joinBlock({ before, after, markers }: SplitFile, inside: string, block: BlockSpec): string {
   const lineEnd = lineEndOf(markers?.[0] ?? before);
   const ended = (text: string): string => (text === '' || text.endsWith('\n') ? text : text + lineEnd);
@@ -140,7 +140,7 @@ function lineNumber(text: string, offset: number): number {
   return number;
 }
 
-/** CRLF if every line of `text` ends that way. */
+/** Returns CRLF if every line of `text` ends with CRLF, and LF otherwise. */
 function lineEndOf(text: string): string {
   return text.includes('\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n';
 }
@@ -149,7 +149,7 @@ function withoutBom(text: string): string {
   return text.startsWith(UTF8_BOM) ? text.slice(UTF8_BOM.length) : text;
 }
 
-/** The UTF-8 bytes of a string, one character for each. */
+/** Encodes text as UTF-8, and returns a string with one character per byte. */
 function utf8(text: string): string {
   return Buffer.from(text).toString('latin1');
 }

@@ -25,13 +25,13 @@ export interface ComposeInput {
   readonly members: readonly MemberInfo[];
   /** The current content; undefined if the file does not exist. */
   readonly present: Uint8Array | undefined;
-  /** An operator has approved replacing existing content with an empty result. */
+  /** True if an operator has approved replacing existing content with an empty result. */
   readonly emptyApproved?: boolean;
 }
 
 export interface Composed {
   readonly bytes: Buffer;
-  /** Members left out because their name is taken, or their values break the render. */
+  /** Members left out because their name is already in use, or because their values make the render fail. */
   readonly leftOut: readonly LeftOut[];
   readonly foreignLines: number;
 }

@@ -21,7 +21,7 @@ const MAGIC = 'reeve-journal-1';
 
 const DIGEST = 'sha256';
 
-/** A journal contains the whole file, which may be secret. */
+/** Journals are private, because they contain the whole file, which may be secret. */
 const PRIVATE = { mode: 0o600 };
 
 interface Journal {
@@ -32,7 +32,7 @@ interface Journal {
 export type Recovery =
   /** No journal: nothing was interrupted. */
   | 'none'
-  /** The file was torn, and has the new content now. */
+  /** The file was partly written, and recovery has finished writing the new content. */
   | 'completed'
   /** The write had not started or could not be completed. The file has the old content. */
   | 'undone'
@@ -103,8 +103,8 @@ function chooseRecovery({ before, after }: Journal, now: Buffer | undefined): Re
 }
 
 /**
- * Whether `now` can be the result of an interrupted overwrite. A kill leaves new content up to some byte, and old content
- * after it. A power cut may leave any mix of old and new blocks, and zeros. So every byte is compared by itself.
+ * True if `now` could be the result of an interrupted overwrite. A kill leaves new content followed by old content, and
+ * a power cut may leave any mix of old blocks, new blocks and zeros. Each byte is therefore compared separately.
  */
 function isTorn(now: Buffer, before: Buffer, after: Buffer): boolean {
   if (now.length > Math.max(before.length, after.length)) return false;

@@ -3,7 +3,7 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { Steps } from '../../system/time-slices.ts';
 import { BadValueError } from '../template/bad-value.ts';
 
-/** Names and tags come from other hosts, so a member whose values break a render must not block the file for the others. */
+/** Excludes members whose names or tags make a render fail, so that the file is still written for the others. */
 
 /** The search for such members gives up after this many renders. */
 const MAX_TRIAL_RENDERS = 1_024;

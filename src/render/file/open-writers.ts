@@ -16,7 +16,7 @@ const ACCESS_MODE = 0o3;
  * when Perl exits.
  */
 const ASK_FOR_LEASE = 'open F, "<&=3" or exit 255; exit(fcntl(F, 1024, 0) ? 0 : $! + 0)';
-/** "Resource temporarily unavailable": there is a writer. */
+/** The errno with which the lease is refused if a process has the file open for writing. */
 const EAGAIN = 11;
 
 /** Whether another process has this file open for writing; undefined if that cannot be determined. */
@@ -54,12 +54,12 @@ function openNoFollow(path: string): number {
   }
 }
 
-/** Scans all processes. An ordinary user sees only their own, and a sandboxed root cannot see more privileged ones. */
+/** Searches all visible processes for a writer of the file. Other users' or more privileged ones may be hidden. */
 async function isSeenWriting(path: string): Promise<boolean> {
   const wanted = seen(() => statSync(path), undefined);
   if (wanted === undefined) return false;
   const isWriter = ({ at, name }: OpenFile): boolean => {
-    // Comparing names first is cheap, and an open file keeps its name.
+    // Compare file names first, because that is cheap and rules out most open files.
     if (basename(name) !== basename(path)) return false;
     const found = seen(() => statSync(at), undefined);
     return found?.ino === wanted.ino && found.dev === wanted.dev && (flagsOf(at) & ACCESS_MODE) !== 0;

@@ -4,16 +4,16 @@ const LINE_END = 10;
 
 /** A file that was written in place while another program may have had it open. */
 export interface Overwritten {
-  /** The content that the other program left. */
+  /** The file's content as the other program wrote it, before reeve changed it. */
   readonly theirs: Buffer;
   /** The content after reeve wrote its block. */
   readonly ours: Buffer;
 }
 
 /**
- * A program that has the file open continues writing at its old offset. It then overwrites the start of reeve's block
- * and leaves the rest behind as garbage. Returns the content that the program intended, or undefined if the file was
- * changed in some other way.
+ * Reconstructs the content that another program intended, if it kept writing after reeve changed the file. Such a
+ * program continues at its old offset, so it overwrites the start of reeve's block and leaves the rest as garbage.
+ * Returns undefined if the file was changed in some other way.
  */
 export function asContinued(
   now: Buffer,
@@ -25,8 +25,8 @@ export function asContinued(
   if (now.length < ours.length || !now.subarray(0, kept).equals(ours.subarray(0, kept))) return undefined;
   let first = from;
   while (first < now.length && now[first] === ours[first]) first += 1;
-  // Appended lines are harmless, and reeve's lines may also have been edited. A writer whose offset was past the end of
-  // the file has left a hole, which reads as zeros.
+  // Rule out ordinary changes: appended lines, or edits to reeve's lines. Zeros after reeve's content are not an
+  // append, but a hole left by a writer whose offset was past the end of the file.
   const isOther =
     first >= ours.length ? now[ours.length] !== 0 : first > endOfLine(ours, from) && isComplete(now, block);
   if (isOther) return undefined;

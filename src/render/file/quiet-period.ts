@@ -3,15 +3,15 @@ import { plural } from '../../base/text.ts';
 
 /** Determines how long to wait before writing a file that other programs also write. */
 
-/** A file that has all its lines is considered complete after this long without a change. */
+/** A file that has lost no lines counts as completely written after this long without a change. */
 const QUIET_MS: Millis = 3_000;
 
-/** A file that was truncated in place and has fewer lines than before may be incomplete, so it gets a longer wait. */
+/** The longer wait for a file that was truncated in place and has lost lines, because it may still be incomplete. */
 const CUT_QUIET_MS: Millis = 30_000;
 
 /**
- * The wait for a file that has lost all unmanaged lines or is still open for writing: more writes are likely. After
- * this time the file is written regardless, even if it keeps changing.
+ * The maximum wait, after which the file is written even if it keeps changing. A file that is still open for writing,
+ * or has lost all lines outside the block, always waits this long unless that changes.
  */
 const MAX_WAIT_MS: Millis = 5 * 60_000;
 
@@ -20,7 +20,7 @@ export interface FileSample {
   readonly identity: string;
   /** The time since the file last changed. */
   readonly ageMs: Millis;
-  /** Lines outside the block. */
+  /** The number of lines outside the block. */
   readonly lines: number;
   /** True if another program has the file open for writing; undefined if that cannot be determined. */
   readonly isOpen: boolean | undefined;
@@ -30,7 +30,7 @@ export interface FileSample {
 
 /** Decides when a file that another program has changed may be written again. */
 export class QuietPeriod {
-  /** Lines outside the block that were there after the last render. */
+  /** The number of lines outside the block after the last render. */
   readonly #known: number;
   #beganAt: Millis | undefined;
   #identity: string | undefined;

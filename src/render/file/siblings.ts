@@ -6,7 +6,7 @@ import { fileOf, identityOf } from './target.ts';
 
 /** Siblings are renderers of one agent that each manage a block in the same file. */
 
-/** Every replacement makes a new file, so older records are dropped. */
+/** The limit on files that `OwnWrites` remembers. It is needed because each atomic replacement creates a new inode. */
 const MAX_REMEMBERED_FILES = 1_024;
 
 /** Adds the blocks of the renderers in `all` that write the same file, possibly through a different symlink. */
@@ -19,7 +19,7 @@ export function withSiblings(spec: RendererSpec, all: readonly RendererSpec[]): 
   return { ...spec, block: { ...spec.block, siblings } };
 }
 
-/** The file versions that an agent's renderers wrote. They are complete, so no renderer has to wait for more. */
+/** Remembers the file versions that this agent wrote, so that they are not mistaken for another program's writes. */
 export class OwnWrites {
   readonly #identities = new Map<string, string>();
 

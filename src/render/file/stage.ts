@@ -5,14 +5,14 @@ import { type FileState, isSameFile, removeIfThere } from '../../system/files.ts
 import { runCommand } from './command.ts';
 import type { Target } from './target.ts';
 
-/** Copying attributes does not touch the content, so it is fast. */
+/** The timeout for `cp`. It copies only attributes, so it is fast even for a large file. */
 const COPY_TIMEOUT_MS = 10_000;
 
 /** A new version that is ready to take the target's place. */
 export interface Staged {
   /** True if the staged file has the target's mode and owner, so it can replace the target. */
   readonly sameAttributes: boolean;
-  /** Set if extended attributes may be missing, with the reason. */
+  /** A warning with the reason, if extended attributes may not have been copied. */
   readonly warning: string | undefined;
 }
 

@@ -48,7 +48,7 @@ function isLinked(from: string, to: string): boolean {
 
 /** Removes the files of `keepBackup` after the new version was verified or rolled back. */
 export function removeBackup(target: Target): void {
-  // The order matters: a backup without a marker is a leftover, but a marker without a backup means there was no file.
+  // Remove the marker first. A marker without a backup would mean that the target did not exist before.
   removeIfThere(target.pending);
   removeIfThere(target.old);
 }
@@ -129,8 +129,8 @@ function overwriteWith(target: Target, before: Buffer, after: Buffer): void {
 }
 
 /**
- * The system's error, with a hint for sandboxes. A sandbox makes one file writable by a mount on it. That mount is lost when an
- * editor replaces the file, and comes back when the unit restarts.
+ * Describes a write error, with a hint for systemd sandboxes. A sandbox makes a single file writable by mounting it.
+ * The mount is lost when an editor replaces the file, until the unit restarts.
  */
 export function whyNotWritten(error: unknown): string {
   const text = messageOf(error);

@@ -21,15 +21,15 @@ export interface Target {
   /** The path of the file itself. This path and those below are valid only in this process. */
   readonly file: string;
   readonly staged: string;
-  /** The last version known to be good, while a newer one is not yet verified. */
+  /** The backup of the last good version. It exists while a newer version is not yet verified. */
   readonly old: string;
   /** The path of `old` for commands. */
   readonly oldPath: string;
-  /** A marker that exists from the swap until the new version is verified. */
+  /** A marker file that exists from when the new version is installed until it is verified. */
   readonly pending: string;
-  /** Holds both versions during an in-place write. */
+  /** The journal, which holds the old and the new content during an in-place write. */
   readonly journal: string;
-  /** Locked by the process that writes the file. */
+  /** The lock file, held by the process that writes the target. */
   readonly lock: string;
   /** Closes the directories. The paths are invalid afterwards. */
   close(): void;
@@ -128,7 +128,7 @@ export function isChangedSince({ file }: Target, before: FileState | undefined):
   return !isSameFile(now, stats) || now.size !== stats.size || now.mtimeMs !== stats.mtimeMs;
 }
 
-/** Identifies a file, regardless of its content. */
+/** Returns a key made of the device and inode, which identifies a file even if its content changes. */
 export function fileOf({ dev, ino }: Stats): string {
   return `${dev} ${ino}`;
 }

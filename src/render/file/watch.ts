@@ -11,10 +11,10 @@ import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
 
 /** Detects other writers of the same file, such as a package script, a DHCP client or an editor. */
 
-/** Polling works on every file system, unlike change notifications. */
+/** How often the file is polled. Change notifications are not used, because some file systems lack them. */
 const POLL_INTERVAL_MS: Millis = 1_000;
 
-/** How long a render waits for other writers before it is deferred. The client that requested it needs a reply. */
+/** How long a render waits for other writers before it is deferred. It is short because a client may be waiting. */
 const WRITER_TIMEOUT_MS: Millis = 5_000;
 
 /** If open files cannot be detected, a program that changed the file is assumed to keep writing for this long. */
@@ -28,7 +28,7 @@ export class TargetWatch {
   readonly #isBeingWritten: typeof isBeingWritten;
   readonly #ownWrites: OwnWrites;
   readonly #listener = (now: Stats, before: Stats): void => {
-    // For a missing file Node.js calls this at once, although nothing has changed.
+    // Compare identities, because Node.js also calls the listener for a missing file that has not changed.
     const identity = identityOf(now);
     if (identity !== identityOf(before) && identity !== this.#left) this.#onChange();
   };
@@ -136,7 +136,7 @@ export class TargetWatch {
   }
 }
 
-/** Uses ctime, because programs can set mtime freely. If the clock was set back, the file counts as new. */
+/** Returns the time since the file changed, or 0 if the clock was set back. Uses ctime, as mtime can be set freely. */
 function ageOf(found: FileState | undefined): Millis {
   return found === undefined ? 0 : Math.max(0, Date.now() - found.stats.ctimeMs);
 }

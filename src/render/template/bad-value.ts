@@ -1,6 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** A render failed in a way that a member's name or tag can cause. */
+/** A render error that may have been caused by a member's name or tag, rather than by the template. */
 export class BadValueError extends CodedError {
   /** The reason to report for a member that is left out because of this error. */
   readonly why: string;

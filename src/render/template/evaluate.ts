@@ -1,13 +1,12 @@
 import type { Millis } from '../../base/machine.ts';
 import type { Steps } from '../../system/time-slices.ts';
 
-/** Generators are resumed this many times between two pauses, because reading the clock costs more than resuming one. */
+/** How many times generators are resumed between two readings of the clock, which are relatively slow. */
 const RESUMES_PER_STEP = 512;
 
 /**
- * Runs a liquidjs generator in steps. Such a generator yields either a value, which it gets back, or another generator, whose
- * result it gets back.
- *
+ * Runs a liquidjs generator in steps that can be paused. If the generator yields a value, it is resumed with that
+ * value. If it yields another generator, it is resumed with that generator's result.
  * @param maxCpuMs counts CPU time only, so that pauses and a busy host do not make a template fail
  */
 export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity): Steps<unknown> {

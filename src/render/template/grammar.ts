@@ -8,10 +8,10 @@ import type { MemberInfo } from '../../events/event.ts';
  * with an invalid value is left out of the file. Values are never modified to make them valid.
  */
 
-/** Longer values match no grammar. All tags together are limited to 512 bytes. */
+/** Longer values are always invalid. Gossip limits all tags of a member to 512 bytes in total. */
 const MAX_VALUE_LENGTH = 512;
 
-/** Tabs are allowed, because they cannot end a line. */
+/** Matches control characters except tab, which is allowed because it cannot end a line. */
 const CONTROL = /(?!\t)\p{Cc}/u;
 
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/i;
@@ -60,7 +60,7 @@ export const GRAMMARS = {
 export interface FieldRule extends Grammar {
   /** `name`, `addr`, `status`, `port` or `tags.NAME`. */
   readonly field: string;
-  /** A member without the tag is still listed. */
+  /** True if a member without the tag is still listed. */
   readonly optional: boolean;
 }
 
@@ -136,7 +136,7 @@ export function exclusionReason(rules: readonly FieldRule[], member: MemberInfo)
   return rules.length === 0 ? controlIn(member) : undefined;
 }
 
-/** Without rules, a newline in a name or a tag could still add lines to the file. */
+/** Checks a member's name and tags for control characters. A newline could otherwise add lines to the file. */
 function controlIn({ name, tags }: MemberInfo): string | undefined {
   const texts = [
     ['name', name] as const,

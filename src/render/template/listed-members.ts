@@ -5,7 +5,7 @@ import { readText } from '../../system/read-text.ts';
 
 /** Reads a member list in the format of `members -format=json`. */
 
-/** A list takes a few hundred bytes for each member. */
+/** The size limit for a member list. Each member takes a few hundred bytes. */
 const MAX_MEMBERS_BYTES = 64 << 20;
 
 /**

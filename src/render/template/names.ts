@@ -8,8 +8,9 @@ export interface NameUse {
 }
 
 /**
- * The first variable that is not given, not assigned anywhere in the template, and not set by an enclosing loop. The analysis in
- * liquidjs is not used because it computes the line of every variable by scanning from the start of the template.
+ * Finds the first unknown variable: one that is not passed in, not assigned anywhere in the template, and not set by an
+ * enclosing loop. The analysis in liquidjs is too slow for this, because it scans from the start of the template to
+ * find the line of every variable.
  */
 export function* findUnknownName(
   templates: readonly Template[],

@@ -17,13 +17,13 @@ import type { Steps } from '../../system/time-slices.ts';
  * front of an array, which is quadratic. Here the innermost blocks are parsed first, so each call into the library is short.
  */
 
-/** Looking up a variable costs one step for each enclosing loop. */
+/** The limit on nested blocks. Each enclosing loop makes variable lookups slower. */
 export const MAX_NESTING = 5_000;
 
-/** Each `liquid` tag scans its content again. */
+/** The limit on nested `liquid` tags. Each level scans the same content again. */
 const MAX_LIQUID_NESTING = 8;
 
-/** An expression is parsed in one step. Quoted strings are cheap and do not count. */
+/** The length limit for an expression, whose parsing cannot be paused. Quoted strings are cheap and do not count. */
 const MAX_EXPRESSION_LENGTH = 64 << 10;
 
 const BRANCHES_PER_STEP = 500;
@@ -38,7 +38,7 @@ type Parsed = ReturnType<Parser['parseToken']>;
 
 interface OpenBlock {
   readonly tag: TagToken;
-  /** The tokens directly inside. A nested block is represented by its opening tag. */
+  /** The tokens directly inside the block. A nested block is represented by its opening tag. */
   readonly tokens: TopLevelToken[];
 }
 
@@ -53,7 +53,7 @@ export function* parse(engine: Liquid, text: string): Steps<Template[]> {
   return yield* new BottomUpParser(engine).parseAll(withWhitespaceControl(engine, tokens), 0);
 }
 
-/** The library applies `{%-` and `-%}` only in `readTopLevelTokens`, so the finished tokens are replayed through it. */
+/** Trims whitespace for `{%-` and `-%}`, by passing the tokens through the library's `readTopLevelTokens`. */
 function withWhitespaceControl(engine: Liquid, tokens: readonly TopLevelToken[]): readonly TopLevelToken[] {
   const replay = new Tokenizer('', undefined, undefined, [0, tokens.length]);
   replay.readTopLevelToken = () => tokens[replay.p++] as TopLevelToken;
@@ -63,7 +63,7 @@ function withWhitespaceControl(engine: Liquid, tokens: readonly TopLevelToken[])
 class BottomUpParser {
   readonly #engine: Liquid;
   readonly #parser: Parser;
-  /** Parsed children. The enclosing block gets them when it asks the parser for their tokens. */
+  /** Nested blocks and tokens that are already parsed. They are reused when the enclosing block is parsed. */
   readonly #parsed = new Map<TopLevelToken, Parsed>();
 
   constructor(engine: Liquid) {
@@ -99,12 +99,12 @@ class BottomUpParser {
         if (open.push({ tag, tokens: [] }) > MAX_NESTING) throw tooDeep(tag, MAX_NESTING);
       } else if (tag?.name === 'liquid') add(tag, yield* this.#parseLiquidTag(tag, depth));
       else {
-        // The library's check of inline comments is quadratic in the number of consecutive blank lines.
+        // Collapse blank lines in an inline comment, because the library takes quadratic time to check them.
         if (tag?.name === '#' && depth === 0) Object.assign(tag, { args: tag.args.replace(/\n\s+/g, '\n') });
         add(token, this.#parser.parseToken(token, []));
       }
     }
-    // The library reports a block that is not closed.
+    // Parse an unclosed block anyway, so that the library throws its error for it.
     const unclosed = open.at(-1);
     if (unclosed !== undefined) yield* this.#parseInBatches(unclosed);
     return templates;

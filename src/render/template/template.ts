@@ -17,10 +17,10 @@ const MAX_OUTPUT_LENGTH = 16 << 20;
 const MAX_RENDER_MS = 2_000;
 const MAX_EXTRA_RENDER_MS = 4_000;
 
-/** Error messages quote the tag, which can be as long as the template. */
+/** The length limit for error messages. They quote the failing tag, which can be as long as the template. */
 const MAX_MESSAGE_LENGTH = 400;
 
-/** The memory that one render may use, as the library counts it (about bytes). */
+/** The memory that one render may use, in the library's own unit, which is roughly bytes. */
 const MAX_RENDER_MEMORY = 16 << 20;
 
 /**
@@ -46,7 +46,7 @@ const TAGS = [
 
 const VALUES = ['self', 'members', 'vars'];
 
-/** Filters that depend on more than their input: the clock, randomness, or expressions in strings. */
+/** Filters that are not allowed, because they depend on the clock or randomness, or evaluate strings as expressions. */
 const REFUSED_FILTERS = /^(?:date|sample|shuffle|.*_exp$|inspect$)/;
 
 /** A parsed and validated template. */
@@ -123,7 +123,7 @@ function refuseFilteredLoops(name: string, text: string): void {
   );
 }
 
-/** `if`, `assign` and `default` treat an unknown name as nil, so a typo there would empty the file. */
+/** Rejects unknown variables. `if`, `assign` and `default` would treat them as nil, so a typo could empty the file. */
 function* refuseUnknownNames(name: string, parsed: readonly LiquidTemplate[]): Steps<void> {
   const unknown = yield* findUnknownName(parsed, VALUES);
   if (unknown === undefined) return;
@@ -132,7 +132,7 @@ function* refuseUnknownNames(name: string, parsed: readonly LiquidTemplate[]): S
   throw new CodedError('ERR_TEMPLATE', `${name}: ${problem}`);
 }
 
-/** A line with one tag and nothing else. Only LF starts a line here: with the `m` flag, many CRs would make this quadratic. */
+/** Matches a line that has only a tag. It avoids the `m` flag, which would take quadratic time on many CRs. */
 const TAG_LINE = /(?<![^\n])[ \t]*\{%(?!-)((?:(?!%\})[^\n])*?)-?%\}[ \t]*(?=\r?(?:\n|$))/g;
 
 /** Removes the whole line of a tag that is alone on it. */
@@ -152,14 +152,14 @@ function* explained<T>(name: string, work: Steps<T>): Steps<T> {
   try {
     return yield* work;
   } catch (cause) {
-    // The first line has the error and its position; the library appends an excerpt of the template.
+    // Keep only the first line, which has the error and its position. The rest is an excerpt of the template.
     const [text = ''] = messageOf(cause).split('\n', 1);
     const error = new CodedError('ERR_TEMPLATE', `${name}: ${shortened(text)}`, { cause });
     throw dependsOnValues(cause) ? valueError(error) : error;
   }
 }
 
-/** True for a filter that rejects its input, or a failed lookup such as `vars[m.tags.dc]`. False for a misspelled name. */
+/** True if member values can cause this error, as when a filter rejects its input or `vars[m.tags.dc]` is missing. */
 function dependsOnValues(error: unknown): boolean {
   if (!LiquidError.is(error)) return false;
   if (error instanceof UndefinedVariableError) return /\[\s*[a-z_]/i.test(error.token.getText());

@@ -14,7 +14,7 @@ export interface MemberValues {
   readonly host: string;
   /** The gossip port. */
   readonly port: number;
-  /** 4 or 6; 0 without an address. */
+  /** The IP version, 4 or 6; 0 if the member has no address. */
   readonly family: number;
   /** True for the local node. */
   readonly self: boolean;
@@ -29,12 +29,12 @@ export interface TemplateValues {
 
 export interface ValueSources {
   readonly self: MemberInfo;
-  /** In the order the template sees them. */
+  /** The members, in the order in which the template lists them. */
   readonly members: readonly MemberInfo[];
   readonly vars: ReadonlyMap<string, string>;
 }
 
-/** The values of one render; a pure function of its argument. */
+/** Builds the values that the template receives for one render. Has no side effects. */
 export function templateValues({ self, members, vars }: ValueSources): TemplateValues {
   return bare({
     self: memberValues(self, self.name),

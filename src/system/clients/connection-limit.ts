@@ -7,8 +7,8 @@ import type { Millis } from '../../base/machine.ts';
 const ADMITTED_TIMES = 2;
 
 /**
- * The limit on unread output across all clients. Each can request the member list of a large cluster, and hundreds can
- * do so at once.
+ * The limit on output that clients have not read yet, summed over all clients. It is needed because hundreds of clients
+ * can request the member list of a large cluster at once.
  */
 const MAX_UNREAD_BYTES = 128 * 1024 * 1024;
 
@@ -45,7 +45,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
     return this.#clients.size;
   }
 
-  /** True if so many clients connect at once that new ones must be refused without a lookup. */
+  /** True if so many clients are connecting that new ones must be refused without looking up their user. */
   get isOverloaded(): boolean {
     return this.#clients.size >= ADMITTED_TIMES * this.#limit;
   }
@@ -101,7 +101,7 @@ async function counting<C extends LimitedClient>(client: C): Promise<CountedClie
   return { client, owner, isTrusted: isOurs(user), idleSince: client.idleSince };
 }
 
-/** True for root and the agent's user, who need no key. */
+/** True for root and the agent's user, who may connect without an auth key. */
 export function isOurs(user: number | undefined): boolean {
   return user === 0 || (user !== undefined && user === process.getuid?.());
 }
@@ -111,7 +111,7 @@ export interface CountedClient {
   readonly owner: string;
   /** True for root and the agent's user. */
   readonly isTrusted: boolean;
-  /** Undefined for a client that is being served or has streams. */
+  /** When the client became idle; undefined while it is being served or has streams. */
   readonly idleSince: Millis | undefined;
 }
 

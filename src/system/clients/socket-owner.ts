@@ -8,12 +8,12 @@ import { ipBytes, isMappedV4 } from '../../base/address.ts';
  * namespace in `/proc/net/tcp` and `/proc/net/tcp6`.
  */
 
-/** Field indexes, counted from after the two addresses of a row. */
+/** Column indexes in a row of the socket table, counted from the first column after the two addresses. */
 const STATE = 0;
 const USER = 4;
 const INODE = 6;
 
-/** A connecting socket (SYN_SENT) may have reused the port of a closed one. */
+/** The state SYN_SENT. Such rows are ignored: the socket may only have reused the port of the closed peer. */
 const CONNECTING = '02';
 
 /** The id shown for every user that is not mapped in a user namespace. */
@@ -30,7 +30,7 @@ export async function peerUser(socket: Socket): Promise<number | undefined> {
   const { remoteAddress, remotePort, localAddress, localPort } = socket;
   if (remoteAddress === undefined || localAddress === undefined) return undefined;
   const ends = [endText(remoteAddress, remotePort), endText(localAddress, localPort)] as const;
-  // A closing socket briefly appears to belong to root. It then disappears, so two equal reads are reliable.
+  // Read until two results agree, because a closing socket briefly appears to belong to root.
   let before = await readOwner(ends);
   for (let reading = 1; reading < MAX_READINGS; reading += 1) {
     const now = await readOwner(ends);
@@ -57,8 +57,8 @@ async function readOwner([peer, own]: Ends): Promise<number | undefined> {
 }
 
 /**
- * Runs one read at a time and shares it among all callers that asked before it started, so that many untrusted clients
- * cost no more than one.
+ * Returns a function that reads the file. Reads run one at a time, and all callers that are waiting share the next
+ * read, so that many untrusted clients cost no more than one.
  */
 function sharedReader(path: string): () => Promise<string> {
   let next: Promise<string> | undefined;

@@ -12,10 +12,10 @@ export interface ProgramSearch {
   readonly path?: string | undefined;
 }
 
-/** Enough to read the first line and detect the line endings. */
+/** How much of a script is read: enough for the first line and to detect the line endings. */
 const HEAD_BYTES = 4096;
 const RUN_BITS = 0o111;
-/** Exit codes of a shell that found a program and could not run it, or found none. */
+/** The shell's exit codes for "cannot execute" (126) and "command not found" (127). */
 const NOT_RUN = [126, 127];
 
 /** Describes why a file cannot be run, and the fix. Undefined if no problem is found. */

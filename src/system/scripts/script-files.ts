@@ -14,7 +14,7 @@ const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;
 const COMMAND_END = /[;&|<>()\n]/;
 /** Words that may precede the program: `A=1`, `exec`. */
 const BEFORE_PROGRAM = /^(?:[A-Za-z_]\w*=.*|exec)$/;
-/** These paths refer to the command's own descriptors, not the agent's. */
+/** Matches paths such as `/dev/stdin`. The agent cannot check them, because they differ for each process. */
 const OWN_DESCRIPTOR = /^\/(?:dev\/(?:stdin|fd\/\d+)|proc\/self\/fd\/\d+)$/;
 
 /** The users who could modify a file that root is about to run. */
