@@ -73,7 +73,7 @@ describe('an out-of-range Lamport time', () => {
       for (const time of TIMES) hear(make(time));
       expect(clocks()).toEqual(before);
       expect(node.serf.counters.get('drop:time-far-ahead')).toBe(TIMES.length);
-      expect(node.texts().at(-1)).toContain('from 127.0.0.99:7946 says 18446744073709551615');
+      expect(node.texts().at(-1)).toContain('from 127.0.0.99:7946 has time 18446744073709551615');
       expect([node.userEvents(), node.queries(), node.view()]).toEqual([[], [], ['n1:alive']]);
     },
   );
