@@ -43,8 +43,8 @@ An agent reads its configuration from four sources. Later sources take precedenc
 1. built-in defaults;
 2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. In a directory, the
    agent reads \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, sorted by name. The extension may be in any
-   case, and names that start with \`._\` or \`.#\` are ignored. A keyring, tags file or schema in that
-   directory needs a different extension;
+   case, and names that start with \`._\` or \`.#\` are ignored. Give a keyring, tags file or schema in that
+   directory another extension, or it is read as configuration;
 3. environment variables, for the keys that have one;
 4. command-line flags.
 

@@ -77,7 +77,7 @@ export const POLICY_FIELDS = {
   guards: {
     type: 'block',
     fields: GUARD_FIELDS,
-    doc: 'Safety conditions. The view (the list of selected members) is not applied while one of them is violated.',
+    doc: 'Safety rules. While any rule is violated, changes to the list of selected members are not applied.',
   },
   wait: {
     type: 'block',

@@ -56,8 +56,7 @@ export interface SocketOwner {
 /**
  * The default for `rpc_socket`. The order of preference is the state directory, systemd's runtime directory, then a
  * per-user directory, where the socket is named after the RPC address and network namespace. A socket shared with a
- * group prefers the runtime directory, because other users cannot traverse a state directory and systemd resets that
- * directory's group at each reload.
+ * group avoids the state directory: other users cannot enter it, and systemd resets its group at each reload.
  */
 export function defaultSocketPath({ rpcAddress, stateDir, env, uid, shared = false }: SocketOwner): string {
   const runtime = firstOf(env.RUNTIME_DIRECTORY);

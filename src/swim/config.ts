@@ -118,7 +118,10 @@ export interface Cidr {
 /** The configuration of the gossip layer, fixed at construction. */
 export interface SwimConfig extends SwimProfile {
   readonly name: string;
-  /** The advertised address: 4 or 16 raw bytes, in a form that never changes (memberlist.md 9 #4). */
+  /**
+   * The advertised address, as 4 or 16 bytes. The encoding must never change, because peers treat the two encodings of
+   * one IPv4 address as a name conflict (memberlist.md 9 #4).
+   */
   readonly addr: Uint8Array;
   /** The advertised port. */
   readonly port: number;

@@ -6,9 +6,9 @@ import type { ClusterEvent } from '../../events/event.ts';
 import type { PreviousNode } from '../config.ts';
 
 /**
- * Why this node tries to reconnect to a member. `failed`: it failed and is still listed. `lost`: it was reaped after
- * failing, or an earlier run knew it and this run has not met it. Serf forgets such members, so a partition that
- * outlasts the reap time would never heal. `claimed`: a node at another address uses its name, so it may have moved.
+ * Why this node tries to reconnect to a member. `failed`: it failed and is still listed. `lost`: it failed and was
+ * reaped, or was known before a restart and has not been seen since. Serf stops trying such members; reeve continues,
+ * so that long partitions heal. `claimed`: a node at another address uses its name, so it may have moved.
  */
 export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 

@@ -31,7 +31,7 @@ export function encodeFilters(nodes: readonly string[], tags: ReadonlyMap<string
   return filters;
 }
 
-/** msgpack markers of lists and maps with a 32-bit length. Serf's decoder preallocates the declared length. */
+/** msgpack markers for lists and maps with a 32-bit length. Serf allocates that length, so a false one can crash it. */
 const LONG_LIST = 0xdd;
 const LONG_MAP = 0xdf;
 /** The bytes of the filter kind, the list marker and the 32-bit length. */

@@ -60,7 +60,7 @@ export class Suspicion {
     return this.#confirmations;
   }
 
-  /** The number of suspecting nodes after the first, including those that no longer shorten the timeout. */
+  /** How many other nodes confirmed the suspicion, including those after the timeout reached its minimum. */
   get confirmers(): number {
     return Math.max(this.#confirmations, this.#confirmers.size - 1);
   }

@@ -20,7 +20,7 @@ import {
 import { recipeDirectory } from '../../entry.ts';
 import { type FlagValues, outputFormat } from '../../flags.ts';
 import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
-import { isUnits, type NextStep, nextStep } from './agents.ts';
+import { isServiceConfigDir, type NextStep, nextStep } from './agents.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
 
@@ -96,20 +96,22 @@ export const command = defineCommand({
     const request = { recipe, source, name, directory, choice };
     const first = planInstall(request);
     const dropIn = dropInOf(recipe, first);
-    const asked = given.some((flag) => flag.name === 'systemd') ? flags.systemd : isUnits(directory);
+    const asked = given.some((flag) => flag.name === 'systemd')
+      ? flags.systemd
+      : isServiceConfigDir(directory);
     const withDropIn = dropIn !== undefined && (asked || known?.files.has(dropIn.path) === true);
     const plan = withDropIn ? planInstall({ ...request, extra: [dropIn] }) : first;
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
     const written = flags['dry-run'] ? [] : install(plan);
-    const isSandboxed = withDropIn || isUnits(directory);
+    const isSandboxed = withDropIn || isServiceConfigDir(directory);
     const report: AddReport = {
       plan,
       choice,
       written,
       missing: missingRequirements(plan, isSandboxed, context),
       isSandboxed,
-      sandbox: withDropIn || !isUnits(directory) ? undefined : dropIn?.line,
+      sandbox: withDropIn || !isServiceConfigDir(directory) ? undefined : dropIn?.line,
       next: nextStep(context.program, directory, withDropIn ? dropIn : undefined),
     };
     const isCarriedOut = flags.now && !flags['dry-run'];

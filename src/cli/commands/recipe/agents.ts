@@ -118,7 +118,7 @@ export interface NextStep {
 const START = 'systemctl daemon-reload && systemctl enable --now reeve';
 
 /** True if the packaged systemd unit is installed and reads this directory. */
-export function isUnits(directory: string): boolean {
+export function isServiceConfigDir(directory: string): boolean {
   return hasServiceUnit() && directory === DEFAULT_CONFIG_DIR;
 }
 
@@ -135,7 +135,7 @@ export function nextStep(program: string, directory: string, dropIn?: DropIn): N
   const lacksIt = (pid: number): boolean =>
     dropIn !== undefined && (isNewer(dropIn.path, pid) || isClosedTo(pid, dropIn.opened));
   if (found.some(({ pid, isUnit: under }) => under && lacksIt(pid))) return RESTART;
-  if (found.length === 0 && isUnits(directory)) {
+  if (found.length === 0 && isServiceConfigDir(directory)) {
     return { command: START, why: 'the service is not running yet', isReload: false };
   }
   const isUnit = found.some(({ isUnit: under }) => under);
