@@ -116,7 +116,7 @@ async function expectLoud(): Promise<void> {
     /\[WARN\] agent: renderer 'removed' HOLDS, nothing is written: max_removed: [34] of 6 members/,
   );
   expect(log()).toMatch(
-    /\[WARN\] agent: Handler 'counter' is held back \(require_quorum: [23] of the 6 members/,
+    /\[WARN\] agent: Handler 'counter' is held back \(require_quorum: [23] of the 6 recently seen members/,
   );
   expect(ask('render', '-list')).toContain('min_members');
   expect(ask('handlers', 'list')).toContain('require_quorum');
