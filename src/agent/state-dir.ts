@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { CodedError } from '../base/errors.ts';
 import { fileErrorText } from '../config/read/file.ts';
 import { codeOf } from '../system/errors.ts';
-import { makePrivateDirectory } from '../system/files.ts';
+import { makePrivateDirectorySync } from '../system/files.ts';
 import { holderOf, type Lock, lockFile } from '../system/lock.ts';
 import { commandOf } from '../system/processes.ts';
 import { refuseUntrustedPath } from '../system/safe-path.ts';
@@ -49,7 +49,7 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
 }
 
 async function lockNow(path: string, file: string): Promise<Lock> {
-  makePrivateDirectory(path);
+  makePrivateDirectorySync(path);
   refuseUntrustedPath(path);
   const lock = await lockFile(file, path, 0);
   if (lock !== undefined) return lock;

@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../base/errors.ts';
 import { decodeText } from '../system/decode-text.ts';
-import { readFile, replaceFile } from '../system/files.ts';
+import { readFile, replaceFileSync } from '../system/files.ts';
 import { fileErrorText } from './read/file.ts';
 import { type JsonNode, parseWholeJson } from './read/json.ts';
 
@@ -32,7 +32,7 @@ export function readTagsFile(path: string): ReadonlyMap<string, string> | undefi
 export function writeTagsFile(path: string, tags: ReadonlyMap<string, string>): void {
   const sorted = [...tags].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   try {
-    replaceFile(path, JSON.stringify(Object.fromEntries(sorted), null, 2));
+    replaceFileSync(path, JSON.stringify(Object.fromEntries(sorted), null, 2));
   } catch (error) {
     throw failure('write', fileErrorText(path, error), error);
   }

@@ -4,7 +4,7 @@ import { oneLine } from '../log/log-rate-limit.ts';
 import type { GuardStateStore, SavedGuardState } from '../policy/governor-types.ts';
 import { parseRecentlySeen } from '../policy/recent-members.ts';
 import { parseSavedHosts, savedHosts } from '../policy/saved-instances.ts';
-import { makePrivateDirectory } from '../system/files.ts';
+import { makePrivateDirectorySync } from '../system/files.ts';
 import { StateFile } from '../system/state-file.ts';
 import type { FeatureHost } from './host.ts';
 
@@ -37,7 +37,7 @@ export class GuardStateFile implements GuardStateStore {
     const { applied, instances, seen, foreign } = memory;
     const at = this.#now();
     try {
-      makePrivateDirectory(dirname(path));
+      makePrivateDirectorySync(dirname(path));
       this.#file(path).write(() => [
         { at, applied, seen, foreign, hosts: instances && savedHosts(instances) },
       ]);

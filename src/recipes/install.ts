@@ -4,7 +4,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
 import { NAME } from '../base/text.ts';
 import { codeOf } from '../system/errors.ts';
-import { replaceFile } from '../system/files.ts';
+import { replaceFileSync } from '../system/files.ts';
 import { recipeFile } from './files.ts';
 import { type Choice, fragmentOf, installedPath, optionValues } from './options.ts';
 import type { JsonObject, JsonValue, Recipe } from './recipe.ts';
@@ -218,9 +218,9 @@ export function install({ files }: InstallPlan): readonly PlannedFile[] {
 function writeFile({ path, bytes, mode, standing, present }: PlannedFile): void {
   makeDirectories(dirname(path), (each) => mkdirSync(each));
   if (present !== undefined && (standing === 'edited' || standing === 'foreign'))
-    replaceFile(`${path}.old`, present, statSync(path).mode & 0o777);
+    replaceFileSync(`${path}.old`, present, statSync(path).mode & 0o777);
   // Ignore the umask. The file has no secrets, and must be readable by an agent that runs as another user.
-  replaceFile(path, bytes, mode);
+  replaceFileSync(path, bytes, mode);
 }
 
 export function writeError(path: string, error: unknown, written: readonly PlannedFile[]): CodedError {

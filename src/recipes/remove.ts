@@ -8,7 +8,7 @@ import { stage } from '../render/file/stage.ts';
 import { swapIn } from '../render/file/swap.ts';
 import { readTarget, withTarget } from '../render/file/target.ts';
 import type { ManagedBlock } from '../render/spec.ts';
-import { readState, removeIfThere } from '../system/files.ts';
+import { readState, removeIfThereSync } from '../system/files.ts';
 import { locate, type PinnedPath } from '../system/safe-path.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
@@ -104,7 +104,7 @@ export async function cleanBlock(
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
         swapIn(opened, bytes, known, staged);
       } finally {
-        removeIfThere(opened.staged);
+        removeIfThereSync(opened.staged);
       }
       return true;
     }),

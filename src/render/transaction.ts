@@ -4,7 +4,7 @@ import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ViewEntry } from '../policy/entries.ts';
-import { type FileState, removeIfThere } from '../system/files.ts';
+import { type FileState, removeIfThereSync } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
 import { sleep } from '../system/timers.ts';
 import { composeInSteps } from './file/compose.ts';
@@ -158,7 +158,7 @@ class Run {
         if (outcome !== undefined) return this.#rendered(outcome);
       }
     } finally {
-      removeIfThere(target.staged);
+      removeIfThereSync(target.staged);
     }
     throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing the file`);
   }

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   constants,
+  existsSync,
   fchmodSync,
   fchownSync,
   fstatSync,
@@ -16,7 +17,8 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
@@ -70,7 +72,7 @@ export function needsWritingInPlace(error: unknown): boolean {
  *
  * @param isSynced false to return without waiting for the disk; a power failure may then damage the file
  */
-export function replaceFile(
+export function replaceFileSync(
   path: string,
   content: string | Uint8Array,
   mode?: number,
@@ -85,10 +87,10 @@ export function replaceFile(
     const isTrap = known !== undefined && mode === PRIVATE_MODE && isForeign(place, known);
     const owner = isTrap ? {} : { uid: known?.uid, gid: known?.gid };
     try {
-      replaceIn(place, place.name, bytes, { mode: wanted, ...owner, isSynced });
+      replaceInSync(place, place.name, bytes, { mode: wanted, ...owner, isSynced });
     } catch (error) {
       if (known === undefined || isTrap || !needsWritingInPlace(error)) throw error;
-      overwriteFile(place, bytes, known, mode);
+      overwriteFileSync(place, bytes, known, mode);
     }
   } finally {
     place.close();
@@ -128,17 +130,22 @@ export async function openToAppend(path: string): Promise<FileHandle> {
 }
 
 /** Replaces the named file by renaming a new file over it. */
-export function replaceIn(place: PinnedPath, name: string, bytes: Uint8Array, attributes: Attributes): void {
+export function replaceInSync(
+  place: PinnedPath,
+  name: string,
+  bytes: Uint8Array,
+  attributes: Attributes,
+): void {
   const beside = place.at(`${name}.${process.pid}.tmp`);
-  removeIfThere(beside);
+  removeIfThereSync(beside);
   try {
-    writeNewFile(beside, bytes, attributes);
+    writeNewFileSync(beside, bytes, attributes);
     renameSync(beside, place.at(name));
   } catch (error) {
-    removeIfThere(beside);
+    removeIfThereSync(beside);
     throw error;
   }
-  if (attributes.isSynced !== false) syncDirectory(place);
+  if (attributes.isSynced !== false) syncDirectorySync(place);
 }
 
 export interface Attributes {
@@ -150,12 +157,16 @@ export interface Attributes {
 }
 
 /** Creates a file durably. Throws if anything exists at the path, including a symlink. */
-export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid, isSynced }: Attributes): void {
+export function writeNewFileSync(
+  at: string,
+  bytes: Uint8Array,
+  { mode, uid, gid, isSynced }: Attributes,
+): void {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
   const file = openSync(at, flags, PRIVATE_MODE);
   try {
-    writeAll(file, bytes);
-    if (uid !== undefined && gid !== undefined) setOwner(file, uid, gid);
+    writeAllSync(file, bytes);
+    if (uid !== undefined && gid !== undefined) setOwnerSync(file, uid, gid);
     fchmodSync(file, mode);
     if (isSynced !== false) fsyncSync(file);
   } finally {
@@ -167,7 +178,7 @@ export function writeNewFile(at: string, bytes: Uint8Array, { mode, uid, gid, is
  * Sets a file's owner if the agent is permitted to do so. An unprivileged agent lacks that permission, but such an
  * agent usually owns the old file anyway.
  */
-function setOwner(file: number, uid: number, gid: number): void {
+function setOwnerSync(file: number, uid: number, gid: number): void {
   const made = fstatSync(file);
   if (made.uid === uid && made.gid === gid) return;
   try {
@@ -184,15 +195,15 @@ function setOwner(file: number, uid: number, gid: number): void {
  * @param known the metadata of the file that the caller inspected. If the path now refers to a different file, nothing
  * is written.
  */
-export function overwriteFile(place: PinnedPath, bytes: Uint8Array, known?: Stats, mode?: number): void {
+export function overwriteFileSync(place: PinnedPath, bytes: Uint8Array, known?: Stats, mode?: number): void {
   const file = openExisting(place, constants.O_RDWR);
   try {
     if (!isSameFile(fstatSync(file), known)) throw new Error('another process has just replaced the file');
     const before = readFileSync(file);
     try {
-      writeOver(file, bytes);
+      writeOverSync(file, bytes);
     } catch (error) {
-      writeOver(file, before);
+      writeOverSync(file, before);
       throw error;
     }
     if (mode !== undefined && (fstatSync(file).mode & 0o777) !== mode) fchmodSync(file, mode);
@@ -201,14 +212,14 @@ export function overwriteFile(place: PinnedPath, bytes: Uint8Array, known?: Stat
   }
 }
 
-function writeOver(file: number, bytes: Uint8Array): void {
-  writeAll(file, bytes, 0);
+function writeOverSync(file: number, bytes: Uint8Array): void {
+  writeAllSync(file, bytes, 0);
   ftruncateSync(file, bytes.length);
   fsyncSync(file);
 }
 
 /** Writes every byte or throws. A single write call may succeed after writing only some of the bytes. */
-export function writeAll(file: number, bytes: Uint8Array, from?: number): void {
+export function writeAllSync(file: number, bytes: Uint8Array, from?: number): void {
   for (let at = 0; at < bytes.length; ) {
     const written = writeSync(file, bytes, at, bytes.length - at, from === undefined ? null : from + at);
     if (written === 0) throw Object.assign(new Error('nothing was written'), { code: 'ENOSPC' });
@@ -295,7 +306,7 @@ function requireFile(stats: Stats): void {
  * Creates a directory and any missing parents. Only the agent's user can enter the new directory. Throws a system error
  * or an error from `locate`.
  */
-export function makePrivateDirectory(path: string): void {
+export function makePrivateDirectorySync(path: string): void {
   makeDirectories(path, (each) => {
     const place = locate(each);
     try {
@@ -307,7 +318,7 @@ export function makePrivateDirectory(path: string): void {
 }
 
 /** Makes renames and removals in a directory durable, if the file system supports syncing a directory. */
-export function syncDirectory(place: PinnedPath): void {
+export function syncDirectorySync(place: PinnedPath): void {
   try {
     const directory = openSync(place.at('.'), constants.O_RDONLY);
     try {
@@ -324,16 +335,246 @@ export function syncDirectory(place: PinnedPath): void {
  * Renames a file to free its path for the agent. The file is not deleted, because another program created the
  * file and may still need it.
  */
-export function moveAside(at: string): void {
+export function moveAsideSync(at: string): void {
   renameSync(at, `${at}.${randomUUID()}`);
 }
 
 /** Removes one of the agent's files. If the path is a directory instead, the directory is moved aside. */
-export function removeIfThere(at: string): void {
+export function removeIfThereSync(at: string): void {
   try {
     unlinkSync(at);
   } catch (error) {
-    if (codeOf(error) === 'EISDIR') moveAside(at);
+    if (codeOf(error) === 'EISDIR') moveAsideSync(at);
     else if (codeOf(error) !== 'ENOENT') throw error;
   }
+}
+
+/**
+ * Replaces a file atomically and durably. An existing file keeps its mode unless `mode` is given. An existing file also
+ * keeps its ownership, unless another user could have planted the file to obtain a secret. A new file is accessible
+ * only to the user who owns it. If renaming is impossible, as with a bind mount in a container, the file is written in
+ * place. Rejects with a system error or an error from `locate`; the old content is then intact. The caller must order
+ * its writes to one path.
+ */
+export async function replaceFile(path: string, content: string | Uint8Array, mode?: number): Promise<void> {
+  const place = locate(path);
+  try {
+    const bytes = typeof content === 'string' ? Buffer.from(content) : content;
+    const known = lstatSync(place.at(), { throwIfNoEntry: false });
+    if (known !== undefined) requireFile(known);
+    const wanted = mode ?? (known === undefined ? PRIVATE_MODE : known.mode & 0o777);
+    const isTrap = known !== undefined && mode === PRIVATE_MODE && isForeign(place, known);
+    const owner = isTrap ? {} : { uid: known?.uid, gid: known?.gid };
+    try {
+      await replaceIn(place, place.name, bytes, { mode: wanted, ...owner });
+    } catch (error) {
+      if (known === undefined || isTrap || !needsWritingInPlace(error)) throw error;
+      await overwriteFile(place, bytes, known, mode);
+    }
+  } finally {
+    place.close();
+  }
+}
+
+/** Replaces the named file by renaming a new file over it. */
+export async function replaceIn(
+  place: PinnedPath,
+  name: string,
+  bytes: Uint8Array,
+  attributes: Attributes,
+): Promise<void> {
+  await removeLeftovers(place);
+  const beside = place.at(`.reeve-${process.pid}-${randomUUID()}.tmp`);
+  try {
+    await writeNewFile(beside, bytes, attributes);
+    await rename(beside, place.at(name));
+  } catch (error) {
+    await unlink(beside).catch(() => undefined);
+    throw error;
+  }
+  await syncDirectory(place);
+}
+
+/** The name of a temporary file of `replaceIn`. The group is the writer's PID. */
+const TEMPORARY_NAME = /^\.reeve-(\d+)-[0-9a-f-]{36}\.tmp$/;
+
+/** The cleanup of each directory that this process has written to. */
+const cleanups = new Map<string, Promise<void>>();
+
+/** Removes the temporary files that crashed processes left. Runs before this process first writes to a directory. */
+function removeLeftovers(place: PinnedPath): Promise<void> {
+  const clean = async (): Promise<void> => {
+    for (const name of await readdir(place.at('.'))) {
+      const pid = Number(TEMPORARY_NAME.exec(name)?.[1]);
+      // `reeve restart` keeps the PID, and so does a container.
+      const isLeft = pid === process.pid || (pid > 0 && !existsSync(`/proc/${pid}`));
+      if (isLeft) await unlink(place.at(name));
+    }
+  };
+  const cleanup = cleanups.get(place.directory) ?? clean().catch(() => undefined);
+  cleanups.set(place.directory, cleanup);
+  return cleanup;
+}
+
+/** Creates a file durably. Rejects if anything exists at the path, including a symlink. */
+export async function writeNewFile(
+  at: string,
+  bytes: Uint8Array,
+  { mode, uid, gid }: Attributes,
+): Promise<void> {
+  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+  const file = await open(at, flags, PRIVATE_MODE);
+  try {
+    await writeAll(file, bytes);
+    if (uid !== undefined && gid !== undefined) await setOwner(file, uid, gid);
+    await file.chmod(mode);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Sets a file's owner if the agent is permitted to do so. An unprivileged agent lacks that permission, but such an
+ * agent usually owns the old file anyway.
+ */
+async function setOwner(file: FileHandle, uid: number, gid: number): Promise<void> {
+  const made = fstatSync(file.fd);
+  if (made.uid === uid && made.gid === gid) return;
+  try {
+    await file.chown(uid, gid);
+  } catch (error) {
+    if (codeOf(error) !== 'EPERM') throw error;
+  }
+}
+
+/**
+ * Overwrites an existing file from start to end, and truncates the file last. The content before the first changed byte
+ * is therefore never disturbed. If the write fails, the old content is restored. Restoring works even on a
+ * full disk, because the space for the old content is already allocated.
+ * @param known the metadata of the file that the caller inspected. If the path now refers to a different file, nothing
+ * is written.
+ */
+export async function overwriteFile(
+  place: PinnedPath,
+  bytes: Uint8Array,
+  known?: Stats,
+  mode?: number,
+): Promise<void> {
+  const file = await open(place.at(), constants.O_RDWR | SAFE_OPEN_FLAGS);
+  try {
+    const stats = fstatSync(file.fd);
+    requireOwnContent(place, stats);
+    if (!isSameFile(stats, known)) throw new Error('another process has just replaced the file');
+    const before = await file.readFile();
+    try {
+      await writeOver(file, bytes);
+    } catch (error) {
+      await writeOver(file, before);
+      throw error;
+    }
+    if (mode !== undefined && (stats.mode & 0o777) !== mode) await file.chmod(mode);
+  } finally {
+    await file.close();
+  }
+}
+
+async function writeOver(file: FileHandle, bytes: Uint8Array): Promise<void> {
+  await writeAll(file, bytes);
+  await file.truncate(bytes.length);
+  await file.sync();
+}
+
+/** Writes every byte from the start of the file. A single write call may succeed after writing only some bytes. */
+export async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
+  for (let at = 0; at < bytes.length; ) {
+    const { bytesWritten } = await file.write(bytes, at, bytes.length - at, at);
+    if (bytesWritten === 0) throw Object.assign(new Error('nothing was written'), { code: 'ENOSPC' });
+    at += bytesWritten;
+  }
+}
+
+/**
+ * Creates a directory and any missing parents durably. Only the agent's user can enter a new directory. Rejects with a
+ * system error or an error from `locate`.
+ */
+export async function makePrivateDirectory(path: string): Promise<void> {
+  try {
+    await makeOneDirectory(path);
+  } catch (error) {
+    // The `recursive` option of Node.js hangs if an existing directory rejects an entry with ENOENT, as `/proc` does.
+    if (codeOf(error) !== 'ENOENT' || dirname(path) === path) throw error;
+    await makePrivateDirectory(dirname(path));
+    await makeOneDirectory(path);
+  }
+}
+
+async function makeOneDirectory(path: string): Promise<void> {
+  const place = locate(path);
+  try {
+    await mkdir(place.at(), { mode: 0o700 });
+    await syncDirectory(place);
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error;
+  } finally {
+    place.close();
+  }
+}
+
+/** Makes renames and removals in a directory durable, if the file system supports syncing a directory. */
+export async function syncDirectory(place: PinnedPath): Promise<void> {
+  try {
+    const directory = await open(place.at('.'), constants.O_RDONLY);
+    try {
+      await directory.sync();
+    } finally {
+      await directory.close();
+    }
+  } catch (error) {
+    // Some file systems cannot sync a directory. A power failure may then undo a rename; the old file stays intact.
+    if (DISK_FAILURES.has(codeOf(error))) throw error;
+  }
+}
+
+/** Errors of `fsync` which mean that the data did not reach the disk. */
+const DISK_FAILURES: ReadonlySet<string> = new Set(['EIO', 'ENOSPC', 'EDQUOT']);
+
+/**
+ * Removes one of the agent's files durably. A missing file or directory is not an error. If the path is a symlink, the
+ * link is removed and its target stays.
+ */
+export async function removeFile(path: string): Promise<void> {
+  let place: PinnedPath | undefined;
+  try {
+    // Locating an unused name pins the directory without following a link at the file's own name.
+    place = locate(join(dirname(path), '.reeve-none'));
+    if (await removeIfThere(place.at(basename(path)))) await syncDirectory(place);
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error;
+  } finally {
+    place?.close();
+  }
+}
+
+/**
+ * Renames a file to free its path for the agent. The file is not deleted, because another program created the
+ * file and may still need it.
+ */
+export function moveAside(at: string): Promise<void> {
+  return rename(at, `${at}.${randomUUID()}`);
+}
+
+/**
+ * Removes one of the agent's files without syncing the directory. If the path is a directory instead, the directory is
+ * moved aside. Resolves with false if nothing was there.
+ */
+export async function removeIfThere(at: string): Promise<boolean> {
+  if (lstatSync(at, { throwIfNoEntry: false }) === undefined) return false;
+  try {
+    await unlink(at);
+  } catch (error) {
+    if (codeOf(error) === 'EISDIR') await moveAside(at);
+    else if (codeOf(error) !== 'ENOENT') throw error;
+  }
+  return true;
 }

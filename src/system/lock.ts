@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { CodedError } from '../base/errors.ts';
 import { codeOf } from './errors.ts';
-import { removeIfThere, writeAll } from './files.ts';
+import { removeIfThereSync, writeAllSync } from './files.ts';
 import { runProgram } from './programs.ts';
 import { isTrustedUser } from './safe-path.ts';
 
@@ -81,7 +81,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
   try {
     for (let removals = 0; removals < MAX_REMOVALS; removals += 1) {
       const known = lstatSync(path, { throwIfNoEntry: false });
-      if (known !== undefined && !isOurs(known)) removeIfThere(path);
+      if (known !== undefined && !isOurs(known)) removeIfThereSync(path);
       const descriptor = openSync(path, flags, PRIVATE_MODE);
       const stats = fstatSync(descriptor);
       if (isOurs(stats)) {
@@ -123,7 +123,7 @@ function writeHolder(descriptor: number): void {
   try {
     // Do not write the PID if the file has a second hard link, because the file may not be a lock file at all.
     if (fstatSync(descriptor).nlink !== 1) return;
-    writeAll(descriptor, Buffer.from(`${process.pid}\n`.padEnd(12)), 0);
+    writeAllSync(descriptor, Buffer.from(`${process.pid}\n`.padEnd(12)), 0);
   } catch {
     // Ignore a failure to write the PID, for example on a full disk. The PID is used only in messages, and the lock
     // works without the PID.

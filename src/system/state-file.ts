@@ -1,6 +1,6 @@
 import { type Stats, statSync } from 'node:fs';
 import { jsonIn } from '../base/text.ts';
-import { isSameFile, readFile, removeIfThere, replaceFile } from './files.ts';
+import { isSameFile, readFile, removeIfThereSync, replaceFileSync } from './files.ts';
 
 /**
  * The format version of reeve's state files. A JSON file stores the version in its `version` field. A JSON Lines file
@@ -106,19 +106,19 @@ export class StateFile {
   }
 
   /**
-   * Replaces the file atomically with these values. Throws as `replaceFile` does.
+   * Replaces the file atomically with these values. Throws as `replaceFileSync` does.
    *
    * @returns the size in bytes, or undefined if a newer release wrote the file, which is then left untouched
    */
   write(values: () => readonly object[], { isSynced = true } = {}): number | undefined {
     if (this.isNewer()) return undefined;
     const bytes = Buffer.from(values().map(versionedLine).join(''));
-    replaceFile(this.path, bytes, STATE_FILE_MODE, isSynced);
+    replaceFileSync(this.path, bytes, STATE_FILE_MODE, isSynced);
     return bytes.length;
   }
 
   remove(): void {
-    if (!this.isNewer()) removeIfThere(this.path);
+    if (!this.isNewer()) removeIfThereSync(this.path);
   }
 }
 

@@ -4,7 +4,12 @@ import { MAX_JOB_INPUT_BYTES, RUN_ID, type RunSummary } from '../../api/jobs.ts'
 import { object, parse } from '../../api/schema.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { codeOf } from '../../system/errors.ts';
-import { makePrivateDirectory, readFile, removeIfThere, replaceFile } from '../../system/files.ts';
+import {
+  makePrivateDirectorySync,
+  readFile,
+  removeIfThereSync,
+  replaceFileSync,
+} from '../../system/files.ts';
 import { StateFile } from '../../system/state-file.ts';
 import { summaryOf } from '../core/coordinator/saved-run.ts';
 import { SAVED_RUN, type SavedRun } from '../core/messages.ts';
@@ -47,13 +52,15 @@ export class RunStore {
         throw new Error('the file was written by a newer release');
       this.#summaries.delete(id);
       this.#summaries.set(id, summaryOf(saved));
-      if (saved.state === 'succeeded') removeIfThere(this.#inputPath(id));
+      if (saved.state === 'succeeded') removeIfThereSync(this.#inputPath(id));
       this.#evict();
     });
   }
 
   saveInput(id: string, input: Uint8Array): CodedError | undefined {
-    return input.length === 0 ? undefined : this.#write(id, () => replaceFile(this.#inputPath(id), input));
+    return input.length === 0
+      ? undefined
+      : this.#write(id, () => replaceFileSync(this.#inputPath(id), input));
   }
 
   /** Returns undefined if no input is stored, or if the file cannot be read. */
@@ -70,7 +77,7 @@ export class RunStore {
 
   #write(id: string, write: () => void): CodedError | undefined {
     try {
-      if (!this.#summaries.has(id)) makePrivateDirectory(this.#directory);
+      if (!this.#summaries.has(id)) makePrivateDirectorySync(this.#directory);
       write();
       return undefined;
     } catch (error) {
@@ -84,7 +91,7 @@ export class RunStore {
   #evict(): void {
     const ended = [...this.#summaries.values()].filter(({ state }) => state !== 'running');
     for (const { id } of ended.slice(0, -MAX_SAVED_RUNS)) {
-      removeIfThere(this.#inputPath(id));
+      removeIfThereSync(this.#inputPath(id));
       this.#file(id).remove();
       this.#summaries.delete(id);
     }

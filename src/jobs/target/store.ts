@@ -5,7 +5,7 @@ import { RUN_ID } from '../../api/jobs.ts';
 import { parse, type Schema } from '../../api/schema.ts';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
-import { makePrivateDirectory } from '../../system/files.ts';
+import { makePrivateDirectorySync } from '../../system/files.ts';
 import { refuseUntrustedPath } from '../../system/safe-path.ts';
 import { StateFile, versionedLine } from '../../system/state-file.ts';
 import {
@@ -125,9 +125,9 @@ export class RunStore {
   }
 
   async #makeDirectory(): Promise<void> {
-    makePrivateDirectory(this.directory);
+    makePrivateDirectorySync(this.directory);
     refuseUntrustedPath(this.directory);
-    await syncDirectory(dirname(this.directory));
+    await syncDirectorySync(dirname(this.directory));
   }
 }
 
@@ -159,10 +159,10 @@ async function replace(path: string, content: string | Uint8Array): Promise<void
     await remove(temporary).catch(() => undefined);
     throw error;
   }
-  await syncDirectory(dirname(path));
+  await syncDirectorySync(dirname(path));
 }
 
-async function syncDirectory(path: string): Promise<void> {
+async function syncDirectorySync(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {
     await directory.sync();

@@ -3,11 +3,11 @@ import { basename, join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import {
   type FileState,
-  overwriteFile,
+  overwriteFileSync,
   readState,
-  removeIfThere,
-  replaceIn,
-  syncDirectory,
+  removeIfThereSync,
+  replaceInSync,
+  syncDirectorySync,
 } from '../../system/files.ts';
 import { isOurs, readTarget, type Target, targetError } from './target.ts';
 
@@ -50,22 +50,22 @@ export type Recovery =
  * content. If the write fails, for example on a full disk, the write is rolled back.
  */
 export function writeInPlace(target: Target, before: Buffer, after: Buffer): void {
-  replaceIn(target.helpers, basename(target.journal), encode({ before, after }), PRIVATE);
+  replaceInSync(target.helpers, basename(target.journal), encode({ before, after }), PRIVATE);
   // Another program may have written to the file while the journal was being written.
   const known = readTarget(target);
   if (known?.bytes.equals(before) === false) {
-    removeIfThere(target.journal);
+    removeIfThereSync(target.journal);
     throw new Error('another process has just changed the file');
   }
   try {
-    overwriteFile(target.place, after, known?.stats);
+    overwriteFileSync(target.place, after, known?.stats);
   } catch (error) {
     // If the rollback failed too, keep the journal for the next render.
-    if (isUndone(target, before)) removeIfThere(target.journal);
+    if (isUndone(target, before)) removeIfThereSync(target.journal);
     throw error;
   }
-  removeIfThere(target.journal);
-  syncDirectory(target.helpers);
+  removeIfThereSync(target.journal);
+  syncDirectorySync(target.helpers);
 }
 
 /**
@@ -82,15 +82,15 @@ export function recover(target: Target): Recovery {
   let outcome = chooseRecovery(journal, now?.bytes);
   if (outcome === 'completed') {
     try {
-      overwriteFile(target.place, journal.after, now?.stats);
+      overwriteFileSync(target.place, journal.after, now?.stats);
     } catch (error) {
       if (!isUndone(target, journal.before)) throw targetError(target.path, error);
       outcome = 'undone';
     }
   }
-  if (outcome === 'foreign') replaceIn(target.helpers, `${name}-aside`, found.bytes, PRIVATE);
-  removeIfThere(target.journal);
-  syncDirectory(target.helpers);
+  if (outcome === 'foreign') replaceInSync(target.helpers, `${name}-aside`, found.bytes, PRIVATE);
+  removeIfThereSync(target.journal);
+  syncDirectorySync(target.helpers);
   return outcome;
 }
 
@@ -125,7 +125,7 @@ function isTorn(now: Buffer, before: Buffer, after: Buffer): boolean {
 function isUndone(target: Target, before: Buffer): boolean {
   try {
     const now = readTarget(target);
-    if (now?.bytes.equals(before) !== true) overwriteFile(target.place, before, now?.stats);
+    if (now?.bytes.equals(before) !== true) overwriteFileSync(target.place, before, now?.stats);
     return true;
   } catch {
     return false;

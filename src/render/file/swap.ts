@@ -7,10 +7,10 @@ import {
   isSameFile,
   needsWritingInPlace,
   readState,
-  removeIfThere,
-  replaceIn,
-  syncDirectory,
-  writeNewFile,
+  removeIfThereSync,
+  replaceInSync,
+  syncDirectorySync,
+  writeNewFileSync,
 } from '../../system/files.ts';
 import { type BlockSpec, joinBlock, splitAtBlock } from './block.ts';
 import { writeInPlace } from './in-place.ts';
@@ -30,10 +30,10 @@ export type SwapKind = 'created' | 'replaced' | 'in-place';
  */
 export function keepBackup(target: Target, known: FileState | undefined): void {
   if (isOurs(target.pending)) return;
-  removeIfThere(target.old);
+  removeIfThereSync(target.old);
   if (known !== undefined && !isLinked(target.file, target.old))
-    writeNewFile(target.old, known.bytes, PRIVATE);
-  replaceIn(target.helpers, basename(target.pending), NOTHING, PRIVATE);
+    writeNewFileSync(target.old, known.bytes, PRIVATE);
+  replaceInSync(target.helpers, basename(target.pending), NOTHING, PRIVATE);
 }
 
 /** Creates a hard link. Returns false if the link cannot be created. */
@@ -49,8 +49,8 @@ function isLinked(from: string, to: string): boolean {
 /** Removes the files that `keepBackup` created. Called after the new version was verified or rolled back. */
 export function removeBackup(target: Target): void {
   // Remove the marker first. A marker without a backup would mean that the target did not exist before.
-  removeIfThere(target.pending);
-  removeIfThere(target.old);
+  removeIfThereSync(target.pending);
+  removeIfThereSync(target.old);
 }
 
 /**
@@ -69,13 +69,13 @@ export function swapIn(
   if (mayRename) {
     try {
       renameSync(target.staged, target.file);
-      syncDirectory(target.place);
+      syncDirectorySync(target.place);
       return known === undefined ? 'created' : 'replaced';
     } catch (error) {
       if (known === undefined || !needsWritingInPlace(error)) throw targetError(target.path, error);
     }
   }
-  removeIfThere(target.staged);
+  removeIfThereSync(target.staged);
   unshareBackup(target, known);
   overwriteWith(target, known?.bytes ?? Buffer.alloc(0), bytes);
   return 'in-place';
@@ -84,14 +84,14 @@ export function swapIn(
 /** Restores the version that `keepBackup` saved. */
 export function rollBack(target: Target, inPlace = false): void {
   if (!isThere(target.old)) {
-    removeIfThere(target.file);
-    syncDirectory(target.place);
+    removeIfThereSync(target.file);
+    syncDirectorySync(target.place);
     return;
   }
   if (!inPlace) {
     try {
       renameSync(target.old, target.file);
-      syncDirectory(target.place);
+      syncDirectorySync(target.place);
       return;
     } catch (error) {
       if (!needsWritingInPlace(error)) throw targetError(target.path, error);
@@ -146,8 +146,8 @@ export function whyNotWritten(error: unknown): string {
 function unshareBackup(target: Target, known: FileState | undefined): void {
   if (known === undefined || !isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats))
     return;
-  removeIfThere(target.old);
-  writeNewFile(target.old, known.bytes, PRIVATE);
+  removeIfThereSync(target.old);
+  writeNewFileSync(target.old, known.bytes, PRIVATE);
 }
 
 /**

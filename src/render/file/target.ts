@@ -1,7 +1,7 @@
 import { accessSync, constants, lstatSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
+import { type FileState, isSameFile, makePrivateDirectorySync, readState } from '../../system/files.ts';
 import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 const MAX_FILE_BYTES = 64 << 20;
@@ -180,6 +180,6 @@ function isWritable(place: PinnedPath): boolean {
 }
 
 function madeDirectory(directory: string): PinnedPath {
-  makePrivateDirectory(directory);
+  makePrivateDirectorySync(directory);
   return locate(join(directory, 'helper'));
 }

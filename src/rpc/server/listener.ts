@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { changeSocket } from '../../system/clients/socket-file.ts';
 import { systemText } from '../../system/errors.ts';
-import { moveAside } from '../../system/files.ts';
+import { moveAsideSync } from '../../system/files.ts';
 import { isPlanted } from '../../system/safe-path.ts';
 import { addressText, type RpcAddress } from '../protocol.ts';
 
@@ -135,7 +135,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return;
   if (isPlanted(path)) {
-    moveAside(path);
+    moveAsideSync(path);
     return;
   }
   if (!found.isSocket()) {

@@ -3,7 +3,12 @@ import { type FileHandle, open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
-import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
+import {
+  needsWritingInPlace,
+  overwriteFileSync,
+  removeIfThereSync,
+  requireOwnContent,
+} from '../../system/files.ts';
 import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 /** A new file is world-readable, because member names and addresses are not secret. Existing files keep their mode. */
@@ -185,7 +190,7 @@ export class SnapshotDisk implements LineStore {
       } catch (error) {
         const mayOverwrite = needsWritingInPlace(error) || codeOf(error) === 'EISDIR';
         if (known === undefined || !mayOverwrite) throw error;
-        overwriteFile(place, bytes, known);
+        overwriteFileSync(place, bytes, known);
         if (this.#openError !== undefined) await this.#open(FLAGS);
         this.#openError = undefined;
         this.#size = bytes.length;
@@ -211,7 +216,7 @@ export class SnapshotDisk implements LineStore {
    */
   async #replaceViaTemp(place: PinnedPath, bytes: Uint8Array): Promise<void> {
     const beside = compactPath(place);
-    removeIfThere(beside);
+    removeIfThereSync(beside);
     const fresh = await open(beside, FLAGS | constants.O_EXCL, this.#mode);
     try {
       await fresh.appendFile(bytes);
@@ -219,7 +224,7 @@ export class SnapshotDisk implements LineStore {
       await rename(beside, place.at());
     } catch (error) {
       await fresh.close();
-      removeIfThere(beside);
+      removeIfThereSync(beside);
       throw error;
     }
     const old = this.#handle;

@@ -23,6 +23,7 @@ import {
   overwriteFile,
   readFile,
   readState,
+  removeFile,
   removeIfThere,
   replaceFile,
 } from '../../../src/system/files.ts';
@@ -42,32 +43,46 @@ const textOf = (name: string) => readFileSync(path(name), 'utf8');
 const modeOf = (name: string) => statSync(path(name)).mode & 0o777;
 
 describe('replacing a file', () => {
-  it('leaves nothing but the new content, readable by its owner alone', () => {
-    replaceFile(path('f'), 'one');
-    replaceFile(path('f'), 'two');
+  it('leaves nothing but the new content, readable by its owner alone', async () => {
+    await replaceFile(path('f'), 'one');
+    await replaceFile(path('f'), 'two');
     expect(textOf('f')).toBe('two');
     expect(modeOf('f')).toBe(0o600);
     expect(readdirSync(directory)).toEqual(['f']);
   });
 
-  it('preserves the mode of a file, and keeps a symlink a symlink', () => {
+  it('leaves one complete content after concurrent writes', async () => {
+    const contents = ['a', 'b', 'c'].map((letter) => letter.repeat(100_000));
+    await Promise.all(contents.map((content) => replaceFile(path('f'), content)));
+    expect(contents).toContain(textOf('f'));
+    expect(readdirSync(directory)).toEqual(['f']);
+  });
+
+  it('removes the temporary files of crashed processes, but not those of running ones', async () => {
+    const temporary = (pid: number) => `.reeve-${pid}-00000000-0000-0000-0000-000000000000.tmp`;
+    for (const pid of [process.pid, process.ppid, 2 ** 23]) writeFileSync(path(temporary(pid)), '');
+    await replaceFile(path('f'), 'one');
+    expect(readdirSync(directory).sort()).toEqual([temporary(process.ppid), 'f']);
+  });
+
+  it('preserves the mode of a file, and keeps a symlink a symlink', async () => {
     mkdirSync(path('below'));
     writeFileSync(path('real'), 'old', { mode: 0o640 });
     symlinkSync('../real', path('below/link'));
     symlinkSync(path('below'), path('other'));
-    replaceFile(path('other/link'), 'new');
+    await replaceFile(path('other/link'), 'new');
     expect(textOf('real')).toBe('new');
     expect(modeOf('real')).toBe(0o640);
     expect(readdirSync(path('below'))).toEqual(['link']);
     expect(lstatSync(path('below/link')).isSymbolicLink()).toBe(true);
   });
 
-  it('reports a path that is not a regular file, without blocking on it', () => {
+  it('reports a path that is not a regular file, without blocking on it', async () => {
     mkdirSync(path('d'));
-    expect(() => replaceFile(path('d'), '')).toThrow('not a regular file');
-    expect(() => replaceFile(path('no/f'), '')).toThrow(`${path('no')} does not exist`);
+    await expect(replaceFile(path('d'), '')).rejects.toThrow('not a regular file');
+    await expect(replaceFile(path('no/f'), '')).rejects.toThrow(`${path('no')} does not exist`);
     symlinkSync('loop', path('loop'));
-    expect(() => replaceFile(path('loop'), '')).toThrow('more than 40 levels of symlinks');
+    await expect(replaceFile(path('loop'), '')).rejects.toThrow('more than 40 levels of symlinks');
   });
 
   it('does not read a file over the size limit', () => {
@@ -90,20 +105,31 @@ describe('replacing a file', () => {
   });
 });
 
+describe('removing a file', () => {
+  it('succeeds if the file is missing, and spares the target of a symlink', async () => {
+    writeFileSync(path('real'), '');
+    symlinkSync('real', path('link'));
+    for (const name of ['link', 'link', 'no/f']) await removeFile(path(name));
+    expect(readdirSync(directory)).toEqual(['real']);
+  });
+});
+
 describe('writing over a file', () => {
-  it('leaves exactly the new content, shorter or longer', () => {
+  it('leaves exactly the new content, shorter or longer', async () => {
     writeFileSync(path('f'), 'some text');
     const place = locate(path('f'));
     const known = statSync(path('f'));
-    overwriteFile(place, Buffer.from('less'), known);
+    await overwriteFile(place, Buffer.from('less'), known);
     expect(textOf('f')).toBe('less');
-    overwriteFile(place, Buffer.from('more than that'), known);
+    await overwriteFile(place, Buffer.from('more than that'), known);
     expect(textOf('f')).toBe('more than that');
     expect(readState(place)?.bytes.toString()).toBe('more than that');
     // Whoever put another file there must not be given the content.
     renameSync(path('f'), path('g'));
     writeFileSync(path('f'), 'a trap');
-    expect(() => overwriteFile(place, Buffer.from('secret'), known)).toThrow('has just replaced the file');
+    await expect(overwriteFile(place, Buffer.from('secret'), known)).rejects.toThrow(
+      'has just replaced the file',
+    );
     expect(textOf('f')).toBe('a trap');
     place.close();
   });
@@ -120,10 +146,10 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     expect(textOf('secret')).toBe('of root');
   });
 
-  it('replaces a file there, which keeps its owner', () => {
+  it('replaces a file there, which keeps its owner', async () => {
     writeFileSync(path('theirs/f'), 'old');
     chownSync(path('theirs/f'), NOBODY, NOBODY);
-    replaceFile(path('theirs/f'), 'new');
+    await replaceFile(path('theirs/f'), 'new');
     expect(textOf('theirs/f')).toBe('new');
     expect(statSync(path('theirs/f')).uid).toBe(NOBODY);
   });
@@ -132,7 +158,7 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
     writeFileSync(path('theirs/keys'), 'old', { mode: 0o600 });
     chownSync(path('theirs/keys'), NOBODY, NOBODY);
     await expect(openToAppend(path('theirs/keys'))).rejects.toThrow('belongs to another user');
-    replaceFile(path('theirs/keys'), 'new', 0o600);
+    await replaceFile(path('theirs/keys'), 'new', 0o600);
     expect([textOf('theirs/keys'), statSync(path('theirs/keys')).uid]).toEqual(['new', 0]);
     const file = await openToAppend(path('theirs/keys'));
     await file.appendFile('er');
@@ -159,52 +185,52 @@ describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', ()
   it.each([
     ['to a file', () => symlinkSync(path('secret'), path('theirs/f')), 'theirs/f'],
     ['to a directory', () => symlinkSync(directory, path('theirs/d')), 'theirs/d/secret'],
-  ])('follows no link %s', (_title, plant, name) => {
+  ])('follows no link %s', async (_title, plant, name) => {
     plant();
-    expect(() => replaceFile(path(name), 'new')).toThrow('another user could have created');
+    await expect(replaceFile(path(name), 'new')).rejects.toThrow('another user could have created');
   });
 
-  it("does not write to a file that may be a hard link to one of root's files", () => {
+  it("does not write to a file that may be a hard link to one of root's files", async () => {
     linkSync(path('secret'), path('theirs/f'));
     const place = locate(path('theirs/f'));
-    expect(() => overwriteFile(place, Buffer.from('new'), statSync(place.at()))).toThrow(
+    await expect(overwriteFile(place, Buffer.from('new'), statSync(place.at()))).rejects.toThrow(
       'has another hard link',
     );
     place.close();
-    replaceFile(path('theirs/f'), 'new');
+    await replaceFile(path('theirs/f'), 'new');
   });
 
-  it('follows only its own symlinks in a directory like /tmp', () => {
+  it('follows only its own symlinks in a directory like /tmp', async () => {
     mkdirSync(path('tmp'));
     chmodSync(path('tmp'), 0o1777);
     writeFileSync(path('real'), 'old');
     symlinkSync(path('real'), path('tmp/own'));
-    replaceFile(path('tmp/own'), 'new');
+    await replaceFile(path('tmp/own'), 'new');
     expect(textOf('real')).toBe('new');
     chmodSync(path('tmp'), 0o777);
-    expect(() => replaceFile(path('tmp/own'), 'newer')).toThrow('another user could have created');
+    await expect(replaceFile(path('tmp/own'), 'newer')).rejects.toThrow('another user could have created');
   });
 });
 
 describe('a directory of the agent', () => {
-  it('is made with those above it, for its owner alone, and may be there', () => {
-    makePrivateDirectory(path('a/b/c'));
-    makePrivateDirectory(path('a/b/c'));
+  it('is made with those above it, for its owner alone, and may be there', async () => {
+    await makePrivateDirectory(path('a/b/c'));
+    await makePrivateDirectory(path('a/b/c'));
     expect(['a', 'a/b', 'a/b/c'].map(modeOf)).toEqual([0o700, 0o700, 0o700]);
   });
 
-  it('that cannot be created is reported with the system error', () => {
-    expect(() => makePrivateDirectory('/proc/self/a/b')).toThrow('ENOENT');
+  it('that cannot be created is reported with the system error', async () => {
+    await expect(makePrivateDirectory('/proc/self/a/b')).rejects.toThrow('ENOENT');
     writeFileSync(path('f'), '');
-    expect(() => makePrivateDirectory(path('f/a'))).toThrow('not a directory');
+    await expect(makePrivateDirectory(path('f/a'))).rejects.toThrow('not a directory');
   });
 
-  it.runIf(IS_ROOT)('is not made behind a link of another user', () => {
+  it.runIf(IS_ROOT)('is not made behind a link of another user', async () => {
     mkdirSync(path('theirs'));
     mkdirSync(path('of-root'));
     symlinkSync(path('of-root'), path('theirs/render'));
     chownSync(path('theirs'), NOBODY, NOBODY);
-    expect(() => makePrivateDirectory(path('theirs/render/hosts'))).toThrow('is a symlink');
+    await expect(makePrivateDirectory(path('theirs/render/hosts'))).rejects.toThrow('is a symlink');
     expect(readdirSync(path('of-root'))).toEqual([]);
   });
 });
@@ -227,10 +253,10 @@ describe.runIf(IS_ROOT)('a world-writable directory used by root', () => {
     expect(() => readFile(join(within, 'f'))).toThrow(refused);
   });
 
-  it("may contain directories with the names of reeve's helper files, which are moved aside", () => {
+  it("may contain directories with the names of reeve's helper files, which are moved aside", async () => {
     const at = planted('helper', (made) => mkdirSync(made));
     writeFileSync(join(at, 'so that it cannot be removed'), '');
-    removeIfThere(at);
+    await removeIfThere(at);
     expect(readdirSync(directory)).toEqual([expect.stringMatching(/^helper\../)]);
   });
 
