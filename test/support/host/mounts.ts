@@ -20,10 +20,10 @@ export class MountSpace {
   readonly #holder: ChildProcess;
   readonly #pid: number;
 
-  /** Runs `script` (shell) in a fresh namespace, which lives until `close`. Rejects with what the script said. */
+  /** Runs `script` (shell) in a fresh namespace, which lives until `close` or the end of this process. Rejects with what the script said. */
   static async open(script: string): Promise<MountSpace> {
-    const holder = spawn('unshare', ['--mount', 'sh', '-ec', `${script}\necho ready\nexec sleep 600`], {
-      stdio: ['ignore', 'pipe', 'pipe'],
+    const holder = spawn('unshare', ['--mount', 'sh', '-ec', `${script}\necho ready\nexec cat`], {
+      stdio: 'pipe',
     });
     const [output] = (await Promise.race([once(holder.stdout, 'data'), once(holder.stderr, 'data')])) as [
       Buffer,
