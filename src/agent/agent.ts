@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../base/errors.ts';
 import { loadConfig } from '../config/load.ts';
 import type { GivenFlag } from '../config/read/flags.ts';
-import type { AgentSettings, CheckedConfig } from '../config/settings.ts';
+import type { AgentConfig, CheckedConfig } from '../config/settings.ts';
 import { joinAddresses, startDiscovery } from '../discovery/discovery.ts';
 import { AgentLog } from '../log/logging.ts';
 import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/output.ts';
@@ -46,7 +46,7 @@ export async function runAgent(
   const closing: (() => Promise<void> | undefined)[] = [];
   try {
     const checked = await loadConfig(flags, processHost.env, processHost.host);
-    const { logLevel: level, logFormat: format } = checked.settings;
+    const { logLevel: level, logFormat: format } = checked.config;
     const json =
       format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(processHost.now) : undefined;
     if (json !== undefined) ui = jsonAnnouncer(processHost.out, processHost.err, json);
@@ -58,12 +58,12 @@ export async function runAgent(
       journal: processHost.journal,
       now: processHost.now,
     });
-    const syslog = startSyslog(checked.settings, log);
+    const syslog = startSyslog(checked.config, log);
     closing.push(() => syslog?.close());
     const warn = (text: string): void => log.write('WARN', 'agent', text);
-    const metrics = startMetrics(checked.settings, processHost.host, warn, controller.signal);
+    const metrics = startMetrics(checked.config, processHost.host, warn, controller.signal);
     closing.push(() => metrics?.close());
-    return await runWith(checked.settings, {
+    return await runWith(checked.config, {
       flags,
       processHost,
       ui,
@@ -83,19 +83,19 @@ export async function runAgent(
 }
 
 /** If syslog is enabled, copies the whole log to syslog, starting with the first line. */
-function startSyslog({ syslogFacility: facility }: AgentSettings, log: AgentLog): Syslog | undefined {
+function startSyslog({ syslogFacility: facility }: AgentConfig, log: AgentLog): Syslog | undefined {
   if (facility === undefined) return undefined;
   const syslog = new Syslog({ facility, onError: (text) => log.write('WARN', 'agent', text) });
   log.tapInto(syslog);
   return syslog;
 }
 
-async function runWith(settings: AgentSettings, run: Run): Promise<number> {
+async function runWith(config: AgentConfig, run: Run): Promise<number> {
   const { processHost, log, ui, metrics, until } = run;
   const signals = processHost.signals(until);
   const predecessor = processHost.processes?.predecessor;
-  const takeover = predecessor && (await takeOver(predecessor, settings));
-  const agent = await RunningAgent.start(settings, { processHost, log, ui, metrics, takeover });
+  const takeover = predecessor && (await takeOver(predecessor, config));
+  const agent = await RunningAgent.start(config, { processHost, log, ui, metrics, takeover });
   if (predecessor !== undefined) reportRunning(predecessor);
   const background = new AbortController();
   const needsReload = takeover?.handover.needsReload === true;
@@ -125,7 +125,7 @@ function stop(agent: RunningAgent, signals: SignalSource, code: number): Promise
 async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promise<Outcome> {
   const { ui, log } = run;
   ui.heading('Serf agent running!');
-  for (const line of bannerLines(agent.settings, agent.cluster.stats().get('encrypted') === 'true'))
+  for (const line of bannerLines(agent.config, agent.cluster.stats().get('encrypted') === 'true'))
     ui.detail(line);
   // A restarted agent is still a member, so it skips `start_join`. It handles pending signals in the same way as an
   // agent that is already running.
@@ -146,7 +146,7 @@ async function live(agent: RunningAgent, signals: SignalSource, run: Run): Promi
 /** A failed join is fatal here, because `start_join` means that the agent must not run without its cluster. */
 async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   const { ui } = run;
-  const { start_join: addresses, replay_on_join: replay } = agent.settings.config.values;
+  const { start_join: addresses, replay_on_join: replay } = agent.config.values;
   if (addresses.length === 0) return;
   ui.heading(`Joining cluster...(replay: ${replay})`);
   const count = await agent.join(await joinAddresses(addresses, run), replay);
@@ -165,15 +165,15 @@ async function interrupted(signals: SignalSource): Promise<number> {
 async function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): Promise<Outcome> {
   const { processHost, ui, log, flags, metrics, until } = run;
   const load = (): Promise<CheckedConfig> => loadConfig(flags, processHost.env, processHost.host);
-  const started = agent.settings;
+  const started = agent.config;
   if (run.needsReload === true) await reload({ agent, started, log, ui, load });
   return supervise(
     {
       signals,
       ui,
       ended: agent.ended,
-      leaveOnTerminate: () => agent.settings.config.values.leave_on_terminate,
-      skipLeaveOnInterrupt: () => agent.settings.config.values.skip_leave_on_interrupt,
+      leaveOnTerminate: () => agent.config.values.leave_on_terminate,
+      skipLeaveOnInterrupt: () => agent.config.values.skip_leave_on_interrupt,
       leave: () => agent.leave(),
       reload: () => reload({ agent, started, log, ui, load }),
       dumpMetrics: () => {

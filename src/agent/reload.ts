@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../base/errors.ts';
-import type { AgentSettings, CheckedConfig } from '../config/settings.ts';
+import type { AgentConfig, CheckedConfig } from '../config/settings.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { AgentLog } from '../log/logging.ts';
@@ -50,8 +50,8 @@ function* isSameValue(a: unknown, b: unknown): Steps<boolean> {
 /**
  * Finds the secret files that have the same path as at startup but different content. Returns their configuration keys.
  */
-function changedSecrets(started: AgentSettings, after: AgentSettings): readonly ConfigKey[] {
-  const { values } = after.config;
+function changedSecrets(started: AgentConfig, after: AgentConfig): readonly ConfigKey[] {
+  const { values } = after;
   const keys: ConfigKey[] = [];
   if (values.rpc_auth_file !== '' && started.rpcAuth !== after.rpcAuth) keys.push('rpc_auth_file');
   if (values.http_token_file !== '' && started.http?.token !== after.http?.token)
@@ -63,8 +63,8 @@ function changedSecrets(started: AgentSettings, after: AgentSettings): readonly 
 }
 
 export interface ReloadOptions {
-  readonly agent: Pick<RunningAgent, 'settings' | 'check' | 'apply'>;
-  readonly started: AgentSettings;
+  readonly agent: Pick<RunningAgent, 'config' | 'check' | 'apply'>;
+  readonly started: AgentConfig;
   readonly log: Pick<AgentLog, 'write'>;
   readonly ui: Announcer;
   readonly load: () => Promise<CheckedConfig>;
@@ -77,7 +77,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   try {
     checked = await load();
     await yieldToEventLoop();
-    await agent.check(checked.settings);
+    await agent.check(checked.config);
   } catch (error) {
     ui.error(messageOf(error));
     ui.error('Failed to reload configs');
@@ -85,11 +85,11 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
     return;
   }
   for (const note of checked.notes) ui.heading(note);
-  const { settings } = checked;
-  const plan = await planReload(started.config.values, agent.settings.config.values, settings.config.values);
-  const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, settings)])];
+  const { config } = checked;
+  const plan = await planReload(started.values, agent.config.values, config.values);
+  const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, config)])];
   try {
-    await agent.apply(settings, needsRestart);
+    await agent.apply(config, needsRestart);
   } catch (error) {
     ui.error(`Failed to update tags: ${messageOf(error)}`);
   }

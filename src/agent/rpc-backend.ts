@@ -117,7 +117,7 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
  * reports the same groups as Serf.
  */
 function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, string>> {
-  const { cluster, settings, tags, features } = parts;
+  const { cluster, config, tags, features } = parts;
   const counters = parts.counters();
   const agent = { name: cluster.localMember().name, version: `${PROGRAM} ${VERSION}` };
   const own: readonly (readonly [string, ReadonlyMap<string, string>])[] = [
@@ -132,7 +132,7 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
     ['runtime', runtimeStats()],
     ['serf', cluster.stats()],
     ['tags', tags.current],
-    ['event_handlers', new Map(settings().handlers.flatMap(handlerStats))],
+    ['event_handlers', new Map(config().handlers.flatMap(handlerStats))],
     ...own.filter(([, group]) => group.size > 0),
   ]);
 }

@@ -1,5 +1,5 @@
 import { messageOf } from '../base/errors.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { type Mdns, startMdns } from '../discovery/mdns/mdns.ts';
 import { AgentTags } from '../feature/agent-tags.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
@@ -38,7 +38,7 @@ const MAX_RESTART_STOP_MS = 1_500;
 
 /** State that lasts from the beginning of startup until the agent exits. */
 interface Lifecycle {
-  settings: AgentSettings;
+  config: AgentConfig;
   /** The configuration keys that changed since startup and take effect only after a restart. */
   needsRestart: readonly string[];
   readonly ended: Promise<number>;
@@ -52,7 +52,7 @@ interface Parts extends Features {
   readonly mdns: Mdns | undefined;
   readonly server: RpcServer;
   /** The settings at startup. */
-  readonly started: AgentSettings;
+  readonly started: AgentConfig;
 }
 
 /** A node together with its handlers, RPC server and files. */
@@ -65,12 +65,12 @@ export class RunningAgent {
    *
    * @throws CodedError with the line to print; after such an error, nothing is left running
    */
-  static async start(settings: AgentSettings, context: StartContext): Promise<RunningAgent> {
+  static async start(config: AgentConfig, context: StartContext): Promise<RunningAgent> {
     let end: (code: number) => void = () => undefined;
     const ended = new Promise<number>((resolve) => {
       end = resolve;
     });
-    const lifecycle: Lifecycle = { settings, needsRestart: [], ended, end, cleanups: [] };
+    const lifecycle: Lifecycle = { config, needsRestart: [], ended, end, cleanups: [] };
     try {
       return new RunningAgent(lifecycle, await startParts(lifecycle, context));
     } catch (error) {
@@ -89,8 +89,8 @@ export class RunningAgent {
     return this.#lifecycle.ended;
   }
 
-  get settings(): AgentSettings {
-    return this.#lifecycle.settings;
+  get config(): AgentConfig {
+    return this.#lifecycle.config;
   }
 
   get cluster(): Cluster {
@@ -136,10 +136,10 @@ export class RunningAgent {
   }
 
   /** Rejects with a CodedError if `apply` would fail. Changes nothing. */
-  async check(settings: AgentSettings): Promise<void> {
-    refuseConflicts(settings);
-    this.#parts.host.tags.reconfigured(this.settings.tags, settings.tags);
-    for (const feature of this.#parts.all) await feature.prepareReload?.(settings);
+  async check(config: AgentConfig): Promise<void> {
+    refuseConflicts(config);
+    this.#parts.host.tags.reconfigured(this.config.tags, config.tags);
+    for (const feature of this.#parts.all) await feature.prepareReload?.(config);
   }
 
   /**
@@ -147,14 +147,14 @@ export class RunningAgent {
    * are not applied. Rejects if the new tags could not be gossiped. In that case, all other settings have already been
    * applied.
    */
-  async apply(settings: AgentSettings, needsRestart: readonly string[]): Promise<void> {
+  async apply(config: AgentConfig, needsRestart: readonly string[]): Promise<void> {
     const { log, tags } = this.#parts.host;
-    const changed = tags.reconfigured(this.settings.tags, settings.tags);
-    this.#lifecycle.settings = settings;
+    const changed = tags.reconfigured(this.config.tags, config.tags);
+    this.#lifecycle.config = config;
     this.#lifecycle.needsRestart = needsRestart;
-    log.setLevel(settings.logLevel);
+    log.setLevel(config.logLevel);
     // Start all reloads in the same tick, so that no event is handled with a mix of old and new settings.
-    await Promise.all(this.#parts.all.map((feature) => feature.reload?.(settings)));
+    await Promise.all(this.#parts.all.map((feature) => feature.reload?.(config)));
     if (changed !== undefined) await tags.replace(changed);
   }
 
@@ -210,22 +210,22 @@ async function prepareHost(
   lifecycle: Lifecycle,
   { processHost: { env, now }, log, metrics, takeover }: StartContext,
 ) {
-  const { settings, cleanups } = lifecycle;
-  const { values } = settings.config;
+  const { config, cleanups } = lifecycle;
+  const { values } = config;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
   if (values.state_dir !== '') {
     const lock = await lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
-  const read = readStartState(settings, (text) => log.write('INFO', 'agent', text));
-  const state = takeover === undefined ? read : inheritedState(read, settings, takeover.handover);
+  const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
+  const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
-  const history = new HistoryRecorder({ nodeName: settings.nodeName, values, now, warn });
+  const history = new HistoryRecorder({ nodeName: config.nodeName, values, now, warn });
   cleanups.push(() => history.stop());
   const { protocol: protocolVersion, tags_file: file } = values;
   const tags = new AgentTags({ tags: state.tags, protocolVersion, file, warn });
   cleanups.push(() => tags.close());
-  const current = { settings: () => lifecycle.settings, needsRestart: () => lifecycle.needsRestart };
+  const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
   const startup: StartupHost = {
     env,
     now,
@@ -241,7 +241,7 @@ async function prepareHost(
 }
 
 async function startNode(
-  { settings, end, cleanups }: Lifecycle,
+  { config, end, cleanups }: Lifecycle,
   startup: StartupHost,
   keys: readonly Uint8Array[],
   takeover: Takeover | undefined,
@@ -249,7 +249,7 @@ async function startNode(
   const { log, metrics, history, tags } = startup;
   await takeover?.claimPort();
   const cluster = await startCluster(
-    settings,
+    config,
     { keys, tags: tags.current },
     {
       resume: takeover?.handover.node,
@@ -277,7 +277,7 @@ async function startNode(
 }
 
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
-  const { settings, end, cleanups } = lifecycle;
+  const { config, end, cleanups } = lifecycle;
   start.ui.heading('Starting Serf agent...');
   const { startup, keys } = await prepareHost(lifecycle, start);
   const features = await startFeatures(
@@ -320,8 +320,8 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   servers.push(http);
   cleanups.push(() => http.close());
   await features.dns.start();
-  await features.renderers.start(settings.renderers);
-  return { ...features, backend, mdns, server, started: settings };
+  await features.renderers.start(config.renderers);
+  return { ...features, backend, mdns, server, started: config };
 }
 
 async function cleanUp({ cleanups }: Lifecycle): Promise<void> {

@@ -1,5 +1,5 @@
 import { hostPort } from '../base/address.ts';
-import type { HttpSettings } from '../config/settings.ts';
+import type { HttpConfig } from '../config/settings.ts';
 import type { HttpBackend } from '../http/backend.ts';
 import type { HttpServer } from '../http/server.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
@@ -23,7 +23,7 @@ interface RunningHttp {
  * therefore does not wait for the server, and a failed bind is retried.
  */
 export function startHttp(context: AgentContext, backend: HttpBackend): RunningHttp {
-  const { http } = context.settings();
+  const { http } = context.config();
   const ended = new AbortController();
   let server: HttpServer | undefined;
   const onListening = (open: HttpServer): void => {
@@ -43,17 +43,17 @@ export function startHttp(context: AgentContext, backend: HttpBackend): RunningH
 
 async function run(
   context: AgentContext,
-  http: HttpSettings,
+  http: HttpConfig,
   backend: HttpBackend,
   onListening: (server: HttpServer) => void,
   until: AbortSignal,
 ): Promise<void> {
-  const { log, settings, metrics, processHost } = context;
+  const { log, config, metrics, processHost } = context;
   const { HttpServer: Server, Histograms } = await import('../http/server.ts');
   const measured = new Histograms();
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port, hosts, token } = http;
-  const { rpcOthers, rpcAuth } = settings();
+  const { rpcOthers, rpcAuth } = config();
   // Untrusted local users need a token to read over HTTP, unless they may already read from the RPC port without a key.
   const isOpen = rpcOthers !== 'none' && rpcAuth === '';
   const options = {
@@ -82,7 +82,7 @@ async function run(
   }
 }
 
-function listenError({ host, port }: HttpSettings, why: string, code: string): string {
+function listenError({ host, port }: HttpConfig, why: string, code: string): string {
   const owner = code === 'EADDRINUSE' ? ownerOfPort({ ip: host, port }, ['tcp']) : undefined;
   const by = owner === undefined ? '' : ` (by ${owner})`;
   return `HTTP cannot listen at ${hostPort({ ip: host, port })}: ${why}${by}; the agent keeps running and will retry`;

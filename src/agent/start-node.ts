@@ -1,7 +1,7 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { readTagsFile } from '../config/tags-file.ts';
 import { virtualIpsOf } from '../duties/virtual-ips.ts';
 import { requireStateDirectory } from '../jobs/config.ts';
@@ -34,17 +34,17 @@ export interface StartState {
  * Reads the tags file and the keyring file. `report` receives Serf's log lines about these files.
  * @throws CodedError with Serf's message
  */
-export function readStartState(settings: AgentSettings, report: (text: string) => void): StartState {
-  const { values } = settings.config;
+export function readStartState(config: AgentConfig, report: (text: string) => void): StartState {
+  const { values } = config;
   try {
-    refuseConflicts(settings);
+    refuseConflicts(config);
     const tags = values.tags_file === '' ? undefined : readTagsFile(values.tags_file);
     const keys = values.keyring_file === '' ? undefined : readKeyringFile(values.keyring_file);
     if (tags !== undefined) report(`Restored ${tags.size} tag(s) from ${values.tags_file}`);
     if (keys !== undefined) report(`Restored keyring with ${keys.length} keys from ${values.keyring_file}`);
     return {
-      tags: tags ?? settings.tags,
-      keys: keys ?? (settings.encryptKey === undefined ? [] : [settings.encryptKey]),
+      tags: tags ?? config.tags,
+      keys: keys ?? (config.encryptKey === undefined ? [] : [config.encryptKey]),
     };
   } catch (error) {
     throw new CodedError('ERR_SETUP', `Failed to setup the Serf agent: ${messageOf(error)}`, {
@@ -58,14 +58,14 @@ export function readStartState(settings: AgentSettings, report: (text: string) =
  *
  * @throws CodedError `ERR_CONFIG_EXCLUSIVE` with Serf's text, or `ERR_JOB_STATE_DIR`
  */
-export function refuseConflicts({ config, tags, encryptKey, jobs }: AgentSettings): void {
-  if (config.values.tags_file !== '' && tags.size > 0) {
+export function refuseConflicts({ values, tags, encryptKey, jobs }: AgentConfig): void {
+  if (values.tags_file !== '' && tags.size > 0) {
     throw new CodedError('ERR_CONFIG_EXCLUSIVE', 'Tags config not allowed while using tag files');
   }
-  if (config.values.keyring_file !== '' && encryptKey !== undefined) {
+  if (values.keyring_file !== '' && encryptKey !== undefined) {
     throw new CodedError('ERR_CONFIG_EXCLUSIVE', 'Encryption key not allowed while using a keyring');
   }
-  requireStateDirectory(jobs, config.values.state_dir);
+  requireStateDirectory(jobs, values.state_dir);
 }
 
 export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
@@ -77,16 +77,16 @@ export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' |
  * @throws CodedError with Serf's message, naming the process that uses the port if that process can be identified
  */
 export async function startCluster(
-  settings: AgentSettings,
+  config: AgentConfig,
   state: StartState,
   hooks: ClusterHooks,
 ): Promise<Cluster> {
   try {
-    return await Cluster.start({ ...clusterOptions(settings, state), ...hooks });
+    return await Cluster.start({ ...clusterOptions(config, state), ...hooks });
   } catch (error) {
     throw new CodedError(
       'ERR_START',
-      `Failed to start the Serf agent: Error creating Serf: ${why(settings, error)}`,
+      `Failed to start the Serf agent: Error creating Serf: ${why(config, error)}`,
       {
         cause: error,
       },
@@ -94,23 +94,23 @@ export async function startCluster(
   }
 }
 
-function clusterOptions(settings: AgentSettings, state: StartState): ClusterOptions {
-  const { values } = settings.config;
-  const protocol = protocolOptions(settings);
+function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions {
+  const { values } = config;
+  const protocol = protocolOptions(config);
   return {
-    nodeName: settings.nodeName,
-    bind: settings.bind,
-    advertise: settings.advertise,
-    virtualIps: virtualIpsOf(settings.duties),
-    profile: settings.profile,
+    nodeName: config.nodeName,
+    bind: config.bind,
+    advertise: config.advertise,
+    virtualIps: virtualIpsOf(config.duties),
+    profile: config.profile,
     tags: state.tags,
     keys: state.keys,
-    label: settings.label,
+    label: config.label,
     coalesce: COALESCE,
-    ...(settings.snapshotPath === '' ? {} : { snapshot: snapshotOf(settings) }),
+    ...(config.snapshotPath === '' ? {} : { snapshot: snapshotOf(config) }),
     swim: {
       ...protocol.swim,
-      cidrsAllowed: settings.cidrsAllowed,
+      cidrsAllowed: config.cidrsAllowed,
       // Without `lastIncarnation`, old gossip could briefly bring back a service that was removed while the agent was
       // stopped.
       ...(state.tags.has(SERVICES_TAG) && { lastIncarnation: incarnationAt(Date.now()) }),
@@ -123,9 +123,9 @@ function clusterOptions(settings: AgentSettings, state: StartState): ClusterOpti
 }
 
 /** The errors that startup would report for the node's settings. Opens nothing. */
-export function nodeConfigErrors(settings: AgentSettings, state: StartState): readonly CodedError[] {
-  const { bind, advertise } = settings;
-  const options = clusterOptions(settings, state);
+export function nodeConfigErrors(config: AgentConfig, state: StartState): readonly CodedError[] {
+  const { bind, advertise } = config;
+  const options = clusterOptions(config, state);
   // If the advertise address would be chosen automatically, validate with a placeholder, so that the result does not
   // depend on this host.
   const isChosen = advertise === undefined && /^(?:0\.0\.0\.0|::)$/.test(bind.ip);
@@ -134,7 +134,7 @@ export function nodeConfigErrors(settings: AgentSettings, state: StartState): re
     : options;
   const errors = serfConfigErrors(serfConfigOf({ ...known, keys: [] }, bind.port));
   try {
-    encodeTags(state.tags, settings.config.values.protocol);
+    encodeTags(state.tags, config.values.protocol);
     return errors;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -143,7 +143,7 @@ export function nodeConfigErrors(settings: AgentSettings, state: StartState): re
 }
 
 /** Builds the protocol options from a configuration. The options do not depend on the runtime that hosts the node. */
-export function protocolOptions({ config: { values } }: AgentSettings) {
+export function protocolOptions({ values }: AgentConfig) {
   return {
     swim: {
       enableCompression: values.enable_compression,
@@ -167,8 +167,8 @@ export function protocolOptions({ config: { values } }: AgentSettings) {
   } as const satisfies Pick<ClusterOptions, 'swim' | 'serf'>;
 }
 
-function snapshotOf({ config, snapshotPath: path }: AgentSettings): SnapshotOptions {
-  return { path, rejoinAfterLeave: config.values.rejoin_after_leave };
+function snapshotOf({ values, snapshotPath: path }: AgentConfig): SnapshotOptions {
+  return { path, rejoinAfterLeave: values.rejoin_after_leave };
 }
 
 /** Returns a function that saves the keyring file. That function returns an error message on failure. */
@@ -184,17 +184,17 @@ function keyringWriter(path: string): (keys: readonly Uint8Array[]) => string | 
 }
 
 /** Returns the error's message, prefixed with the name of the layer that failed, as in Serf. */
-function why(settings: AgentSettings, error: unknown): string {
+function why(config: AgentConfig, error: unknown): string {
   const text = messageOf(error);
   if (!(error instanceof CodedError)) return text;
   if (error.code === 'ERR_KEY_SIZE') return `Failed to create memberlist: ${text}`;
   if (error.code !== 'ERR_BIND') return text;
-  const hint = bindHint(settings, codeOf(error.cause));
+  const hint = bindHint(config, codeOf(error.cause));
   return `Failed to create memberlist: Could not set up network transport: failed to obtain an address: ${text}${hint}`;
 }
 
 /** Returns a hint for a failed bind. The hint names the process that uses the address, or suggests another fix. */
-function bindHint({ bind }: AgentSettings, code: string): string {
+function bindHint({ bind }: AgentConfig, code: string): string {
   if (code === 'EADDRNOTAVAIL') {
     return `; no network interface of this host has ${bind.ip}: set -bind to an address of this host`;
   }

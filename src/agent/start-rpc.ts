@@ -32,7 +32,7 @@ interface TcpAddress {
  * @throws CodedError with Serf's message, naming the process that uses the port if that process can be identified
  */
 export async function startRpc(context: AgentContext, backend: RpcBackend): Promise<RpcServer> {
-  const { rpc_addr: address } = context.settings().config.values;
+  const { rpc_addr: address } = context.config().values;
   let tcp: TcpAddress | undefined;
   try {
     tcp = rpcPort(address);
@@ -62,8 +62,8 @@ async function listenAt(
   tcp: TcpAddress | undefined,
 ): Promise<RpcServer> {
   const { env, uid } = context.processHost;
-  const settings = context.settings();
-  const { values } = settings.config;
+  const config = context.config();
+  const { values } = config;
   const ports = tcp === undefined ? [] : [tcp];
   const wanted = values.rpc_socket;
   const path =
@@ -73,7 +73,7 @@ async function listenAt(
           stateDir: values.state_dir,
           env,
           uid,
-          shared: settings.rpcSocketGroup !== undefined,
+          shared: config.rpcSocketGroup !== undefined,
         })
       : wanted;
   const server = await listen(context, backend, ports);
@@ -130,23 +130,23 @@ function isTakenByUntrustedUser(context: AgentContext, tcp: TcpAddress): boolean
 
 /** Grants `rpc_socket_group` access to the socket. If that fails, the socket still works for the agent's user. */
 function share(context: AgentContext, path: string): void {
-  const { rpcSocketGroup: gid, config } = context.settings();
+  const { rpcSocketGroup: gid, values } = context.config();
   if (gid === undefined) return;
   try {
-    shareSocket(path, gid, config.values.rpc_socket === '');
+    shareSocket(path, gid, values.rpc_socket === '');
   } catch (error) {
-    const text = `rpc_socket_group '${config.values.rpc_socket_group}' cannot use ${path}: ${messageOf(error)}`;
+    const text = `rpc_socket_group '${values.rpc_socket_group}' cannot use ${path}: ${messageOf(error)}`;
     writeLog(context, 'WARN', `${text}; run the agent as root, or as a member of the group`);
   }
 }
 
 function listen(
-  { log, metrics, settings }: AgentContext,
+  { log, metrics, config }: AgentContext,
   backend: RpcBackend,
   listeners: readonly RpcAddress[],
 ): Promise<RpcServer> {
   const onMeasured = metrics && ((name: string) => metrics.count(name, 1));
-  const { rpcAuth: authKey, rpcOthers: others } = settings();
+  const { rpcAuth: authKey, rpcOthers: others } = config();
   return RpcServer.listen({
     backend,
     listeners,

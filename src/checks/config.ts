@@ -85,7 +85,7 @@ const CHECK_FIELDS = {
   },
 } as const satisfies BlockFields;
 
-export interface CheckSettings {
+export interface CheckConfig {
   readonly spec: CheckSpec;
   readonly program: SupervisedSpec | undefined;
 }
@@ -93,16 +93,13 @@ export interface CheckSettings {
 type Check = Stated<typeof CHECK_FIELDS>;
 
 /** @throws CodedError `ERR_CHECK` or `ERR_HANDLER_SPEC` naming the check */
-export function checkSpecs(
-  blocks: ReadonlyMap<string, Block>,
-  sources: SpecSources,
-): readonly CheckSettings[] {
+export function checkSpecs(blocks: ReadonlyMap<string, Block>, sources: SpecSources): readonly CheckConfig[] {
   if (blocks.size > MAX_CHECKS) {
     throw invalid(
       `There are ${blocks.size} checks, but the limit is ${MAX_CHECKS}. Remove some checks, or combine several checks in a script.`,
     );
   }
-  const checks = [...blocks].map(([name, block]): CheckSettings => {
+  const checks = [...blocks].map(([name, block]): CheckConfig => {
     const spec = specOf(name, block);
     return { spec, program: spec.kind === 'command' ? programOf(spec, block, sources) : undefined };
   });
@@ -122,7 +119,7 @@ export function checkSpecs(
  * @throws CodedError `ERR_CHECK` or `ERR_TAGS_SIZE`
  */
 export function checkTheirTags(
-  checks: readonly CheckSettings[],
+  checks: readonly CheckConfig[],
   tags: ReadonlyMap<string, string>,
   protocol: number,
 ): void {
@@ -144,7 +141,7 @@ export function checkTheirTags(
  * Returns the tags that these checks set when all the checks pass. The size of the tags is the same for other verdicts,
  * because `warning` and `failing` have as many characters as `passing`.
  */
-export function tagsOfChecks(checks: readonly CheckSettings[]): ReadonlyMap<string, string> {
+export function tagsOfChecks(checks: readonly CheckConfig[]): ReadonlyMap<string, string> {
   return tagsOf(checks.map(({ spec: { tag } }) => ({ tag, verdict: 'passing' })));
 }
 

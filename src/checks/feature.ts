@@ -54,7 +54,7 @@ export class AgentChecks implements Feature {
 
   /** @param specs the checks to run at first; `replace` changes them */
   constructor(host: StartupHost, specs: readonly CheckSpec[]) {
-    const { state_dir: directory } = host.settings().config.values;
+    const { state_dir: directory } = host.config().values;
     this.#host = host;
     const warn = (text: string): void => host.log.write('WARN', 'agent', oneLine(text));
     this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
@@ -168,7 +168,7 @@ export class AgentChecks implements Feature {
    * processes of the program.
    */
   async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
-    const program = this.#host.settings().checks.find((check) => check.spec.name === spec.name)?.program;
+    const program = this.#host.config().checks.find((check) => check.spec.name === spec.name)?.program;
     if (program === undefined || this.#handlers === undefined || this.#self === undefined)
       throw new Error('the check is no longer configured');
     const about = new Map([

@@ -7,7 +7,7 @@ import { readSources, refused, type SourceFile } from './read/file.ts';
 import { configPaths, type GivenFlag, layerFromEnvironment, layerFromFlags } from './read/flags.ts';
 import { type ConfigLayer, type MergedConfig, mergeLayers, type Refusal } from './read/merge.ts';
 import { ownerNotes } from './read/permissions.ts';
-import type { AgentSettings, CheckedConfig } from './settings.ts';
+import type { AgentConfig, CheckedConfig } from './settings.ts';
 import { checkConfig } from './validate/validate.ts';
 
 export interface ReadConfiguration {
@@ -18,7 +18,7 @@ export interface ReadConfiguration {
   readonly files: readonly SourceFile[];
   readonly merged: MergedConfig;
   /** Undefined if the values are invalid. */
-  readonly settings: AgentSettings | undefined;
+  readonly config: AgentConfig | undefined;
   /** Errors that prevent the agent from starting. */
   readonly faults: readonly Diagnostic[];
   /** The first error, with Serf's message. */
@@ -58,7 +58,7 @@ export async function readConfiguration(
   return {
     files,
     merged,
-    settings: 'error' in checked ? undefined : checked.settings,
+    config: 'error' in checked ? undefined : checked.config,
     faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
     error: refusals[0]?.error,
     notes: [...ownerNotes(paths), ...checked.notes],
@@ -75,7 +75,7 @@ export async function loadConfig(
   env: Environment,
   host: ConfigHost,
 ): Promise<CheckedConfig> {
-  const { settings, notes, error } = await readConfiguration(flags, env, host);
-  if (settings === undefined || error !== undefined) throw error;
-  return { settings, notes };
+  const { config, notes, error } = await readConfiguration(flags, env, host);
+  if (config === undefined || error !== undefined) throw error;
+  return { config, notes };
 }

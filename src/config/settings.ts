@@ -1,7 +1,7 @@
 import type { Address } from '../base/machine.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import type { CheckSettings } from '../checks/config.ts';
-import type { DnsSettings } from '../dns/config.ts';
+import type { CheckConfig } from '../checks/config.ts';
+import type { DnsConfig } from '../dns/config.ts';
 import type { DutySpec } from '../duties/config.ts';
 import type { HandlerSpec } from '../handlers/spec.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
@@ -11,14 +11,14 @@ import type { OthersMay } from '../rpc/protocol.ts';
 import type { ServiceSpec } from '../services/local/spec.ts';
 import type { Cidr, ProfileName } from '../swim/config.ts';
 import type { MergedConfig } from './read/merge.ts';
+import type { ConfigValues } from './table/table.ts';
 
 /** A validated configuration, with its values parsed into the types that the agent uses. */
-export interface AgentSettings {
-  /**
-   * The merged configuration that these settings came from. Any interval that was too short has been raised to its
-   * minimum.
-   */
-  readonly config: MergedConfig;
+export interface AgentConfig {
+  /** The value of every key. Any interval that was too short has been raised to its minimum. */
+  readonly values: ConfigValues;
+  /** `values` together with the origin of each value. */
+  readonly merged: MergedConfig;
   readonly nodeName: string;
   readonly bind: Address;
   /** If undefined, the bind address is advertised. */
@@ -36,7 +36,7 @@ export interface AgentSettings {
   /** The named handlers from the `handlers` key. */
   readonly supervised: readonly SupervisedSpec[];
   readonly duties: readonly DutySpec[];
-  readonly checks: readonly CheckSettings[];
+  readonly checks: readonly CheckConfig[];
   readonly services: readonly ServiceSpec[];
   readonly jobs: readonly JobSpec[];
   readonly renderers: readonly RendererSpec[];
@@ -52,9 +52,9 @@ export interface AgentSettings {
   /** The ID of the group that may use the unix socket. Undefined if no group is configured. */
   readonly rpcSocketGroup: number | undefined;
   /** The HTTP server; undefined for none. */
-  readonly http: HttpSettings | undefined;
+  readonly http: HttpConfig | undefined;
   /** The DNS server; undefined for none. */
-  readonly dns: DnsSettings | undefined;
+  readonly dns: DnsConfig | undefined;
   /** The syslog facility in lower case, such as `local0`. Undefined if syslog is disabled. */
   readonly syslogFacility: string | undefined;
   /** The metrics destinations (UDP and TCP); undefined if not configured. */
@@ -62,7 +62,7 @@ export interface AgentSettings {
   readonly statsite: MetricsTarget | undefined;
 }
 
-export interface HttpSettings {
+export interface HttpConfig {
   readonly host: string;
   readonly port: number;
   /** Host names that the server accepts. */
@@ -79,9 +79,9 @@ export interface MetricsTarget {
 
 export type LogFormat = 'text' | 'json';
 
-/** Settings, and the warnings to print before the agent starts. */
+/** The configuration, and the warnings to print before the agent starts. */
 export interface CheckedConfig {
-  readonly settings: AgentSettings;
+  readonly config: AgentConfig;
   /** Complete lines, without the `==> ` prefix. */
   readonly notes: readonly string[];
 }

@@ -1,4 +1,4 @@
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { Cluster } from '../runtime/cluster.ts';
@@ -25,7 +25,7 @@ const chance = systemRandom();
 
 interface JoiningAgent {
   readonly cluster: Cluster;
-  readonly settings: AgentSettings;
+  readonly config: AgentConfig;
   /** True if this process replaced a previous agent process in a planned restart. */
   readonly isRestarted?: boolean;
   join(addresses: readonly string[], replay: boolean): Promise<number>;
@@ -65,8 +65,8 @@ export async function joinAddresses(
 /** Starts every configured discovery method. All the methods run until the agent stops. */
 export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): void {
   void joinAndStayJoined(agent, context);
-  const { cluster, settings } = agent;
-  const { anchors } = settings.config.values;
+  const { cluster, config } = agent;
+  const { anchors } = config.values;
   if (anchors.length === 0) return;
   // Anchor addresses are contacted at a fixed interval, even when this agent already has peers.
   void rejoinLoop({
@@ -83,8 +83,8 @@ export function startDiscovery(agent: JoiningAgent, context: DiscoveryContext): 
  * may have restarted there without knowing any other member.
  */
 async function joinAndStayJoined(agent: JoiningAgent, context: DiscoveryContext): Promise<void> {
-  const { cluster, settings } = agent;
-  const { values } = settings.config;
+  const { cluster, config } = agent;
+  const { values } = config;
   const live = (): number => cluster.peerHealth().live;
   const isAlone = (): boolean => live() <= 1;
   const isStaying = (): boolean => cluster.state === 'alive';

@@ -50,7 +50,7 @@ export const DNS_KEYS = {
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
-export interface DnsSettings extends ZoneSettings {
+export interface DnsConfig extends ZoneSettings {
   readonly address: Address;
   readonly rateLimit: number;
 }
@@ -63,7 +63,7 @@ type DnsValues = Readonly<
 type CheckKey = <T>(key: keyof DnsValues, otherwise: T, parse: () => T) => T;
 
 /** The settings of the DNS server, or undefined if the server is disabled. Invalid values are reported as `ERR_DNS`. */
-export function dnsSettings(values: DnsValues, check: CheckKey): DnsSettings | undefined {
+export function dnsConfig(values: DnsValues, check: CheckKey): DnsConfig | undefined {
   const address = check('dns_addr', undefined, () => parseAddress(values.dns_addr));
   const rest = {
     domain: check('dns_domain', '', () => parseDomain(values.dns_domain)),

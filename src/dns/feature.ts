@@ -1,5 +1,5 @@
 import type { OwnerReport } from '../api/duties.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { hasNoJoinTargets, maxSilenceMs } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
@@ -12,10 +12,10 @@ import type { DnsServer, ServerHost } from './server/server.ts';
 /** Runs the DNS server while `dns_addr` is set. The server's code is loaded only when it is first needed. */
 export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => readonly OwnerReport[]) {
   // The settings at startup. The node keeps using them even if a reload changes the profile or disables coordinates.
-  const started = host.settings();
+  const started = host.config();
   let server: DnsServer | undefined;
   let isStopped = false;
-  const apply = async ({ dns }: AgentSettings): Promise<void> => {
+  const apply = async ({ dns }: AgentConfig): Promise<void> => {
     if (server === undefined && dns === undefined) return;
     const module = await import('./server/server.ts');
     if (isStopped) return;
@@ -33,15 +33,15 @@ export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => re
       await server?.configure(undefined);
     },
   } satisfies Feature;
-  return { ...feature, start: () => apply(host.settings()) };
+  return { ...feature, start: () => apply(host.config()) };
 }
 
 function serverHost(
   host: FeatureHost,
-  started: AgentSettings,
+  started: AgentConfig,
   ownerReports: ServerHost['ownerReports'],
 ): ServerHost {
-  const { cluster, services, settings, history, log, restartState } = host;
+  const { cluster, services, config, history, log, restartState } = host;
   // After `reeve restart`, the new process has the member list of the previous process.
   const wasReady = restartState?.['dns'] === 'ready';
   return {
@@ -49,10 +49,10 @@ function serverHost(
     services,
     ownerReports,
     clock: systemClock,
-    hasCoordinates: !started.config.values.disable_coordinates,
+    hasCoordinates: !started.values.disable_coordinates,
     maxSilenceMs: maxSilenceMs(started),
     hasJoined: () =>
-      wasReady || (cluster.counters().get(EXCHANGES) ?? 0) > 0 || hasNoJoinTargets(cluster, settings()),
+      wasReady || (cluster.counters().get(EXCHANGES) ?? 0) > 0 || hasNoJoinTargets(cluster, config()),
     hasExited: (node) => hasExited(history.journal, node),
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
   };

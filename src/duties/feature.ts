@@ -3,7 +3,7 @@ import { DUTY_QUERY, type DutyList, type DutyPhase, type OwnerReport } from '../
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import type { QueryEvent } from '../events/event.ts';
 import { clusterFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
@@ -88,11 +88,11 @@ export class DutyManager implements Feature {
    */
   constructor(host: StartupHost) {
     const { now, log } = host;
-    const settings = host.settings();
-    const { state_dir: directory } = settings.config.values;
+    const config = host.config();
+    const { state_dir: directory } = config.values;
     this.#host = host;
     this.#file = new DutyStateFile(directory, now, (text) => log.write('WARN', 'agent', oneLine(text)));
-    const rules = this.#read(settings);
+    const rules = this.#read(config);
     // Read the clock before reading the saved state. Otherwise, the time spent reading the state would lengthen the
     // saved leases.
     const startedAt = performance.now();
@@ -167,9 +167,9 @@ export class DutyManager implements Feature {
     this.#evaluate();
   }
 
-  reload(settings: AgentSettings): void {
+  reload(config: AgentConfig): void {
     if (this.#released !== undefined) return;
-    this.#duties.configure(performance.now(), this.#read(settings));
+    this.#duties.configure(performance.now(), this.#read(config));
     this.#startPolling();
     this.#evaluate();
   }
@@ -279,7 +279,7 @@ export class DutyManager implements Feature {
     this.stop();
   }
 
-  #read({ duties }: AgentSettings) {
+  #read({ duties }: AgentConfig) {
     for (const spec of duties) this.#specs.set(spec.rule.name, spec);
     return duties.map(({ rule }) => rule);
   }

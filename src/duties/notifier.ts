@@ -1,8 +1,8 @@
 import type { HandlerRun } from '../handlers/context.ts';
 import { backoffAfter } from '../handlers/kinds/retry.ts';
-import { lastLine, type SupervisedWork } from '../handlers/process/program.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { lastLine, type SupervisedWork } from '../process/program.ts';
 import { sleep } from '../system/timers.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
 

@@ -1,9 +1,9 @@
 import { asBuffer } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { plainOutcome, type RunOutcome } from '../handlers/context.ts';
-import { failureText, outcomeOf } from '../handlers/process/program.ts';
 import type { HandlerRunner } from '../handlers/runner.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { failureText, outcomeOf } from '../process/program.ts';
 
 /** The longest excerpt of a program's output that goes into an error message. */
 const MAX_EXCERPT = 200;

@@ -1,4 +1,4 @@
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ClusterFacts } from '../policy/governor-types.ts';
 import type { Cluster } from '../runtime/cluster.ts';
@@ -15,7 +15,7 @@ import type { FeatureHost } from './host.ts';
 const SILENT_INTERVALS = 3;
 
 /** How long a node may receive nothing from any member before the node counts as isolated. */
-export function maxSilenceMs({ profile }: AgentSettings): number {
+export function maxSilenceMs({ profile }: AgentConfig): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
@@ -32,18 +32,18 @@ export function steadyFacts(
 
 export function clusterFacts({
   cluster,
-  settings,
+  config,
   reachability,
-}: Pick<FeatureHost, 'cluster' | 'settings' | 'reachability'>): ClusterFacts {
+}: Pick<FeatureHost, 'cluster' | 'config' | 'reachability'>): ClusterFacts {
   const members = cluster.members();
   const { heardAt, suspects } = cluster.peerHealth();
   return {
     members,
     suspects,
     silent:
-      hasOthers(members) && systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(settings()),
+      hasOthers(members) && systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
-    nobodyToJoin: hasNoJoinTargets(cluster, settings()),
+    nobodyToJoin: hasNoJoinTargets(cluster, config()),
     reachability,
   };
 }
@@ -51,8 +51,8 @@ export function clusterFacts({
 /**
  * True if this node has no address to join. The node is then a single-node cluster and need not wait for other members.
  */
-export function hasNoJoinTargets(cluster: Cluster, settings: AgentSettings): boolean {
-  const { start_join, retry_join, anchors, discover } = settings.config.values;
+export function hasNoJoinTargets(cluster: Cluster, config: AgentConfig): boolean {
+  const { start_join, retry_join, anchors, discover } = config.values;
   const configured = start_join.length + retry_join.length + anchors.length;
   return configured === 0 && discover === '' && cluster.remembered().length === 0;
 }

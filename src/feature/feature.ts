@@ -1,6 +1,6 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 import type { RestartState } from './host.ts';
 
@@ -17,8 +17,8 @@ export interface Feature {
   onEvent?(event: ClusterEvent): void;
   onMembersChanged?(): void;
   /** Validates new settings before a reload changes anything. A rejection cancels the reload. */
-  prepareReload?(settings: AgentSettings): Promise<void>;
-  reload?(settings: AgentSettings): Promise<void> | void;
+  prepareReload?(config: AgentConfig): Promise<void>;
+  reload?(config: AgentConfig): Promise<void> | void;
   /**
    * Returns problems for `reeve health`. Unprivileged users can read the problems, so a problem must not contain
    * commands or command output.

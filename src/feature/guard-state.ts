@@ -10,11 +10,11 @@ import type { FeatureHost } from './host.ts';
 
 /** Stores guard state in `guards/KIND-NAME.json` in the state directory. Errors are logged once and are not fatal. */
 export class GuardStateFile implements GuardStateStore {
-  readonly #host: Pick<FeatureHost, 'now' | 'log' | 'settings'>;
+  readonly #host: Pick<FeatureHost, 'now' | 'log' | 'config'>;
   readonly #kind: 'renderer' | 'handler';
   #warned = false;
 
-  constructor(host: Pick<FeatureHost, 'now' | 'log' | 'settings'>, kind: 'renderer' | 'handler') {
+  constructor(host: Pick<FeatureHost, 'now' | 'log' | 'config'>, kind: 'renderer' | 'handler') {
     this.#host = host;
     this.#kind = kind;
   }
@@ -52,7 +52,7 @@ export class GuardStateFile implements GuardStateStore {
   }
 
   #path(name: string): string | undefined {
-    const { state_dir: directory } = this.#host.settings().config.values;
+    const { state_dir: directory } = this.#host.config().values;
     if (directory === '') return undefined;
     return join(directory, 'guards', `${this.#kind}-${encodeURIComponent(name)}.json`);
   }

@@ -1,6 +1,6 @@
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { ReachabilitySweep } from '../policy/reachability.ts';
@@ -32,7 +32,7 @@ export interface StartupHost {
   /** Announces the services of this member. */
   readonly localServices: LocalServices;
   /** The current settings; a reload changes them. */
-  readonly settings: () => AgentSettings;
+  readonly config: () => AgentConfig;
   /** Returns the configuration keys that changed in a reload but take effect only after a restart. */
   readonly needsRestart: () => readonly string[];
   /** The state that `Feature.prepareRestart` returned in the previous process. Undefined after an ordinary start. */

@@ -48,7 +48,7 @@ export function handlersFeature(host: FeatureHost, runner: HandlerRunner, render
     prepareRestart: () => restart.drain().then(() => ({})),
     finalRestartState: () => ({ handlers: restart.save() }),
     cancelRestart: () => restart.cancel(),
-    reload: (settings) => runner.replace(settings.handlers, settings.supervised),
+    reload: (config) => runner.replace(config.handlers, config.supervised),
     problems: () => handlerProblems(operations.list()),
     stop() {
       stopWatching();
@@ -60,9 +60,9 @@ export function handlersFeature(host: FeatureHost, runner: HandlerRunner, render
 
 /** Starts the handlers. Loads their run history if there is a state directory. */
 export function startHandlers(host: FeatureHost): HandlerRunner {
-  const { env, cluster, log, metrics, settings, history } = host;
-  const { handlers, supervised, config } = settings();
-  const { state_dir: stateDir, handler_timeout: timeoutMs } = config.values;
+  const { env, cluster, log, metrics, config, history } = host;
+  const { handlers, supervised, values } = config();
+  const { state_dir: stateDir, handler_timeout: timeoutMs } = values;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
   return new HandlerRunner({
     handlers,

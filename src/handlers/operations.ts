@@ -109,7 +109,7 @@ export class HandlerOperations {
       const text = `'${name}' is a renderer: 'reeve render ${name}' runs the renderer; add -dry-run -diff to see what would change`;
       throw new CodedError('ERR_HANDLER_UNKNOWN', text);
     }
-    if (this.#parts.settings().jobs.some((job) => job.name === name)) {
+    if (this.#parts.config().jobs.some((job) => job.name === name)) {
       const text = `'${name}' is a job, not a handler: 'reeve job run ${name}' starts a new run, and 'reeve job list' shows earlier runs`;
       throw new CodedError('ERR_HANDLER_UNKNOWN', text);
     }

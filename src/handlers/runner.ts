@@ -3,6 +3,9 @@ import { NO_BYTES } from '../base/bytes.ts';
 import { jsonIn } from '../base/text.ts';
 import type { ClusterEvent } from '../events/event.ts';
 import type { Balancer } from '../policy/balancer.ts';
+import { ChannelPool } from '../process/channels.ts';
+import { launchOf, runSupervised, type SupervisedWork } from '../process/program.ts';
+import { ScriptProcess, type ScriptResult } from '../process/script.ts';
 import { startTimer } from '../system/timers.ts';
 import {
   DEFAULT_HANDLER_LIMITS,
@@ -13,9 +16,6 @@ import {
 import { classicUnit, scriptFingerprint, scriptUnit } from './kinds/event-handlers.ts';
 import { PersistentUnit } from './kinds/persistent-unit.ts';
 import { StateUnit } from './kinds/state-unit.ts';
-import { ChannelPool } from './process/channels.ts';
-import { launchOf, runSupervised, type SupervisedWork } from './process/program.ts';
-import { ScriptProcess, type ScriptResult } from './process/script.ts';
 import { eventOfJson } from './record/event-json.ts';
 import { RunHistory } from './record/history.ts';
 import type { HandlerSpec } from './spec.ts';

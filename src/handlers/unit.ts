@@ -1,6 +1,7 @@
 import type { HandlerStatus } from '../api/handlers.ts';
 import { messageOf } from '../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
+import type { ChannelPool } from '../process/channels.ts';
 import type { Environment } from '../system/programs.ts';
 import {
   AGENT_STOPPING,
@@ -10,7 +11,6 @@ import {
   plainOutcome,
   type RunOutcome,
 } from './context.ts';
-import type { ChannelPool } from './process/channels.ts';
 import type { RunHistory, RunStart } from './record/history.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 

@@ -8,10 +8,10 @@ import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.
  * configured address is not reported.
  */
 export function bridgeProblems(
-  { cluster, settings }: Pick<FeatureHost, 'cluster' | 'settings'>,
+  { cluster, config }: Pick<FeatureHost, 'cluster' | 'config'>,
   addresses = hostAddresses,
 ): readonly HealthProblem[] {
-  const { advertise, bind } = settings();
+  const { advertise, bind } = config();
   if (advertise !== undefined || !['0.0.0.0', '::'].includes(bind.ip)) return [];
   const ip = ipText(cluster.localMember().addr) ?? '';
   let bridge: string | undefined;

@@ -1,13 +1,13 @@
 import type { HealthProblem, HealthRecord } from '../api/health.ts';
+import { listed } from '../base/format.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import { hasNoJoinTargets } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
-import { listed } from '../history/format.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
-export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'settings' | 'needsRestart'> {
+export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'config' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly featureProblems: () => readonly HealthProblem[];
 }
@@ -56,7 +56,7 @@ function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
   return [{ what: 'state', severity: 'critical', text, next: 'restart the agent to rejoin the cluster' }];
 }
 
-function networkProblems({ cluster, settings, network }: HealthSources): readonly HealthProblem[] {
+function networkProblems({ cluster, config, network }: HealthSources): readonly HealthProblem[] {
   const found = [...network.problems()].map(([what, text]): HealthProblem => {
     return { what, severity: 'critical', text, next: NETWORK_STEPS[what] };
   });
@@ -65,7 +65,7 @@ function networkProblems({ cluster, settings, network }: HealthSources): readonl
   // The member count alone does not prove that this node has reached a peer. The count includes `failed` members that
   // were loaded from the snapshot.
   const hasNoPeerContact = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
-  const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, settings());
+  const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, config());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
   const next = 'check the join addresses, and that firewalls allow UDP and TCP on the gossip port';

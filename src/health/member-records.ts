@@ -9,7 +9,7 @@ import type { NetworkMonitor } from './network-monitor.ts';
 
 const MS_PER_SECOND = 1_000;
 
-interface Parts extends Pick<FeatureHost, 'cluster' | 'settings' | 'now' | 'history'> {
+interface Parts extends Pick<FeatureHost, 'cluster' | 'config' | 'now' | 'history'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
 }
 
@@ -53,8 +53,8 @@ export class MemberRecords {
   }
 
   #coordinateOf(name: string): Coordinate | undefined {
-    const { cluster, settings } = this.#parts;
-    return settings().config.values.disable_coordinates ? undefined : cluster.coordinate(name);
+    const { cluster, config } = this.#parts;
+    return config().values.disable_coordinates ? undefined : cluster.coordinate(name);
   }
 
   #record(member: MemberInfo): Omit<MemberRecord, 'self'> {

@@ -38,7 +38,7 @@ const OVER = {
   peers: 'this node is receiving traffic from other members again',
 } as const satisfies Record<'address' | 'peers', string>;
 
-type Host = Pick<FeatureHost, 'cluster' | 'log' | 'settings' | 'now' | 'history'>;
+type Host = Pick<FeatureHost, 'cluster' | 'log' | 'config' | 'now' | 'history'>;
 
 /** Monitors this node's network and logs when a problem starts or ends. */
 export class NetworkMonitor {
@@ -157,11 +157,11 @@ export class NetworkMonitor {
   }
 
   #silence(): string | undefined {
-    const { cluster, settings } = this.#host;
+    const { cluster, config } = this.#host;
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
     const silentMs = this.#clock() - (heardAt ?? Number.POSITIVE_INFINITY);
-    if (silentMs <= maxSilenceMs(settings()) || !this.#hasPeers()) {
+    if (silentMs <= maxSilenceMs(config()) || !this.#hasPeers()) {
       this.#lostBefore = lost;
       return undefined;
     }

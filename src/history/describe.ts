@@ -1,7 +1,7 @@
 import { HEALTH_TAG, MAINT_TAG } from '../api/service.ts';
 import { SERVICES_TAG } from '../api/services.ts';
+import { span } from '../base/format.ts';
 import { plural } from '../base/text.ts';
-import { span } from './format.ts';
 import type { Fact } from './journal.ts';
 import { healthPhrase } from './service-changes.ts';
 

@@ -1,6 +1,7 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { Explanation } from '../api/history.ts';
 import { hostPort, ipText } from '../base/address.ts';
+import { capital } from '../base/format.ts';
 import { splitHostPort } from '../base/host-port.ts';
 import { distance } from '../coordinates/coordinate.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
@@ -9,7 +10,6 @@ import type { FeatureHost } from '../feature/host.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { Renderers } from '../render/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';
-import { capital } from './format.ts';
 import { explainDuties } from './why/duties.ts';
 import type { WhyFacts } from './why/facts.ts';
 import { explainMemberServices, explainNamedService } from './why/services.ts';
@@ -23,7 +23,7 @@ type Parts = {
   readonly renderers: Pick<Renderers, 'reports'>;
   readonly featureProblems: () => readonly HealthProblem[];
 };
-type Host = Pick<FeatureHost, 'cluster' | 'history' | 'services' | 'settings' | 'now'>;
+type Host = Pick<FeatureHost, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
 
 type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
 
@@ -92,12 +92,12 @@ export function explainMember(host: Host, parts: Parts, node: string, answers: P
 }
 
 function explainStatus(
-  { cluster, history, settings, now }: Host,
+  { cluster, history, config, now }: Host,
   network: Parts['network'],
   node: string,
   answers: PortProbes & Pick<WhyFacts, 'hasImpairedServices'>,
 ): Explanation {
-  const hasCoordinates = !settings().config.values.disable_coordinates;
+  const hasCoordinates = !config().values.disable_coordinates;
   const own = hasCoordinates ? cluster.coordinate() : undefined;
   const roundTripMs = (name: string): number | undefined => {
     const other = own === undefined ? undefined : cluster.coordinate(name);

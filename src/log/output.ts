@@ -1,6 +1,6 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { hostPort } from '../base/address.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import type { JsonLine } from './json-lines.ts';
 
 /** Writers for the agent's standard output and standard error. The writers tolerate a slow or missing reader. */
@@ -143,9 +143,9 @@ export function jsonAnnouncer(out: LineWriter, err: LineWriter, json: JsonLine):
  * The banner lines that follow `Serf agent running!`. They match Serf's output exactly, including the one line that
  * Serf misaligns (agent.md 10.1).
  */
-export function bannerLines(settings: AgentSettings, isEncrypted: boolean): readonly string[] {
-  const { nodeName, bind, advertise, profile, snapshotPath } = settings;
-  const { rpc_addr: rpcAddress, enable_compression: isCompressed, discover } = settings.config.values;
+export function bannerLines(config: AgentConfig, isEncrypted: boolean): readonly string[] {
+  const { nodeName, bind, advertise, profile, snapshotPath } = config;
+  const { rpc_addr: rpcAddress, enable_compression: isCompressed, discover } = config.values;
   return [
     `                  Node name: '${nodeName}'`,
     `                  Bind addr: '${hostPort(bind)}'`,

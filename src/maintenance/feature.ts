@@ -28,8 +28,8 @@ const TAG_OWNER = "by this node's maintenance mode: see 'reeve maint'";
  */
 export function maintenanceFeature(host: StartupHost) {
   const { now, log, history, tags } = host;
-  const { nodeName, config } = host.settings();
-  const { state_dir: directory } = config.values;
+  const { nodeName, values } = host.config();
+  const { state_dir: directory } = values;
   const maintenance = new Maintenance({
     node: nodeName,
     path: directory === '' ? '' : join(directory, FILE),
@@ -70,13 +70,13 @@ export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly H
 
 /** Handles another member's maintenance request, if `remote_maint` allows it. Never rejects. */
 export async function answerMaintQuery<R extends MaintRequest>(
-  { settings, log }: StartupHost,
+  { config, log }: StartupHost,
   { payload, sourceNode }: QueryEvent,
   schema: Schema<R>,
   set: (request: R) => MaintRecord | Promise<MaintRecord>,
 ): Promise<MaintAnswer> {
   const execute = async (): Promise<MaintAnswer> => {
-    if (!settings().config.values.remote_maint) {
+    if (!config().values.remote_maint) {
       return {
         error:
           'remote maintenance is disabled on that member; set "remote_maint": true in the configuration of the member and reload its agent, or run the command on the member',

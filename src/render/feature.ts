@@ -4,7 +4,7 @@ import type { OperationHandlers } from '../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
@@ -92,8 +92,8 @@ export class Renderers implements Feature {
     for (const runner of this.#runners) runner.wakeEarly();
   }
 
-  async prepareReload(settings: AgentSettings): Promise<void> {
-    this.#prepared = await Promise.all(settings.renderers.map(prepareRenderer));
+  async prepareReload(config: AgentConfig): Promise<void> {
+    this.#prepared = await Promise.all(config.renderers.map(prepareRenderer));
   }
 
   /**
@@ -222,7 +222,7 @@ export class Renderers implements Feature {
 }
 
 function renderContext(host: FeatureHost, history: RunHistory): RenderContext {
-  const { env, now, log, metrics, cluster, settings, history: recorder } = host;
+  const { env, now, log, metrics, cluster, config, history: recorder } = host;
   return {
     self: () => cluster.localMember(),
     facts: () => steadyFacts(host),
@@ -230,10 +230,10 @@ function renderContext(host: FeatureHost, history: RunHistory): RenderContext {
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
     date: now,
     spare: (name) => {
-      const directory = settings().config.values.state_dir;
+      const directory = config().values.state_dir;
       return directory === '' ? undefined : join(directory, 'render', name);
     },
-    specs: () => settings().renderers,
+    specs: () => config().renderers,
     ownWrites: new OwnWrites(),
     env: commandEnvironment(env),
     recorder: attemptRecorder(history),

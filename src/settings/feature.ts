@@ -55,7 +55,7 @@ export class ClusterSettings implements Feature, SettingsSource {
   constructor(host: FeatureHost) {
     const { cluster, direct, log, restartState } = host;
     this.#host = host;
-    const directory = host.settings().config.values.state_dir;
+    const directory = host.config().values.state_dir;
     this.#store = new SettingsStore(directory, (text) => log.write('WARN', 'agent', text));
     const inherited = savedCopyOf(restartState?.['settings']);
     // The previous process may have had no state directory.

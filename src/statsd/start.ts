@@ -1,7 +1,7 @@
 import { PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics } from '../base/metrics.ts';
 import type { ConfigHost } from '../config/host.ts';
-import type { AgentSettings } from '../config/settings.ts';
+import type { AgentConfig } from '../config/settings.ts';
 import { repeat } from '../system/timers.ts';
 import { MetricsHub } from './hub.ts';
 import { MetricsSender } from './sender.ts';
@@ -16,16 +16,16 @@ const NANOS_PER_MILLI = 1e6;
  * @param until a signal that stops the runtime metrics
  */
 export function startMetrics(
-  settings: Pick<AgentSettings, 'statsd' | 'statsite' | 'http'>,
+  config: Pick<AgentConfig, 'statsd' | 'statsite' | 'http'>,
   { hostName, lookup }: Pick<ConfigHost, 'hostName' | 'lookup'>,
   onError: (text: string) => void,
   until: AbortSignal,
 ): MetricsHub | undefined {
   const sinks = (['statsite', 'statsd'] as const).flatMap((kind) => {
-    const target = settings[kind];
+    const target = config[kind];
     return target === undefined ? [] : [new MetricsSender(kind, { target, lookup, onError })];
   });
-  if (sinks.length === 0 && settings.http === undefined) return undefined;
+  if (sinks.length === 0 && config.http === undefined) return undefined;
   const hub = new MetricsHub(sinks, hostName(), () => performance.now());
   if (sinks.length > 0) measureRuntime(hub, until);
   return hub;

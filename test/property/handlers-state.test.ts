@@ -8,9 +8,9 @@ import {
   type RunOutcome,
 } from '../../src/handlers/context.ts';
 import { StateUnit } from '../../src/handlers/kinds/state-unit.ts';
-import { ChannelPool } from '../../src/handlers/process/channels.ts';
 import { RunHistory } from '../../src/handlers/record/history.ts';
 import type { UnitParts } from '../../src/handlers/unit.ts';
+import { ChannelPool } from '../../src/process/channels.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
 import { supervised } from '../unit/handlers/harness.ts';

@@ -6,14 +6,14 @@ const PROTOCOL = ['wire', 'coordinates', 'swim', 'serf'] as const;
 
 /** Each feature's rules and configuration keys: all of its folder except the files that `WIRING` matches. */
 const FEATURES = {
-  handlers: [...COMMON, 'policy'],
-  render: [...COMMON, 'policy', 'handlers', 'services/core'],
-  checks: [...COMMON, 'policy', 'handlers', 'serf'],
-  duties: [...COMMON, 'policy', 'handlers', 'serf', 'duties/core'],
+  handlers: [...COMMON, 'process', 'policy'],
+  render: [...COMMON, 'process', 'policy', 'handlers', 'services/core'],
+  checks: [...COMMON, 'process', 'policy', 'handlers', 'serf'],
+  duties: [...COMMON, 'process', 'policy', 'handlers', 'serf', 'duties/core'],
   maintenance: COMMON,
   services: [...COMMON, 'services/core', 'checks', 'serf'],
   history: [...COMMON, 'swim', 'serf'],
-  jobs: [...COMMON, 'policy', 'handlers', 'history', 'serf', 'jobs/core'],
+  jobs: [...COMMON, 'process', 'policy', 'handlers', 'history', 'serf', 'jobs/core'],
   settings: [...COMMON, 'settings/core'],
   dns: [...COMMON, 'coordinates', 'runtime', 'history', 'dns/core'],
 } as const;
@@ -21,7 +21,17 @@ const RULES = Object.keys(FEATURES);
 
 /** The files that connect a feature to the agent. They may use each other. `health` has no rules that stand alone. */
 const WIRING = new RegExp(`^src/(?:health/|(?:${RULES.join('|')})/(?:\\w+/)?(?:feature|operations)\\.ts$)`);
-const BELOW_FEATURE = [...COMMON, ...PROTOCOL, ...RULES, 'policy', 'runtime', 'config', 'log', 'statsd'];
+const BELOW_FEATURE = [
+  ...COMMON,
+  ...PROTOCOL,
+  ...RULES,
+  'policy',
+  'process',
+  'runtime',
+  'config',
+  'log',
+  'statsd',
+];
 
 /** The layers that each layer may import, from the bottom up. Imports of types count like any other. */
 export const ALLOWED = {
@@ -40,9 +50,10 @@ export const ALLOWED = {
   'jobs/core': ['base', 'wire', 'events', 'api'],
   'settings/core': ['base', 'wire', 'events', 'api'],
   system: ['base'],
+  process: [...COMMON, 'handlers'],
   runtime: [...COMMON, ...PROTOCOL, 'services/core'],
   ...FEATURES,
-  recipes: [...COMMON, 'policy', 'handlers', 'render'],
+  recipes: [...COMMON, 'process', 'policy', 'handlers', 'render'],
   http: [...COMMON, 'history'],
   rpc: [...COMMON, 'history', 'wire', 'coordinates'],
   config: [...COMMON, ...RULES, 'wire', 'swim', 'runtime', 'rpc'],

@@ -7,7 +7,7 @@ import type { GivenFlag } from '../../config/read/flags.ts';
 import { ignoredInputIn, lineFinder } from '../../config/read/json.ts';
 import { overrideNotes } from '../../config/read/overrides.ts';
 import { isYaml } from '../../config/read/syntax.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import { jobWarnings } from '../../jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../render/runner.ts';
@@ -28,17 +28,17 @@ export async function inspectSources(
   host: ConfigHost,
 ): Promise<Inspection> {
   const read = await readConfiguration(flags, env, host);
-  const { settings, files } = read;
-  const found = [...read.faults, ...(settings === undefined ? [] : startDiagnostics(settings))];
+  const { config, files } = read;
+  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))];
   const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
   const notes = [
     ...read.notes,
     ...(found.some(isSuppliedByUnit) ? [UNIT_STATE_DIR_NOTE] : []),
     ...files.flatMap(ignoredInputNotes),
     ...overrideNotes(files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer))),
-    ...(await templateNotes(settings?.renderers ?? [])),
-    ...oldRedisRecipeProblems(settings?.renderers ?? []).map(({ text, next }) => `${text}; ${next}`),
-    ...(settings?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),
+    ...(await templateNotes(config?.renderers ?? [])),
+    ...oldRedisRecipeProblems(config?.renderers ?? []).map(({ text, next }) => `${text}; ${next}`),
+    ...(config?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),
   ];
   return { ...read, faults: byFile(diagnostics, files), notes };
 }
@@ -76,9 +76,9 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
 }
 
 /** Returns the errors that startup would report, each with the position of the setting that causes the error. */
-function startDiagnostics(settings: AgentSettings): readonly Diagnostic[] {
-  return startErrors(settings).map(({ keys, error: { code, message: text } }) => {
-    const origins = keys.flatMap((key) => settings.config.origins.get(key) ?? []);
+function startDiagnostics(config: AgentConfig): readonly Diagnostic[] {
+  return startErrors(config).map(({ keys, error: { code, message: text } }) => {
+    const origins = keys.flatMap((key) => config.merged.origins.get(key) ?? []);
     const origin = origins.find(({ source }) => source !== 'default');
     return { code, text, place: origin?.place, source: origin?.place === undefined ? origin?.at : undefined };
   });

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import type { ConfigKey } from '../../config/table/table.ts';
 import { checkSocketPath } from '../../rpc/server/listener.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
@@ -27,8 +27,8 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
 };
 
 /** Predicts the errors that these settings would cause at startup, without opening or changing anything. */
-export function startErrors(settings: AgentSettings): readonly StartError[] {
-  const { values } = settings.config;
+export function startErrors(config: AgentConfig): readonly StartError[] {
+  const { values } = config;
   const errors: StartError[] = [];
   const check = (work: () => void, keys?: readonly ConfigKey[]): void => {
     try {
@@ -40,12 +40,12 @@ export function startErrors(settings: AgentSettings): readonly StartError[] {
     }
   };
   check(() => refuseNoDirectory(values.state_dir), ['state_dir']);
-  let state: StartState = { tags: settings.tags, keys: [] };
+  let state: StartState = { tags: config.tags, keys: [] };
   check(() => {
-    state = readStartState(settings, () => undefined);
+    state = readStartState(config, () => undefined);
   });
   check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
-  for (const error of nodeConfigErrors(settings, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });
+  for (const error of nodeConfigErrors(config, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });
   check(() => rpcPort(values.rpc_addr), ['rpc_addr']);
   check(() => values.rpc_socket === '' || checkSocketPath(values.rpc_socket), ['rpc_socket']);
   return errors;

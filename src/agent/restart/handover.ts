@@ -1,6 +1,6 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import { reconfiguredTags } from '../../feature/agent-tags.ts';
 import type { FeatureHost, RestartState } from '../../feature/host.ts';
 import type { StartState } from '../start-node.ts';
@@ -9,15 +9,15 @@ import type { Handover } from './messages.ts';
 /** Collects the state of an agent whose node has shut down. */
 export function handoverOf(
   host: FeatureHost,
-  started: AgentSettings,
+  started: AgentConfig,
   { state: features, needsReload }: { readonly state: RestartState; readonly needsReload: boolean },
 ): Handover {
-  const settings = host.settings();
+  const config = host.config();
   const { node, keys } = host.cluster.resumeState();
   return {
     node,
     features,
-    tags: { current: [...host.tags.given], configured: [...settings.tags] },
+    tags: { current: [...host.tags.given], configured: [...config.tags] },
     keys: { current: keys.map(encodeBase64), configured: encodeBase64(started.encryptKey ?? NO_BYTES) },
     needsReload,
   };
@@ -29,10 +29,10 @@ export function handoverOf(
  */
 export function inheritedState(
   state: StartState,
-  { config, tags, encryptKey }: Pick<AgentSettings, 'config' | 'tags' | 'encryptKey'>,
+  { values, tags, encryptKey }: Pick<AgentConfig, 'values' | 'tags' | 'encryptKey'>,
   handover: Pick<Handover, 'tags' | 'keys'>,
 ): StartState {
-  const { tags_file: tagsFile, keyring_file: keyringFile } = config.values;
+  const { tags_file: tagsFile, keyring_file: keyringFile } = values;
   const current = new Map(handover.tags.current);
   const keepsKeys = keyringFile === '' && encodeBase64(encryptKey ?? NO_BYTES) === handover.keys.configured;
   return {

@@ -1,6 +1,6 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import type { RestartState } from '../../feature/host.ts';
 import type { ResumeState } from '../../serf/config.ts';
 
@@ -42,7 +42,7 @@ export interface Handover {
  * Formats this member's name and address. A restart compares the strings from the old and the new process, because
  * peers would notice a changed name or address.
  */
-export function identityOf({ nodeName, bind, advertise }: AgentSettings): string {
+export function identityOf({ nodeName, bind, advertise }: AgentConfig): string {
   const { ip, port = bind.port } = advertise ?? bind;
   return `${nodeName} at ${hostPort({ ip, port })}`;
 }

@@ -1,6 +1,6 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost, RestartState } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
@@ -21,7 +21,7 @@ export interface PreparedRestart {
   finish(handover: Handover, releasePort: () => Promise<void>): Promise<void>;
 }
 
-export interface RestartParts extends Pick<FeatureHost, 'log' | 'settings'> {
+export interface RestartParts extends Pick<FeatureHost, 'log' | 'config'> {
   /** Gives access to the other processes of a restart. Undefined if the agent is embedded in another program. */
   readonly processes: RestartProcesses | undefined;
   readonly features: () => readonly Feature[];
@@ -42,7 +42,7 @@ export class Restart implements Feature {
    * The settings at startup. These settings hold the name and address in use, because a reload cannot change those two
    * values.
    */
-  readonly #started: AgentSettings;
+  readonly #started: AgentConfig;
   #onPrepared: (restart: PreparedRestart) => void = () => undefined;
   /** Cancels the restart that is being prepared. */
   #cancel: ((reason: unknown) => void) | undefined;
@@ -51,7 +51,7 @@ export class Restart implements Feature {
 
   constructor(parts: RestartParts) {
     this.#parts = parts;
-    this.#started = parts.settings();
+    this.#started = parts.config();
     this.prepared = new Promise((resolve) => {
       this.#onPrepared = resolve;
     });
@@ -120,8 +120,8 @@ export class Restart implements Feature {
     cancelled: AbortSignal,
     onValidated?: () => void,
   ): Promise<Preparation> {
-    const { settings, features } = this.#parts;
-    const before = settings();
+    const { config, features } = this.#parts;
+    const before = config();
     const { identity } = await inTime(expect(successor, 'validated')).catch((error: unknown) => {
       throw refusal(`the new process cannot start: ${messageOf(error)}`);
     });
@@ -142,7 +142,7 @@ export class Restart implements Feature {
       Object.assign(state, await Promise.race([lost, feature.prepareRestart?.()]));
     }
     cancelled.throwIfAborted();
-    return { state, needsReload: settings() !== before, binding };
+    return { state, needsReload: config() !== before, binding };
   }
 
   async #finish(
@@ -168,10 +168,10 @@ export class Restart implements Feature {
 
 type Preparation = Pick<PreparedRestart, 'state' | 'needsReload'> & { readonly binding: Promise<unknown> };
 
-function refuseNewIdentity(settings: AgentSettings, identity: string): void {
-  if (identity === identityOf(settings)) return;
+function refuseNewIdentity(config: AgentConfig, identity: string): void {
+  if (identity === identityOf(config)) return;
   throw refusal(
-    `the configuration changes this member from ${identityOf(settings)} to ${identity}. A restart cannot change the name or address. Stop and start the agent instead, so that it leaves the cluster first.`,
+    `the configuration changes this member from ${identityOf(config)} to ${identity}. A restart cannot change the name or address. Stop and start the agent instead, so that it leaves the cluster first.`,
   );
 }
 

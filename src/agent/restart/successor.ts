@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import { within } from '../../system/timers.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { Partner } from './processes.ts';
@@ -22,11 +22,11 @@ export interface Takeover {
  *
  * @throws CodedError if an agent would not start with these settings
  */
-export async function takeOver(predecessor: Partner, settings: AgentSettings): Promise<Takeover> {
+export async function takeOver(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
   const { startErrors } = await import('../inspect/start-errors.ts');
-  const [problem] = startErrors(settings);
+  const [problem] = startErrors(config);
   if (problem !== undefined) throw problem.error;
-  send(predecessor, { type: 'validated', identity: identityOf(settings) });
+  send(predecessor, { type: 'validated', identity: identityOf(config) });
   const message = (await predecessor.receive()) as FromPredecessor;
   if (message.type !== 'start')
     throw new CodedError('ERR_RESTART', `the previous process sent '${message.type}' instead of its state`);

@@ -11,8 +11,8 @@ import { messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { clock } from '../../history/format.ts';
 import { RPC_ERRORS } from '../../rpc/protocol.ts';
+import { clock } from '../../system/local-time.ts';
 import {
   type AgentClient,
   type CommandContext,

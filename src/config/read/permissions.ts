@@ -5,7 +5,7 @@ import type { SupervisedSpec } from '../../handlers/supervised.ts';
 import { isOpenToWriters, writableByOthers } from '../../system/safe-path.ts';
 import { foreignWriters } from '../../system/scripts/script-files.ts';
 import { mapSteps, type Steps } from '../../system/time-slices.ts';
-import type { AgentSettings } from '../settings.ts';
+import type { AgentConfig } from '../settings.ts';
 
 /**
  * Checks who can modify the configuration. An agent running as root runs its handlers as root, so any user who can
@@ -35,9 +35,9 @@ export function refuseOtherWriters(path: string): void {
 
 /** Yields warnings about configured programs that other users can modify. Applies only if the agent runs as root. */
 export function* programNotes(
-  settings: Pick<AgentSettings, 'handlers' | 'supervised' | 'checks' | 'duties' | 'jobs' | 'renderers'>,
+  config: Pick<AgentConfig, 'handlers' | 'supervised' | 'checks' | 'duties' | 'jobs' | 'renderers'>,
 ): Steps<readonly string[]> {
-  const { handlers, supervised, checks, duties, jobs, renderers } = settings;
+  const { handlers, supervised, checks, duties, jobs, renderers } = config;
   const programs: readonly Program[] = [
     ...handlers.map(({ kind, command }) => ({
       what: `event handler '${command}'`,

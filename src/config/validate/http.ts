@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import { NO_PORT } from '../address.ts';
-import type { HttpSettings } from '../settings.ts';
+import type { HttpConfig } from '../settings.ts';
 import type { ConfigValues } from '../table/table.ts';
 import { readSecretFile } from './secrets.ts';
 
@@ -15,7 +15,7 @@ export function isLoopback(host: string): boolean {
  *
  * @throws CodedError `ERR_HTTP` or `ERR_SECRET_FILE`
  */
-export async function httpSettings(values: ConfigValues): Promise<HttpSettings | undefined> {
+export async function httpConfig(values: ConfigValues): Promise<HttpConfig | undefined> {
   const { http_addr: address, http_hosts: hosts, http_token_file: file } = values;
   if (address === '' || address === NO_PORT) return undefined;
   const { host, port } = hostAndPort(address);

@@ -1,7 +1,7 @@
 import { CodedError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../checks/config.ts';
-import { dnsSettings } from '../../dns/config.ts';
+import { dnsConfig } from '../../dns/config.ts';
 import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../duties/config.ts';
 import { virtualIpsOf } from '../../duties/virtual-ips.ts';
 import { type SpecSources, supervisedSpecs } from '../../handlers/config.ts';
@@ -17,9 +17,9 @@ import type { ConfigHost } from '../host.ts';
 import type { Diagnostic } from '../read/diagnostic.ts';
 import type { MergedConfig, Refusal } from '../read/merge.ts';
 import { programNotes } from '../read/permissions.ts';
-import type { AgentSettings, CheckedConfig } from '../settings.ts';
+import type { AgentConfig, CheckedConfig } from '../settings.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
-import { httpSettings } from './http.ts';
+import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
 import { checkJoinEntries } from './join-entries.ts';
 import { sharedSecretNotes } from './secrets.ts';
@@ -74,8 +74,9 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   const jobs = checks.run(['jobs'], [], () => jobSpecs(values.jobs, sources));
   const withJobs = checks.run(['jobs'], otherTags, () => withJobsTag(jobs, otherTags, values.protocol));
   const duties = checks.run(['duties', 'recipe_duties'], [], () => checkedDuties(values, withJobs, sources));
-  const settings: AgentSettings = {
-    config: { ...merged, values },
+  const config: AgentConfig = {
+    values,
+    merged: { ...merged, values },
     nodeName: values.node_name === '' ? host.hostName() : values.node_name,
     handlers,
     supervised: (
@@ -103,8 +104,8 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
     rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values)),
     rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
     rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
-    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpSettings(values)),
-    dns: dnsSettings(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
+    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values)),
+    dns: dnsConfig(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
     syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
     statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),
     statsite: checks.run(['statsite_addr'], undefined, () =>
@@ -113,11 +114,11 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   };
   notes.push(
     ...sharedSecretNotes(merged),
-    ...openPortNotes(values, settings.rpcAuth),
-    ...openGossipNotes(settings),
+    ...openPortNotes(values, config.rpcAuth),
+    ...openGossipNotes(config),
   );
-  const allNotes = [...notes, ...(await runInSlices(programNotes(settings)))];
-  return checks.refusal(allNotes) ?? { settings, notes: allNotes };
+  const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
+  return checks.refusal(allNotes) ?? { config, notes: allNotes };
 }
 
 /** Caches user lookups. Each lookup runs `getent` synchronously, and hundreds of checks may name the same user. */
@@ -162,7 +163,7 @@ function checkedDuties(
   values: ConfigValues,
   tags: ReadonlyMap<string, string>,
   sources: SpecSources,
-): AgentSettings['duties'] {
+): AgentConfig['duties'] {
   // An invalid profile is reported separately.
   const { probeIntervalMs } = PROFILES[values.profile as ProfileName] ?? PROFILES.lan;
   const duties = dutySpecs(values.duties, { ...sources, probeIntervalMs }, values.recipe_duties);

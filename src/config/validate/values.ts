@@ -11,7 +11,7 @@ import { PROFILES, type ProfileName } from '../../swim/config.ts';
 import { NO_PORT, resolveAddress } from '../address.ts';
 import type { ConfigHost } from '../host.ts';
 import type { MergedConfig } from '../read/merge.ts';
-import type { AgentSettings, LogFormat, MetricsTarget } from '../settings.ts';
+import type { AgentConfig, LogFormat, MetricsTarget } from '../settings.ts';
 import type { ConfigKey, ConfigValues } from '../table/table.ts';
 import { isLoopback } from './http.ts';
 import { interfaceAddress } from './interface.ts';
@@ -195,11 +195,11 @@ const OPEN_TO: Readonly<Record<string, string>> = {
  * triggered through unencrypted gossip.
  */
 export function openGossipNotes({
-  config: { values },
+  values,
   encryptKey,
   handlers,
   supervised,
-}: Pick<AgentSettings, 'config' | 'encryptKey' | 'handlers' | 'supervised'>): string[] {
+}: Pick<AgentConfig, 'values' | 'encryptKey' | 'handlers' | 'supervised'>): string[] {
   const isStrict = values.rpc_others === 'none' || values.rpc_others === 'read';
   const hasKey = encryptKey !== undefined || values.keyring_file !== '';
   if (!isStrict || hasKey || handlers.length + supervised.length === 0) return [];

@@ -197,11 +197,11 @@ export class Mdns {
  * @throws CodedError `ERR_START_MDNS` with Serf's text
  */
 export async function startMdns(
-  { cluster, log, settings: inForce }: FeatureHost,
+  { cluster, log, config: inForce }: FeatureHost,
   join: (addresses: readonly string[], replay: boolean) => Promise<number>,
 ): Promise<Mdns | undefined> {
-  const settings = inForce();
-  const { values } = settings.config;
+  const config = inForce();
+  const { values } = config;
   if (values.discover === '') return undefined;
   const { addr, port } = cluster.localMember();
   const families: Family[] = [];
@@ -211,7 +211,7 @@ export async function startMdns(
     return await Mdns.start({
       announcement: {
         cluster: values.discover,
-        nodeName: settings.nodeName,
+        nodeName: config.nodeName,
         hostName: hostname(),
         address: { ip: ipText(addr) ?? '', port },
       },

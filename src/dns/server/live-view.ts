@@ -1,9 +1,9 @@
 import type { OwnerReport } from '../../api/duties.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
+import { listed } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
 import { distance } from '../../coordinates/coordinate.ts';
-import { listed } from '../../history/format.ts';
 import type { Cluster } from '../../runtime/cluster.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';

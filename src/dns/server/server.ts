@@ -6,7 +6,7 @@ import { systemRandom } from '../../runtime/system.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
 import { ownerOfPort } from '../../system/processes.ts';
 import { repeat } from '../../system/timers.ts';
-import type { DnsSettings } from '../config.ts';
+import type { DnsConfig } from '../config.ts';
 import { Responder } from '../core/responder.ts';
 import { DnsListener } from './listener.ts';
 import { LiveView, type ViewHost } from './live-view.ts';
@@ -31,7 +31,7 @@ export class DnsServer {
   readonly #responder = new Responder(systemRandom(), this.#counters);
   readonly #view: LiveView;
   #running:
-    | { readonly settings: DnsSettings; readonly listener: DnsListener; readonly ended: AbortController }
+    | { readonly config: DnsConfig; readonly listener: DnsListener; readonly ended: AbortController }
     | undefined;
   /** A promise chain that serializes the opening and closing of sockets. */
   #steps: Promise<void> = Promise.resolve();
@@ -54,19 +54,19 @@ export class DnsServer {
   }
 
   /** Applies the settings, or stops the server if `settings` is undefined. A failed bind is logged and retried. */
-  configure(settings: DnsSettings | undefined): Promise<void> {
+  configure(config: DnsConfig | undefined): Promise<void> {
     return this.#enqueue(async () => {
       const before = this.#running;
-      if (before && settings && hostPort(before.settings.address) === hostPort(settings.address)) {
-        this.#running = { ...before, settings };
+      if (before && config && hostPort(before.config.address) === hostPort(config.address)) {
+        this.#running = { ...before, config };
       } else {
         before?.ended.abort();
         await before?.listener.close();
         this.#bindError = undefined;
-        this.#running = settings && this.#start(settings);
+        this.#running = config && this.#start(config);
       }
-      if (settings === undefined) return;
-      this.#running?.listener.setRateLimit(settings.rateLimit);
+      if (config === undefined) return;
+      this.#running?.listener.setRateLimit(config.rateLimit);
       this.#view.poll();
       this.#publish();
       await this.#bind();
@@ -97,9 +97,9 @@ export class DnsServer {
     return this.#steps;
   }
 
-  #start(settings: DnsSettings) {
+  #start(config: DnsConfig) {
     const listener = new DnsListener({
-      address: settings.address,
+      address: config.address,
       ownIp: ipText(this.#host.cluster.localMember().addr) ?? '127.0.0.1',
       counters: this.#counters,
       socketCounters: this.#socketCounters,
@@ -112,12 +112,12 @@ export class DnsServer {
     const ended = new AbortController();
     repeat(() => this.#poll(), POLL_INTERVAL_MS, ended.signal);
     repeat(() => void this.#enqueue(() => this.#bind()), BIND_INTERVAL_MS, ended.signal);
-    return { settings, listener, ended };
+    return { config, listener, ended };
   }
 
   #publish(): void {
     if (this.#running !== undefined)
-      this.#responder.update(this.#view.current, this.#running.settings, this.#view.isReady);
+      this.#responder.update(this.#view.current, this.#running.config, this.#view.isReady);
   }
 
   #poll(): void {
@@ -129,7 +129,7 @@ export class DnsServer {
 
   async #bind(): Promise<void> {
     if (this.#running === undefined) return;
-    const { listener, settings } = this.#running;
+    const { listener, config } = this.#running;
     const before = this.#bindError;
     try {
       await listener.bind();
@@ -137,14 +137,14 @@ export class DnsServer {
       if (before !== '')
         this.#host.log(
           'INFO',
-          `DNS server listening on ${hostPort(settings.address)} for the domain ${settings.domain}`,
+          `DNS server listening on ${hostPort(config.address)} for the domain ${config.domain}`,
         );
     } catch (error) {
-      this.#bindError = `the DNS server cannot listen at ${hostPort(settings.address)}: ${systemText(error)}`;
+      this.#bindError = `the DNS server cannot listen at ${hostPort(config.address)}: ${systemText(error)}`;
       if (before === this.#bindError) return;
       this.#host.log(
         'WARN',
-        `${this.#bindError}${usedBy(settings.address, error)}; the agent keeps running and will retry`,
+        `${this.#bindError}${usedBy(config.address, error)}; the agent keeps running and will retry`,
       );
     }
   }

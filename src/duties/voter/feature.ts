@@ -12,10 +12,10 @@ import { parseVoterState, VoterStateFile } from './state-file.ts';
 export function voterFeature({
   direct,
   log,
-  settings,
+  config,
   restartState,
-}: Pick<FeatureHost, 'direct' | 'log' | 'settings' | 'restartState'>) {
-  const file = new VoterStateFile(settings().config.values.state_dir, (text) =>
+}: Pick<FeatureHost, 'direct' | 'log' | 'config' | 'restartState'>) {
+  const file = new VoterStateFile(config().values.state_dir, (text) =>
     log.write('WARN', 'agent', oneLine(text)),
   );
   const service = new VoterService(direct, () => performance.now(), {

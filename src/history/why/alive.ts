@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
+import { capital, listed, span } from '../../base/format.ts';
 import { plural, shellWord } from '../../base/text.ts';
-import { capital, clock, listed, span } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import {
   hostOf,
   type KnownMember,

@@ -1,7 +1,7 @@
 import { dutyStatusesOf, ownedBy } from '../../api/duties.ts';
 import type { HealthProblem } from '../../api/health.ts';
+import { capital } from '../../base/format.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { capital } from '../format.ts';
 import type { PartialExplanation } from './facts.ts';
 
 interface Subject {

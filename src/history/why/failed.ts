@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
+import { listed, span } from '../../base/format.ts';
 import { plural, shellWord } from '../../base/text.ts';
-import { clock, listed, span } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import { askThere, hostOf, type KnownMember, timeOf, WHY_ENDED, type WhyContext } from './facts.ts';
 import { failedWith, sharedTrait } from './shared.ts';
 

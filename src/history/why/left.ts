@@ -1,7 +1,8 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
+import { span } from '../../base/format.ts';
 import { nearest } from '../../base/suggest.ts';
 import { shellWord } from '../../base/text.ts';
-import { clock, span } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import { askThere, hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
 
 /** Explanations for members that left and for names that are not members. */

@@ -1,5 +1,5 @@
 import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../api/service.ts';
-import { clock } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import { hostOf, type KnownMember, type PartialExplanation, type WhyContext } from './facts.ts';
 
 /**

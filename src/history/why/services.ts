@@ -1,8 +1,9 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
 import type { ServiceCatalog, ServiceInstance } from '../../api/services.ts';
+import { listed } from '../../base/format.ts';
 import { plural, shellWord } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { clock, listed } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import { healthPhrase, ownHealthOf } from '../service-changes.ts';
 import type { PartialExplanation } from './facts.ts';
 

@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
+import { capital } from '../../base/format.ts';
 import { shellWord } from '../../base/text.ts';
-import { capital, clock } from '../format.ts';
+import { clock } from '../../system/local-time.ts';
 import { explainLiving } from './alive.ts';
 import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';

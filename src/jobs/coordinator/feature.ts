@@ -90,7 +90,7 @@ function coordinatorHost(
   drain: CoordinatorSources['drain'],
 ): CoordinatorHost {
   const { cluster, services, history, log, now } = agent;
-  const stateDir = agent.settings().config.values.state_dir;
+  const stateDir = agent.config().values.state_dir;
   return {
     self: cluster.localMember().name,
     directory: stateDir === '' ? undefined : join(stateDir, DIRECTORY),

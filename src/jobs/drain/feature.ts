@@ -20,9 +20,9 @@ export interface DrainSources extends Pick<DrainerParts, 'maintenance'> {
 
 /** Answers the drain requests of other members, and provides the `DrainService` for the jobs of this member. */
 export function drainFeature(host: FeatureHost, { balancers, maintenance, checks }: DrainSources) {
-  const { cluster, direct, settings, tags } = host;
+  const { cluster, direct, config, tags } = host;
   const local = (): LocalBalancers => {
-    const { dns } = settings();
+    const { dns } = config();
     return { balancers: balancers(), dnsTtlMs: dns && dns.ttlSeconds * 1_000 };
   };
   const answer = <T extends DrainTopic>(

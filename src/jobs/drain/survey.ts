@@ -1,6 +1,6 @@
 import { formatDuration } from '../../base/duration.ts';
+import { listed } from '../../base/format.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { listed } from '../../history/format.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
 import type { DrainSurvey } from './service.ts';

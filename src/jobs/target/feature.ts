@@ -27,21 +27,21 @@ const MAX_STOP_MS = 5_000;
 const NO_STATE_DIR = 'the agent has no state directory, so it cannot store runs';
 
 /** Sets the tag that lists this member's jobs. Call this function before the node starts. */
-export function announceJobs({ tags, settings }: StartupHost): void {
-  tags.keep(TAG_OWNER, tagsOfJobs(settings().jobs), { isUrgent: true });
+export function announceJobs({ tags, config }: StartupHost): void {
+  tags.keep(TAG_OWNER, tagsOfJobs(config().jobs), { isUrgent: true });
 }
 
 /** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */
 export function targetFeature(host: FeatureHost, history: RunHistory, drain: DrainService) {
-  const { settings, log, tags } = host;
-  const stateDir = settings().config.values.state_dir;
+  const { config, log, tags } = host;
+  const stateDir = config().values.state_dir;
   const store = new RunStore(stateDir);
   const content: StoreContent = stateDir === '' ? { ...EMPTY_STORE, problem: NO_STATE_DIR } : store.load();
   const { driver, scripts } = connect(host, { store, content, history, drain });
   const { target } = driver;
   const prepare = (): void => {
     // Errors are ignored here, because `problems` reports a failed write.
-    if (settings().jobs.length > 0) void Promise.allSettled([store.prepare(), scripts.prepare()]);
+    if (config().jobs.length > 0) void Promise.allSettled([store.prepare(), scripts.prepare()]);
   };
   let stopped: Promise<void> | undefined;
   const stop = (): Promise<void> => {
@@ -63,7 +63,7 @@ export function targetFeature(host: FeatureHost, history: RunHistory, drain: Dra
       announceJobs(host);
       prepare();
     },
-    problems: () => (settings().jobs.length === 0 ? [] : storeProblems(store, content)),
+    problems: () => (config().jobs.length === 0 ? [] : storeProblems(store, content)),
     prepareRestart() {
       for (const { id, job } of target.runningScripts())
         log.write('INFO', 'agent', `The restart waits for job '${job}' in run ${id}`);
@@ -85,7 +85,7 @@ export function targetFeature(host: FeatureHost, history: RunHistory, drain: Dra
       prepare();
       driver.call((now) => target.recover(now));
     },
-    declared: (): DeclaredJob[] => settings().jobs.map(declaredJob),
+    declared: (): DeclaredJob[] => config().jobs.map(declaredJob),
     runs: (): RunSummary[] => target.runs(),
     /** True while the script of this run is running on this host. */
     isRunning: (id: string): boolean => target.runningScripts().some((run) => run.id === id),
@@ -100,7 +100,7 @@ interface Sources {
 }
 
 function connect(host: FeatureHost, { history, ...sources }: Sources) {
-  const { cluster, settings, log, env, now } = host;
+  const { cluster, config, log, env, now } = host;
   const link = new JobLink(host.direct);
   const scripts = new JobScripts({
     history,
@@ -111,7 +111,7 @@ function connect(host: FeatureHost, { history, ...sources }: Sources) {
   const driver = new TargetDriver({
     ...sources,
     self: cluster.localMember().name,
-    jobs: () => settings().jobs,
+    jobs: () => config().jobs,
     scripts,
     link,
     now,

@@ -14,7 +14,7 @@ import type { LocalService } from '../../api/services.ts';
 import { messageOf } from '../../base/errors.ts';
 import { AgentChecks } from '../../checks/feature.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
-import type { AgentSettings } from '../../config/settings.ts';
+import type { AgentConfig } from '../../config/settings.ts';
 import type { QueryEvent } from '../../events/event.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { RestartState, StartupHost } from '../../feature/host.ts';
@@ -71,11 +71,11 @@ export class HostServices implements Feature {
   #publishError: string | undefined;
 
   constructor(host: StartupHost) {
-    const settings = host.settings();
-    const { state_dir: directory } = settings.config.values;
+    const config = host.config();
+    const { state_dir: directory } = config.values;
     const log = (level: 'INFO' | 'WARN', text: string): void => host.log.write(level, 'agent', oneLine(text));
     this.#host = host;
-    this.#node = settings.nodeName;
+    this.#node = config.nodeName;
     this.#store = new ServiceStore(directory === '' ? '' : join(directory, FILE), (text) =>
       log('WARN', text),
     );
@@ -85,7 +85,7 @@ export class HostServices implements Feature {
       host.history.maint(text, by);
     };
     const now = (): number => host.now().getTime();
-    this.#registry = new ServiceRegistry({ now, log, onMaintenance }, configuredIn(settings), saved);
+    this.#registry = new ServiceRegistry({ now, log, onMaintenance }, configuredIn(config), saved);
     if (saved.registrations.length + saved.maintenance.length > 0) this.#store.save(this.#registry.saved);
     this.checks = new AgentChecks(host, this.#checkSpecs());
     this.checks.onChange(() => this.#publish());
@@ -93,12 +93,12 @@ export class HostServices implements Feature {
     this.#scheduleExpiry();
   }
 
-  async prepareReload(settings: AgentSettings): Promise<void> {
-    this.#host.localServices.check(this.#withHealth(this.#registry.preview(configuredIn(settings))));
+  async prepareReload(config: AgentConfig): Promise<void> {
+    this.#host.localServices.check(this.#withHealth(this.#registry.preview(configuredIn(config))));
   }
 
-  reload(settings: AgentSettings): void {
-    this.#registry.reconfigure(configuredIn(settings));
+  reload(config: AgentConfig): void {
+    this.#registry.reconfigure(configuredIn(config));
     this.#commit();
   }
 
@@ -142,7 +142,7 @@ export class HostServices implements Feature {
     const ownCheck = () => this.#registry.registrations.get(request.id ?? request.name)?.ownCheck;
     const previousCheck = ownCheck();
     const result = this.#registry.register(request, (services) => {
-      const { protocol } = this.#host.settings().config.values;
+      const { protocol } = this.#host.config().values;
       withServicesTag(services, this.#host.tags.current, protocol);
     });
     if (result.outcome === 'renewed') {
@@ -210,7 +210,7 @@ export class HostServices implements Feature {
   #checkSpecs(): readonly CheckSpec[] {
     const { all, registrations } = this.#registry;
     return [
-      ...this.#host.settings().checks.map(({ spec }) => spec),
+      ...this.#host.config().checks.map(({ spec }) => spec),
       ...[...registrations.values()].flatMap(({ ownCheck }) => ownCheck ?? []),
     ].map((check) => assignCheck(check, all));
   }
@@ -254,6 +254,6 @@ export class HostServices implements Feature {
   }
 }
 
-function configuredIn({ services, checks }: AgentSettings): ConfiguredServices {
+function configuredIn({ services, checks }: AgentConfig): ConfiguredServices {
   return { services, checkNames: checks.map(({ spec }) => spec.name) };
 }

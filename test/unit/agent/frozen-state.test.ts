@@ -15,13 +15,13 @@ function rig(release: string) {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
-  const settings = { nodeName: 'web1', config: { values } };
+  const config = { nodeName: 'web1', values };
   /** The content of a JSON file, and an agent's context at the time when it was written. */
   const open = (name: string) => {
     const { at, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
     const now = (): Date => new Date(at);
     const log = { write: (_level: string, _source: string, text: string) => warn(text) };
-    return { content, now, context: { now, log, settings: () => settings } as never };
+    return { content, now, context: { now, log, config: () => config } as never };
   };
   return { directory, warnings, warn, values, open };
 }

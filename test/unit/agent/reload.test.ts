@@ -5,7 +5,7 @@ import { planReload, reload } from '../../../src/agent/reload.ts';
 import { systemHost } from '../../../src/config/host.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { defaultValues } from '../../../src/config/read/merge.ts';
-import type { AgentSettings } from '../../../src/config/settings.ts';
+import type { AgentConfig } from '../../../src/config/settings.ts';
 import { CONFIG_KEYS } from '../../../src/config/table/table.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
@@ -106,12 +106,12 @@ describe('a reload', () => {
   it('reports a secret whose file content has changed', async () => {
     const path = join(directory, 'auth');
     writeFileSync(path, 'one', { mode: 0o600 });
-    const { settings } = await load(`-rpc-auth-file=${path}`);
+    const { config } = await load(`-rpc-auth-file=${path}`);
     writeFileSync(path, 'two');
     const log: string[] = [];
     await reload({
-      agent: { settings, check: async () => undefined, apply: async () => undefined },
-      started: settings,
+      agent: { config, check: async () => undefined, apply: async () => undefined },
+      started: config,
       log: { write: (level, source, text) => void log.push(`[${level}] ${source}: ${text}`) },
       ui: memoryAnnouncer(),
       load: () => load(`-rpc-auth-file=${path}`),
@@ -124,15 +124,15 @@ describe('a reload', () => {
   it('applies the new settings and logs what changed', async () => {
     const ui = memoryAnnouncer();
     const log: string[] = [];
-    let applied: AgentSettings | undefined;
+    let applied: AgentConfig | undefined;
     let waiting: readonly string[] = [];
     await reload({
-      started: (await load('-bind=127.0.0.1')).settings,
+      started: (await load('-bind=127.0.0.1')).config,
       agent: {
-        settings: (await load('-bind=127.0.0.1')).settings,
+        config: (await load('-bind=127.0.0.1')).config,
         check: async () => undefined,
-        apply: (settings, needsRestart) => {
-          applied = settings;
+        apply: (config, needsRestart) => {
+          applied = config;
           waiting = needsRestart;
           return Promise.resolve();
         },
@@ -158,9 +158,9 @@ describe('a reload', () => {
     const ui = memoryAnnouncer();
     const log: string[] = [];
     await reload({
-      started: (await load()).settings,
+      started: (await load()).config,
       agent: {
-        settings: (await load()).settings,
+        config: (await load()).config,
         check: async () => undefined,
         apply: () => Promise.reject(new Error('must not be called')),
       },
@@ -182,9 +182,9 @@ describe('a reload', () => {
   it('reports a failure to change the tags', async () => {
     const ui = memoryAnnouncer();
     await reload({
-      started: (await load()).settings,
+      started: (await load()).config,
       agent: {
-        settings: (await load()).settings,
+        config: (await load()).config,
         check: async () => undefined,
         apply: () => Promise.reject(new Error('timeout')),
       },
@@ -198,9 +198,9 @@ describe('a reload', () => {
   it('that would make the tags too big changes nothing', async () => {
     const ui = memoryAnnouncer();
     await reload({
-      started: (await load()).settings,
+      started: (await load()).config,
       agent: {
-        settings: (await load()).settings,
+        config: (await load()).config,
         check: () => {
           throw new Error('Encoded length of tags exceeds limit of 512 bytes');
         },

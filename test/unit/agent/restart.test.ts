@@ -20,10 +20,10 @@ function restartWith(first: object, prepareRestart: NonNullable<Feature['prepare
     receive: async () => messages.shift() ?? never(),
   };
   const feature = { operations: {}, prepareRestart: vi.fn(prepareRestart), cancelRestart: vi.fn() };
-  const settings = { nodeName: 'web', bind: { ip: '10.0.0.1', port: 7946 } };
+  const config = { nodeName: 'web', bind: { ip: '10.0.0.1', port: 7946 } };
   const restart = new Restart({
     log: { write: vi.fn() },
-    settings: () => settings,
+    config: () => config,
     processes: { predecessor: undefined, spawn: () => successor },
     features: () => [feature],
   } as unknown as RestartParts);

@@ -6,14 +6,14 @@ import { until } from '../rpc/harness.ts';
 
 function context(port: number, listener: { listener?: unknown } = {}) {
   const logged: string[] = [];
-  const settings = {
+  const config = {
     http: { host: '127.0.0.1', port, hosts: [], token: '' },
     rpcOthers: 'use',
     rpcAuth: '',
   };
   const parts = {
     log: { write: (level: string, _source: string, text: string) => logged.push(`${level} ${text}`) },
-    settings: () => settings,
+    config: () => config,
     metrics: listener,
     processHost: {},
   };

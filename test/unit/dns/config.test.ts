@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { dnsSettings } from '../../../src/dns/config.ts';
+import { dnsConfig } from '../../../src/dns/config.ts';
 
 const DEFAULTS = {
   dns_addr: '127.0.0.1:53',
@@ -9,7 +9,7 @@ const DEFAULTS = {
   dns_rate_limit: 9,
 };
 const read = (values: Partial<typeof DEFAULTS>) =>
-  dnsSettings({ ...DEFAULTS, ...values }, (_key, _otherwise, parse) => parse());
+  dnsConfig({ ...DEFAULTS, ...values }, (_key, _otherwise, parse) => parse());
 
 it.each([
   ['', undefined],

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { AgentSettings } from '../../../src/config/settings.ts';
+import type { AgentConfig } from '../../../src/config/settings.ts';
 import { DutyManager } from '../../../src/duties/feature.ts';
 import type { DutyRunner } from '../../../src/duties/programs.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
@@ -14,11 +14,11 @@ afterEach(() => void vi.useRealTimers());
 function rig(given: Record<string, string>, duties = [{ rule: rule(), program: undefined }]) {
   const log: string[] = [];
   const values = { state_dir: '', start_join: [], retry_join: [], anchors: [], discover: '' };
-  const settings = {
-    config: { values },
+  const config = {
+    values,
     profile: 'lan',
     duties,
-  } as unknown as AgentSettings;
+  } as unknown as AgentConfig;
   const tags = new AgentTags({
     tags: new Map(Object.entries(given)),
     protocolVersion: 5,
@@ -31,7 +31,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     tags,
     log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
     history: { duty: () => undefined },
-    settings: () => settings,
+    config: () => config,
     cluster: {
       localMember: self,
       members: () => [self(), host('a', { 'duty.vip': '500' })],
@@ -44,7 +44,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
   } as unknown as FeatureHost;
   const keeper = new DutyManager(context);
   keeper.start({ host: context, handlers: {} as DutyRunner, checks: () => [] });
-  return { keeper, tags, log, settings };
+  return { keeper, tags, log, config };
 }
 
 describe('a duty that is taken manually', () => {
@@ -72,9 +72,9 @@ describe('a duty that is taken manually', () => {
 });
 
 it('an agent wakes for duties only while it has some', async () => {
-  const { keeper, settings } = rig({}, []);
+  const { keeper, config } = rig({}, []);
   expect(vi.getTimerCount()).toBe(0);
-  keeper.reload({ ...settings, duties: rig({}).settings.duties });
+  keeper.reload({ ...config, duties: rig({}).config.duties });
   await vi.advanceTimersByTimeAsync(40_000);
   expect(keeper.list().duties[0]?.here?.phase).toBe('free');
   keeper.stop();

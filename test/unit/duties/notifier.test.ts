@@ -3,8 +3,8 @@ import { Duty } from '../../../src/duties/core/duty.ts';
 import { DutyNotifier } from '../../../src/duties/notifier.ts';
 import { plainOutcome, type RunOutcome } from '../../../src/handlers/context.ts';
 import { dutyWork } from '../../../src/handlers/input/duty.ts';
-import type { SupervisedWork } from '../../../src/handlers/process/program.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import type { SupervisedWork } from '../../../src/process/program.ts';
 import { deferred } from '../agent/fakes.ts';
 import { host, rule, Subject } from './samples.ts';
 

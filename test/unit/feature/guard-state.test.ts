@@ -18,7 +18,7 @@ const store = (stateDir = folder): GuardStateFile =>
     {
       now: () => new Date(now),
       log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
-      settings: () => ({ config: { values: { state_dir: stateDir } } }),
+      config: () => ({ values: { state_dir: stateDir } }),
     } as unknown as ConstructorParameters<typeof GuardStateFile>[0],
     'renderer',
   );

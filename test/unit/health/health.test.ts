@@ -53,10 +53,10 @@ function node() {
           target: { address: { ip: `10.0.0.${i + 1}`, port: 7946 } },
         })),
     },
-    settings: () => ({
+    config: () => ({
       profile: 'lan',
       bind: { ip: '10.0.0.9', port: 7946 },
-      config: { values: { start_join: [], retry_join: given.addresses, anchors: [], discover: '' } },
+      values: { start_join: [], retry_join: given.addresses, anchors: [], discover: '' },
     }),
     network: { problems: () => given.network },
     needsRestart: () => given.needsRestart,

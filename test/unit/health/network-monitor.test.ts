@@ -30,7 +30,7 @@ function node(bind = '10.0.0.5') {
     },
     history: { network: (isWell: boolean, text: string) => recorded.push(`${isWell} ${text}`) },
     log: { write: (level: string, _source: string, text: string) => logged.push(`${level} ${text}`) },
-    settings: () => ({ profile: 'lan' }),
+    config: () => ({ profile: 'lan' }),
     now: () => new Date(2026, 10, 20, 14, 3),
   };
   const network = new NetworkMonitor(

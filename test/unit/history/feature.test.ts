@@ -16,7 +16,7 @@ it('a member whose name is not valid UTF-8 is found by its name in the JSON outp
       coordinate: () => undefined,
       joinFailures: () => [],
     },
-    settings: () => ({ config: { values: { disable_coordinates: false } } }),
+    config: () => ({ values: { disable_coordinates: false } }),
     services: { instances: () => [], instancesOf: () => [] },
     now: () => new Date(),
     history: { journal },

@@ -14,7 +14,7 @@ function agent(unjoined: string) {
       members: () => members,
       joinFailures: () => [{ text: unjoined, target: { address: ADDRESS } }],
     },
-    settings: () => ({ config: { values: { disable_coordinates: true } } }),
+    config: () => ({ values: { disable_coordinates: true } }),
     services: { instances: () => [], instancesOf: () => [] },
     now: () => new Date(),
     history: { journal: new Journal({ entries: 10, ageMs: 1e9 }) },

@@ -19,12 +19,12 @@ const manyJobs = (count: number) =>
 
 describe('the jobs key', () => {
   it('fills in the defaults, and takes the timeout from handler_timeout', async () => {
-    const { settings, faults } = await inspect({
+    const { config, faults } = await inspect({
       handler_timeout: '7s',
       jobs: { up: { command: ['uptime'] } },
     });
     expect(faults).toEqual([]);
-    expect(settings?.jobs).toMatchObject([
+    expect(config?.jobs).toMatchObject([
       { name: 'up', command: ['uptime'], timeoutMs: 7_000, drain: false, reboot: false, signers: undefined },
     ]);
   });

@@ -1,7 +1,7 @@
 import { PassThrough, Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import type { Address } from '../../../src/base/machine.ts';
-import type { AgentSettings } from '../../../src/config/settings.ts';
+import type { AgentConfig } from '../../../src/config/settings.ts';
 import { announcer, bannerLines, fileWriter, lineWriter, writerAfter } from '../../../src/log/output.ts';
 import { inodesOf } from '../../../src/system/processes.ts';
 import { memoryWriter } from '../agent/fakes.ts';
@@ -113,19 +113,19 @@ it('announcements have the prefixes of Serf, errors on their own stream', () => 
 
 describe('the banner', () => {
   const values = { rpc_addr: '127.0.0.1:22110', enable_compression: true, discover: '' };
-  const settings = (advertise?: Address, discover = ''): AgentSettings => ({
-    ...({} as AgentSettings),
+  const config = (advertise?: Address, discover = ''): AgentConfig => ({
+    ...({} as AgentConfig),
     nodeName: 'a',
     bind: { ip: '127.0.0.1', port: 22010 },
     advertise,
     profile: 'lan',
     snapshotPath: '/var/lib/snapshot',
-    config: { values: { ...values, discover } } as unknown as AgentSettings['config'],
+    values: { ...values, discover } as unknown as AgentConfig['values'],
   });
 
   it('is that of Serf, letter for letter', () => {
     const advertise = { ip: '127.0.0.1', port: 7946 };
-    expect(bannerLines(settings(advertise, 'x'), false).join('\n')).toBe(
+    expect(bannerLines(config(advertise, 'x'), false).join('\n')).toBe(
       [
         "                  Node name: 'a'",
         "                  Bind addr: '127.0.0.1:22010'",
@@ -141,7 +141,7 @@ describe('the banner', () => {
   });
 
   it('shows the advertised address and the mDNS cluster only if there is one', () => {
-    expect(bannerLines(settings(), false).join('\n')).not.toMatch(/Advertise|mDNS/);
+    expect(bannerLines(config(), false).join('\n')).not.toMatch(/Advertise|mDNS/);
   });
 });
 

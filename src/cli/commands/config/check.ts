@@ -31,7 +31,7 @@ export const command = defineCommand({
       context.env,
       systemHost,
     );
-    const dropIn = jobsDropIn(inspection.settings?.jobs ?? [], installedDirectives());
+    const dropIn = jobsDropIn(inspection.config?.jobs ?? [], installedDirectives());
     const notes = inspection.notes.filter((note) => note !== UNIT_STATE_DIR_NOTE || !hasServiceUnit());
     if (dropIn !== undefined) notes.push(dropInNote(dropIn));
     if (json === true) showRecord({ ...inspection, notes }, dropIn, context);

@@ -57,10 +57,10 @@ export const command = defineCommand({
   },
 });
 
-function effective({ merged, settings }: Inspection): readonly Row[] {
+function effective({ merged, config }: Inspection): readonly Row[] {
   const values = {
-    ...(settings?.config ?? merged).values,
-    ...(settings && { node_name: settings.nodeName, snapshot_path: settings.snapshotPath }),
+    ...(config?.merged ?? merged).values,
+    ...(config && { node_name: config.nodeName, snapshot_path: config.snapshotPath }),
   };
   return CONFIG_KEYS.map((key) => {
     const origins = merged.origins.get(key) ?? [];

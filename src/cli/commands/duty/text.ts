@@ -1,5 +1,5 @@
 import { type DutyList, type DutyRecord, EXCLUSION_TEXTS, type LeaseRecord } from '../../../api/duties.ts';
-import { span } from '../../../history/format.ts';
+import { span } from '../../../base/format.ts';
 import { type Palette, printable } from '../../style.ts';
 
 export function dutiesText({ duties }: DutyList, paint: Palette): string {

@@ -1,5 +1,5 @@
+import { listed } from '../../../base/format.ts';
 import { MEMBER_EVENT_TYPES } from '../../../events/event.ts';
-import { listed } from '../../../history/format.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,

@@ -1,6 +1,6 @@
 import type { HandlerRecord, HandlerTestRecord, RunRecord } from '../../../api/handlers.ts';
 import { formatDuration } from '../../../base/duration.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
 const GAP = '  ';

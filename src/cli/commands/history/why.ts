@@ -1,6 +1,6 @@
 import type { Explanation, WhyAnswer } from '../../../api/history.ts';
+import { capital } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
-import { capital } from '../../../history/format.ts';
 import { explainNamedService } from '../../../history/why/services.ts';
 import {
   type AgentClient,

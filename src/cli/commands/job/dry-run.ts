@@ -1,6 +1,6 @@
 import type { JobCandidate, JobPlan } from '../../../api/jobs.ts';
+import { span } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
-import { span } from '../../../history/format.ts';
 import { type Palette, printable } from '../../style.ts';
 import { planText, table } from './text.ts';
 

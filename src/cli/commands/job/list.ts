@@ -1,5 +1,6 @@
 import type { JobList } from '../../../api/jobs.ts';
-import { clock, span } from '../../../history/format.ts';
+import { span } from '../../../base/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';

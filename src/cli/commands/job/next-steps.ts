@@ -1,6 +1,6 @@
 import { isFailure, isResult, type RunStatus } from '../../../api/jobs.ts';
+import { listed } from '../../../base/format.ts';
 import { shellWord } from '../../../base/text.ts';
-import { listed } from '../../../history/format.ts';
 import { fill, printable } from '../../style.ts';
 import type { AgentFlags } from './agent-link.ts';
 import { hasOutput } from './outputs.ts';

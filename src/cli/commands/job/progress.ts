@@ -1,5 +1,6 @@
 import { isFailure, isResult, type RunStatus, type TargetRecord } from '../../../api/jobs.ts';
-import { clock, listed, span } from '../../../history/format.ts';
+import { listed, span } from '../../../base/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { repeat } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { cells, clip, fill, type Palette, palette, printable } from '../../style.ts';

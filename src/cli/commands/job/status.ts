@@ -1,5 +1,5 @@
 import type { RunStatus } from '../../../api/jobs.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { defineCommand } from '../../command.ts';
 import { outputFormat } from '../../flags.ts';
 import { type Palette, palette, printable } from '../../style.ts';

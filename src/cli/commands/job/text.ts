@@ -9,8 +9,8 @@ import {
   type TargetRecord,
   type TargetState,
 } from '../../../api/jobs.ts';
+import { span } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
-import { span } from '../../../history/format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 import { nodeList } from './node-list.ts';
 import { groupBy } from './outputs.ts';

@@ -1,6 +1,6 @@
+import { listed } from '../../../base/format.ts';
 import { shellWord } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import { listed } from '../../../history/format.ts';
 import {
   type AgentClient,
   type CommandContext,

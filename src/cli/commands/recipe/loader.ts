@@ -70,9 +70,7 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
     );
   }
   for (const key of KEYS) {
-    const taken = Object.keys(fragment[key] ?? {}).find((one) =>
-      before.settings?.config.values[key].has(one),
-    );
+    const taken = Object.keys(fragment[key] ?? {}).find((one) => before.merged.values[key].has(one));
     if (taken === undefined) continue;
     const fix =
       taken === name && key !== 'recipe_duties'

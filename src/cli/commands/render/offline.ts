@@ -32,19 +32,19 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
       import('../../../render/template/listed-members.ts'),
       import('../../../policy/view.ts'),
     ]);
-  const { settings } = await loadConfig(flagsForPaths(request.sources), request.env, systemHost);
-  const spec = settings.renderers.find(({ name }) => name === request.name);
+  const { config } = await loadConfig(flagsForPaths(request.sources), request.env, systemHost);
+  const spec = config.renderers.find(({ name }) => name === request.name);
   if (spec === undefined) {
-    const known = settings.renderers.map(({ name }) => name).join(', ');
+    const known = config.renderers.map(({ name }) => name).join(', ');
     const hint =
       known === ''
         ? 'no renderers are defined; pass the configuration with -config-file'
         : `available renderers: ${known}`;
     throw new CodedError('ERR_RENDERER_UNKNOWN', `the configuration has no renderer of this name: ${hint}`);
   }
-  const prepared = await prepareRenderer(withSiblings(spec, settings.renderers));
+  const prepared = await prepareRenderer(withSiblings(spec, config.renderers));
   const all = listed.readMembers(request.members);
-  const selfName = request.self === '' ? settings.nodeName : request.self;
+  const selfName = request.self === '' ? config.nodeName : request.self;
   const self = all.find(({ name }) => name === selfName) ?? listed.placeholderMember(selfName);
   const { filter } = spec.policy;
   const services = filter.provides === undefined ? undefined : listed.readInstances(request.services, all);

@@ -5,7 +5,7 @@ import type {
   RenderRunRecord,
 } from '../../../api/renderers.ts';
 import { plural } from '../../../base/text.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { columns } from '../../format.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { RegistrationRecord } from '../../../api/local-services.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import type { CommandContext } from '../../command.ts';
 import type { OutputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';

@@ -1,6 +1,6 @@
 import { hostPort } from '../../../base/address.ts';
 import { plural } from '../../../base/text.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 import type { ExplainedInstance, ExplainedService } from './explain.ts';
 

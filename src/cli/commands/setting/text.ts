@@ -5,7 +5,7 @@ import {
   type SettingList,
 } from '../../../api/settings.ts';
 import { plural } from '../../../base/text.ts';
-import { clock } from '../../../history/format.ts';
+import { clock } from '../../../system/local-time.ts';
 import { columns } from '../../format.ts';
 import { clip, printable } from '../../style.ts';
 

@@ -39,12 +39,12 @@ export function readJsonFile(path: string): unknown {
  */
 export async function ownSettings(sources: readonly string[], env: Environment) {
   try {
-    const { settings } = await loadConfig(flagsForPaths(sources), env, systemHost);
-    const { keys, tags } = readStartState(settings, () => undefined);
-    const { swim, serf } = protocolOptions(settings);
-    const label = new TextEncoder().encode(settings.label);
+    const { config } = await loadConfig(flagsForPaths(sources), env, systemHost);
+    const { keys, tags } = readStartState(config, () => undefined);
+    const { swim, serf } = protocolOptions(config);
+    const label = new TextEncoder().encode(config.label);
     return {
-      profile: settings.profile,
+      profile: config.profile,
       settings: { swim: { ...swim, label }, serf, keys, tags: Object.fromEntries(tags) },
     };
   } catch (error) {

@@ -2,9 +2,9 @@ import type { DutyRecord } from '../../../api/duties.ts';
 import type { HealthProblem } from '../../../api/health.ts';
 import type { RunState, RunSummary } from '../../../api/jobs.ts';
 import { outOfService } from '../../../api/service.ts';
+import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import { listed } from '../../../history/format.ts';
 import type { AgentClient } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
 

@@ -1,6 +1,6 @@
 import type { HealthProblem } from '../../../api/health.ts';
 import { ACTIVE_STATES, RESULTS, type RunSummary } from '../../../api/jobs.ts';
-import { listed } from '../../../history/format.ts';
+import { listed } from '../../../base/format.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 import { wrapWords } from '../members/table.ts';
 import {

@@ -2,7 +2,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { CONFIG_KEYS, type ConfigValues, specOf } from '../../../../src/config/table/table.ts';
-import { httpSettings } from '../../../../src/config/validate/http.ts';
+import { httpConfig } from '../../../../src/config/validate/http.ts';
 import { folderOfFile } from '../../../support/folder.ts';
 
 const folder = folderOfFile();
@@ -11,7 +11,7 @@ const DEFAULTS = Object.fromEntries(
 ) as unknown as ConfigValues;
 
 const settings = (http_addr: string, http_token_file = '') =>
-  httpSettings({ ...DEFAULTS, http_addr, http_token_file });
+  httpConfig({ ...DEFAULTS, http_addr, http_token_file });
 
 function tokenFile(mode: number): string {
   const path = join(folder, `token-${mode.toString(8)}`);

@@ -40,9 +40,9 @@ const KEY = Buffer.alloc(32, 7).toString('base64');
 
 describe('settings', () => {
   it('by default are those of Serf, named after the host', async () => {
-    const { settings, notes } = await load([]);
+    const { config, notes } = await load([]);
     expect(notes).toEqual([]);
-    expect(settings).toMatchObject({
+    expect(config).toMatchObject({
       nodeName: 'this-host',
       bind: { ip: '0.0.0.0', port: 7946 },
       advertise: undefined,
@@ -64,22 +64,18 @@ describe('settings', () => {
     ['-bind=[::1]:5000', { ip: '::1', port: 5000 }],
     ['-bind=seed:5000', { ip: '10.9.9.9', port: 5000 }],
   ])('%s is an address to bind', async (word, expected) => {
-    expect((await load([word])).settings.bind).toEqual(expected);
+    expect((await load([word])).config.bind).toEqual(expected);
   });
 
   it('give an advertised address without port 7946, not the bind port', async () => {
-    const { settings } = await load(['-bind=127.0.0.1:5000', '-advertise=10.0.0.1']);
-    expect(settings.advertise).toEqual({ ip: '10.0.0.1', port: 7946 });
+    const { config } = await load(['-bind=127.0.0.1:5000', '-advertise=10.0.0.1']);
+    expect(config.advertise).toEqual({ ip: '10.0.0.1', port: 7946 });
   });
 
   it('take flags over the environment over files', async () => {
     const source = json({ rpc_auth: 'from-file', node_name: 'from-file', bind: '127.0.0.9' });
-    const { settings } = await load([source, '-node=from-flag'], { REEVE_RPC_AUTH: 'from-env' });
-    expect([settings.rpcAuth, settings.nodeName, settings.bind.ip]).toEqual([
-      'from-env',
-      'from-flag',
-      '127.0.0.9',
-    ]);
+    const { config } = await load([source, '-node=from-flag'], { REEVE_RPC_AUTH: 'from-env' });
+    expect([config.rpcAuth, config.nodeName, config.bind.ip]).toEqual(['from-env', 'from-flag', '127.0.0.9']);
   });
 
   it('read files of a directory by name, only those that end in .json, the later over the earlier', async () => {
@@ -87,14 +83,14 @@ describe('settings', () => {
     writeFileSync(join(dir, 'b.json'), '{"node_name":"b","start_join":["2"]}');
     writeFileSync(join(dir, 'a.json'), '{"node_name":"a","start_join":["1"]}');
     writeFileSync(join(dir, 'c.conf'), 'not JSON');
-    const { settings } = await load([`-config-dir=${dir}`, '-join=3']);
-    expect(settings.nodeName).toBe('b');
-    expect(settings.config.values.start_join).toEqual(['1', '2', '3']);
+    const { config } = await load([`-config-dir=${dir}`, '-join=3']);
+    expect(config.nodeName).toBe('b');
+    expect(config.values.start_join).toEqual(['1', '2', '3']);
   });
 
   it('convert the deprecated role setting to the role tag, with a warning', async () => {
-    const { settings, notes } = await load(['-role=web', '-tag=a=b']);
-    expect([...settings.tags]).toEqual([
+    const { config, notes } = await load(['-role=web', '-tag=a=b']);
+    expect([...config.tags]).toEqual([
       ['a', 'b'],
       ['role', 'web'],
     ]);
@@ -123,8 +119,8 @@ describe('settings', () => {
   });
 
   it('raise intervals below one second, and say so', async () => {
-    const { settings, notes } = await load(['-retry-interval=1ms', '-broadcast-timeout=999ms']);
-    expect(settings.config.values).toMatchObject({ retry_interval: 1000, broadcast_timeout: 1000 });
+    const { config, notes } = await load(['-retry-interval=1ms', '-broadcast-timeout=999ms']);
+    expect(config.values).toMatchObject({ retry_interval: 1000, broadcast_timeout: 1000 });
     expect(notes).toEqual([
       "Warning: 'RetryInterval' is too low. Setting to 1s",
       "Warning: 'BroadcastTimeout' is too low. Setting to 1s",
@@ -152,31 +148,29 @@ describe('settings', () => {
   });
 
   it('keep the snapshot at the configured path, otherwise in the state directory, otherwise nowhere', async () => {
-    expect((await load([])).settings.snapshotPath).toBe('');
-    expect((await load(['-state-dir=/d'])).settings.snapshotPath).toBe('/d/serf.snapshot');
-    expect((await load(['-state-dir=/d', '-snapshot=s'])).settings.snapshotPath).toBe('s');
+    expect((await load([])).config.snapshotPath).toBe('');
+    expect((await load(['-state-dir=/d'])).config.snapshotPath).toBe('/d/serf.snapshot');
+    expect((await load(['-state-dir=/d', '-snapshot=s'])).config.snapshotPath).toBe('s');
   });
 
   it('choose the first address of an interface that is not link-local', async () => {
-    const { settings, notes } = await load(['-iface=eth0', '-bind=0.0.0.0:5000']);
-    expect(settings.bind).toEqual({ ip: '10.1.2.3', port: 5000 });
+    const { config, notes } = await load(['-iface=eth0', '-bind=0.0.0.0:5000']);
+    expect(config.bind).toEqual({ ip: '10.1.2.3', port: 5000 });
     expect(notes).toEqual(["Using interface 'eth0' address '10.1.2.3'"]);
     expect((await load(['-iface=eth0', '-bind=[fd00::1]'])).notes).toEqual([]);
   });
 
   it("do not choose a duty's virtual IP from the addresses of an interface", async () => {
     const duties = (address: string) => json({ duties: { vip: { command: ['/vip.sh', address, 'eth0'] } } });
-    expect((await load(['-iface=eth0', duties('10.1.2.3/32')])).settings.bind.ip).toBe('fd00::1');
-    expect((await load(['-iface=shared', duties('fd00:0::0100/64')])).settings.bind.ip).toBe('fd00::1');
+    expect((await load(['-iface=eth0', duties('10.1.2.3/32')])).config.bind.ip).toBe('fd00::1');
+    expect((await load(['-iface=shared', duties('fd00:0::0100/64')])).config.bind.ip).toBe('fd00::1');
   });
 
   it('decode the encryption key, from a file too', async () => {
     const path = file('key', `${KEY}\n`);
-    expect((await load([`-encrypt=${KEY}`])).settings.encryptKey).toEqual(new Uint8Array(32).fill(7));
-    expect((await load([`-encrypt-key-file=${path}`])).settings.encryptKey).toEqual(
-      new Uint8Array(32).fill(7),
-    );
-    expect((await load([], { REEVE_ENCRYPT_KEY: KEY })).settings.encryptKey).toHaveLength(32);
+    expect((await load([`-encrypt=${KEY}`])).config.encryptKey).toEqual(new Uint8Array(32).fill(7));
+    expect((await load([`-encrypt-key-file=${path}`])).config.encryptKey).toEqual(new Uint8Array(32).fill(7));
+    expect((await load([], { REEVE_ENCRYPT_KEY: KEY })).config.encryptKey).toHaveLength(32);
   });
 
   it('refuse a file with a secret that every user can read or write, without showing it', async () => {
@@ -188,13 +182,13 @@ describe('settings', () => {
       );
     }
     const shared = file('group', 'hunter2', 0o640);
-    expect((await load([`-rpc-auth-file=${shared}`])).settings.rpcAuth).toBe('hunter2');
+    expect((await load([`-rpc-auth-file=${shared}`])).config.rpcAuth).toBe('hunter2');
   });
 
   it('warn of a secret in a configuration file that every user can read, as Serf takes it', async () => {
     const path = file('c.json', '{"rpc_auth":"hunter2"}', 0o644);
-    const { settings, notes } = await load([`-config-file=${path}`]);
-    expect(settings.rpcAuth).toBe('hunter2');
+    const { config, notes } = await load([`-config-file=${path}`]);
+    expect(config.rpcAuth).toBe('hunter2');
     expect(notes).toEqual([
       `Warning: '${path}' contains the secret 'rpc_auth' and is readable by every user. Run chmod 600 on the file, or use 'rpc_auth_file'`,
     ]);

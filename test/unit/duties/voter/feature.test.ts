@@ -37,7 +37,7 @@ function start(directory: string, uptimeMs: number, restartState?: RestartState)
       },
     },
     log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
-    settings: () => ({ config: { values: { state_dir: directory } } }),
+    config: () => ({ values: { state_dir: directory } }),
     restartState,
   } as unknown as FeatureHost);
   clock.mockReturnValue(uptimeMs);

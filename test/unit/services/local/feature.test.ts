@@ -26,18 +26,18 @@ const WEB = { name: 'web', port: 80 };
 const manyServices = (count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`s${at}`, { port: at + 1 }]));
 
-async function settingsOf(config: object) {
+async function configOf(config: object) {
   const path = join(folder, 'config.json');
   writeFileSync(path, JSON.stringify({ node_name: 'a', bind: '127.0.0.1', state_dir: folder, ...config }));
-  return (await loadConfig(givenFlags([`-config-file=${path}`]), {}, systemHost)).settings;
+  return (await loadConfig(givenFlags([`-config-file=${path}`]), {}, systemHost)).config;
 }
 
 /** Creates the feature. Checks do not run, but start with the given verdicts, as after a planned restart. */
-async function start(config: object, verdicts: object = {}, inherited: RestartState = {}) {
-  let settings = await settingsOf(config);
+async function start(given: object, verdicts: object = {}, inherited: RestartState = {}) {
+  let config = await configOf(given);
   let published: readonly LocalService[] = [];
   const log: string[] = [];
-  const tags = new AgentTags({ tags: settings.tags, protocolVersion: 5, file: '', warn: () => {} });
+  const tags = new AgentTags({ tags: config.tags, protocolVersion: 5, file: '', warn: () => {} });
   const publish = (services: readonly LocalService[]): void => {
     published = services;
   };
@@ -48,7 +48,7 @@ async function start(config: object, verdicts: object = {}, inherited: RestartSt
     history: { maint: () => {}, check: () => {} },
     tags,
     localServices: { publish, check: () => {} },
-    settings: () => settings,
+    config: () => config,
     restartState: { checks: { at: Date.now(), verdicts }, ...inherited },
   } as never);
   return {
@@ -60,9 +60,9 @@ async function start(config: object, verdicts: object = {}, inherited: RestartSt
     tags: () => Object.fromEntries(tags.current),
     health: () => Object.fromEntries(published.map(({ definition, health }) => [definition.id, health])),
     async reload(changed: object) {
-      const next = await settingsOf(changed);
+      const next = await configOf(changed);
       await feature.prepareReload(next);
-      settings = next;
+      config = next;
       feature.reload(next);
     },
   };
@@ -80,7 +80,7 @@ describe('the services key', () => {
     [{ services: manyServices(1), protocol: 2 }, /protocol 2/],
     [{ checks: { up: { ...UP, tag: 'reeve.services' } } }, /reserved/],
   ])('rejects invalid configuration %#', async (config, message) => {
-    await expect(settingsOf(config)).rejects.toThrow(message);
+    await expect(configOf(config)).rejects.toThrow(message);
   });
 
   it('publishes 128 services and refuses to register another', async () => {

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import { afterEach, expect, it, vi } from 'vitest';
-import { ScriptProcess } from '../../../../src/handlers/process/script.ts';
-import type { SpawnSpec } from '../../../../src/handlers/process/spawn-spec.ts';
-import { OUTPUT_GRACE_MS } from '../../../../src/system/outputs.ts';
+import { ScriptProcess } from '../../../src/process/script.ts';
+import type { SpawnSpec } from '../../../src/process/spawn-spec.ts';
+import { OUTPUT_GRACE_MS } from '../../../src/system/outputs.ts';
 
 afterEach(() => void vi.useRealTimers());
 

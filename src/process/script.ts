@@ -1,10 +1,10 @@
 import type { Readable, Writable } from 'node:stream';
-import { NO_BYTES } from '../../base/bytes.ts';
-import { type GroupTermination, terminateGroup } from '../../system/groups.ts';
-import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../../system/outputs.ts';
-import type { ProgramExit } from '../../system/programs.ts';
-import { yieldToEventLoop } from '../../system/time-slices.ts';
-import { startTimer, type Timer, within } from '../../system/timers.ts';
+import { NO_BYTES } from '../base/bytes.ts';
+import { type GroupTermination, terminateGroup } from '../system/groups.ts';
+import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
+import type { ProgramExit } from '../system/programs.ts';
+import { yieldToEventLoop } from '../system/time-slices.ts';
+import { startTimer, type Timer, within } from '../system/timers.ts';
 import type { Channels, StartedProgram } from './channels.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 

@@ -1,24 +1,11 @@
-import { plural } from '../base/text.ts';
+import { plural } from './text.ts';
 
-/** Human-readable times, durations and lists. */
+/** Human-readable durations and lists. */
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
-
-const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
-
-const two = (number: number): string => String(number).padStart(2, '0');
-
-/** Local time as `14:02:11`, or as `Dec 21 14:02:11` if it is not on the same day as `now`. */
-export function clock(at: string | Date, now: Date): string {
-  const date = new Date(at);
-  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':');
-  if (date.toDateString() === now.toDateString()) return time;
-  const year = date.getFullYear() === now.getFullYear() ? '' : ` ${date.getFullYear()}`;
-  return `${MONTHS[date.getMonth()]} ${date.getDate()}${year} ${time}`;
-}
 
 /** Formats a duration as `0.4s`, `12s`, `3m`, `2h 5m` or `3 days`. */
 export function span(ms: number): string {

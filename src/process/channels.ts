@@ -1,7 +1,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import type { Readable, Writable } from 'node:stream';
-import { messageOf } from '../../base/errors.ts';
+import { messageOf } from '../base/errors.ts';
 import {
   discard,
   giveTo,
@@ -12,8 +12,8 @@ import {
   outputStream,
   type Pipe,
   PipePool,
-} from '../../system/pipes.ts';
-import { exitOf, type ProgramExit } from '../../system/programs.ts';
+} from '../system/pipes.ts';
+import { exitOf, type ProgramExit } from '../system/programs.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 export interface StartedProgram {

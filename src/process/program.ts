@@ -1,11 +1,17 @@
-import { asBuffer } from '../../base/bytes.ts';
-import { messageOf } from '../../base/errors.ts';
-import { exitText } from '../../system/programs.ts';
-import { diagnoseCommand } from '../../system/scripts/script-diagnostics.ts';
-import { AGENT_STOPPING, type HandlerRun, plainOutcome, type RunOutcome, SUCCESS } from '../context.ts';
-import { type HandlerEnvironment, supervisedEnvironment } from '../input/environment.ts';
-import type { SupervisedSpec } from '../supervised.ts';
-import type { UnitParts } from '../unit.ts';
+import { asBuffer } from '../base/bytes.ts';
+import { messageOf } from '../base/errors.ts';
+import {
+  AGENT_STOPPING,
+  type HandlerRun,
+  plainOutcome,
+  type RunOutcome,
+  SUCCESS,
+} from '../handlers/context.ts';
+import { type HandlerEnvironment, supervisedEnvironment } from '../handlers/input/environment.ts';
+import type { SupervisedSpec } from '../handlers/supervised.ts';
+import type { UnitParts } from '../handlers/unit.ts';
+import { exitText } from '../system/programs.ts';
+import { diagnoseCommand } from '../system/scripts/script-diagnostics.ts';
 import { MAX_OUTPUT_BYTES, ScriptProcess, type ScriptResult } from './script.ts';
 import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 

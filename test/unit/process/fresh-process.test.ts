@@ -1,13 +1,13 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { textOfBytes } from '../../../../src/base/bytes.ts';
-import type { HandlerRunner } from '../../../../src/handlers/runner.ts';
-import { folderOfTest } from '../../../support/folder.ts';
-import { holdTimers } from '../../../support/held-timers.ts';
-import { until } from '../../../support/until.ts';
-import { query, user } from '../../events/samples.ts';
-import { alive, realRunner, supervised, supervisedRunner } from '../harness.ts';
+import { textOfBytes } from '../../../src/base/bytes.ts';
+import type { HandlerRunner } from '../../../src/handlers/runner.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { holdTimers } from '../../support/held-timers.ts';
+import { until } from '../../support/until.ts';
+import { query, user } from '../events/samples.ts';
+import { alive, realRunner, supervised, supervisedRunner } from '../handlers/harness.ts';
 
 /** Sends a query and waits until the first handler has run. */
 async function runOnce(runner: HandlerRunner): Promise<void> {

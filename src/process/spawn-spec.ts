@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
-import { bytesOfText } from '../../base/bytes.ts';
-import { messageOf } from '../../base/errors.ts';
-import { codeOf } from '../../system/errors.ts';
-import type { PipeOwner } from '../../system/pipes.ts';
-import { diagnoseScript } from '../../system/scripts/script-diagnostics.ts';
-import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
-import type { HandlerEnvironment } from '../input/environment.ts';
-import type { HandlerUser, SupervisedSpec } from '../supervised.ts';
+import { bytesOfText } from '../base/bytes.ts';
+import { messageOf } from '../base/errors.ts';
+import type { HandlerEnvironment } from '../handlers/input/environment.ts';
+import type { HandlerUser, SupervisedSpec } from '../handlers/supervised.ts';
+import { codeOf } from '../system/errors.ts';
+import type { PipeOwner } from '../system/pipes.ts';
+import { diagnoseScript } from '../system/scripts/script-diagnostics.ts';
+import { refuseForeignProgram } from '../system/scripts/script-files.ts';
 
 /** A program to start in its own process group. The program inherits only what is specified here. */
 export interface SpawnSpec {
