@@ -5,7 +5,7 @@ import { CodedError } from './errors.ts';
 /** The maximum payload size for `send`. A payload of this size and its headers fit in one datagram. */
 export const MAX_DIRECT_MESSAGE_BYTES = 1_024;
 
-/** The size limit that applies to each request, to each reply, and to the unsent data of each stream. */
+/** The size limit that applies to each request and to each reply. */
 export const MAX_DIRECT_BODY_BYTES = 2 * 1024 * 1024;
 
 /** Whether a member supports the direct channel. The value is `unknown` until the member has answered. */

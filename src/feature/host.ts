@@ -42,7 +42,7 @@ export interface StartupHost {
 /** The services that the agent provides to features while the node is running. */
 export interface FeatureHost extends StartupHost {
   readonly cluster: Cluster;
-  /** Exchanges messages, requests and streams with other reeve agents. */
+  /** Exchanges messages and requests with other reeve agents. */
   readonly direct: DirectChannel;
   /** The service instances of all members. */
   readonly services: ServiceCatalog;

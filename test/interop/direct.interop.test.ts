@@ -27,7 +27,6 @@ describeMixed('the direct channel', (real) => {
     sendMessage();
     const unsupported = { code: 'ERR_DIRECT_UNSUPPORTED' };
     await expect(a.direct.request('b', 't', KEY, PATIENT)).rejects.toMatchObject(unsupported);
-    await expect(a.direct.open('b', 't', PATIENT)).rejects.toMatchObject(unsupported);
     await a.join([ipB]);
     await until(() => a.direct.support('b') === 'no', 'the downgrade is noticed', 30_000);
     sendMessage();

@@ -1,6 +1,5 @@
 import { bytesOfText, NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import type { DeadlineSlot } from '../../base/deadlines.ts';
-import { MAX_DIRECT_BODY_BYTES } from '../../base/direct.ts';
 import { CodedError, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
@@ -28,7 +27,7 @@ export interface ConnectionEvents {
   data(now: Millis, bytes: Uint8Array): void;
   /** The peer has sent all of its data. */
   ended(now: Millis): void;
-  /** All data that was written has been sent. */
+  /** The whole body has been sent. */
   drained?(now: Millis): void;
   failed(now: Millis, error: CodedError): void;
 }
@@ -36,7 +35,7 @@ export interface ConnectionEvents {
 /** Called once when a connection is established. The callback returns the listener for the connection's events. */
 export type Established = (now: Millis, connection: Connection) => ConnectionEvents;
 
-/** An ordered byte stream to one member, with flow control and keepalives (direct.md 4). */
+/** Carries one body in each direction, with flow control and keepalives (direct.md 4). */
 export class Connection {
   readonly member: string;
   readonly #context: SwimContext;
@@ -44,8 +43,7 @@ export class Connection {
   readonly #established: Established;
   readonly #keepalive: DeadlineSlot;
   #events: ConnectionEvents | undefined;
-  readonly #unsent: Uint8Array[] = [];
-  #unsentBytes = 0;
+  #unsent: Uint8Array = NO_BYTES;
   #sendCredit = WINDOW_BYTES;
   #receiveCredit = WINDOW_BYTES;
   /** The number of bytes that the reader has consumed since the last credit record was sent to the peer. */
@@ -79,25 +77,12 @@ export class Connection {
   }
 
   /**
-   * Queues bytes for sending. The caller must not modify the bytes afterwards. Throws a CodedError if the bytes cannot
-   * be queued.
+   * Sends the body and then ends the output. The caller must not modify the body afterwards. The connection closes when
+   * both sides have ended their output.
    */
-  write(now: Millis, bytes: Uint8Array): void {
-    if (this.#isClosed || this.#output !== 'open') throw this.#interruption('it is closed for writing');
-    if (this.#unsentBytes + bytes.length > MAX_DIRECT_BODY_BYTES) {
-      throw new CodedError(
-        'ERR_DIRECT_LIMIT',
-        `The data for '${this.member}' was not sent, because the send queue is limited to ${MAX_DIRECT_BODY_BYTES} bytes.`,
-      );
-    }
-    if (bytes.length > 0) this.#unsent.push(bytes);
-    this.#unsentBytes += bytes.length;
-    this.#flush(now);
-  }
-
-  /** Ends the output after the queued data. The connection closes when both sides have ended their output. */
-  end(now: Millis): void {
+  send(now: Millis, body: Uint8Array): void {
     if (this.#isClosed || this.#output !== 'open') return;
+    this.#unsent = body;
     this.#output = 'ending';
     this.#flush(now);
   }
@@ -142,7 +127,8 @@ export class Connection {
   broken(now: Millis, why: string): void {
     if (this.#isClosed) return;
     this.#context.counters.add('direct-connections-interrupted');
-    this.#fail(now, this.#interruption(why));
+    const text = `The connection to '${this.member}' was interrupted: ${why}.`;
+    this.#fail(now, new CodedError('ERR_DIRECT_INTERRUPTED', text));
   }
 
   #input(now: Millis, type: number, body: Uint8Array): void {
@@ -164,20 +150,16 @@ export class Connection {
   }
 
   #flush(now: Millis): void {
-    for (let next = this.#unsent[0]; next !== undefined; next = this.#unsent[0]) {
+    while (this.#unsent.length > 0) {
       if (this.#sendCredit === 0) return;
-      const body = next.subarray(0, Math.min(this.#sendCredit, MAX_RECORD_BODY_BYTES));
-      if (body.length === next.length) this.#unsent.shift();
-      else this.#unsent[0] = next.subarray(body.length);
+      const body = this.#unsent.subarray(0, Math.min(this.#sendCredit, MAX_RECORD_BODY_BYTES));
+      this.#unsent = this.#unsent.subarray(body.length);
       this.#sendCredit -= body.length;
-      this.#unsentBytes -= body.length;
       this.#link.send(now, { type: RecordType.data, body });
     }
-    if (this.#output === 'ending') {
-      this.#output = 'ended';
-      this.#link.send(now, { type: RecordType.end, body: NO_BYTES });
-      if (this.#hasInputEnded) this.#close(now);
-    }
+    this.#output = 'ended';
+    this.#link.send(now, { type: RecordType.end, body: NO_BYTES });
+    if (this.#hasInputEnded) this.#close(now);
     this.#events?.drained?.(now);
   }
 
@@ -198,13 +180,6 @@ export class Connection {
     this.#keepalive.set(now + this.#context.config.tcpTimeoutMs);
   }
 
-  #interruption(why: string): CodedError {
-    return new CodedError(
-      'ERR_DIRECT_INTERRUPTED',
-      `The connection to '${this.member}' was interrupted: ${why}.`,
-    );
-  }
-
   #fail(now: Millis, error: CodedError): void {
     this.#close(now);
     this.#events?.failed(now, error);
@@ -212,7 +187,7 @@ export class Connection {
 
   #close(now: Millis): void {
     this.#isClosed = true;
-    this.#unsent.length = 0;
+    this.#unsent = NO_BYTES;
     this.#keepalive.cancel();
     this.#link.close(now);
   }

@@ -7,7 +7,7 @@ import type { SwimContext } from '../context.ts';
 import { explainStreamError } from '../exchange/joins.ts';
 import { writeFirstMessage } from '../exchange/stream-roles.ts';
 import type { StreamHandle, StreamRole, Streams } from '../exchange/streams.ts';
-import type { Acceptor, ConnectionKind } from './acceptor.ts';
+import type { Acceptor } from './acceptor.ts';
 import type { Established } from './connection.ts';
 import {
   carriesFrame,
@@ -21,17 +21,14 @@ import {
 import { connectLocally, connectOverTcp, type Endpoint } from './links.ts';
 import type { Peers } from './peers.ts';
 
+/** The maximum number of outgoing connections. The rest of the transport's 128 connections remain for gossip. */
+export const MAX_OUTGOING = 48;
 /**
- * The limits on outgoing connections for requests and for streams. Even if both limits are reached, 48 of the
- * transport's 128 connections remain for gossip.
- */
-export const MAX_OUTGOING = { request: 48, stream: 32 } as const;
-/**
- * The maximum number of open requests to one member. The same limit applies separately to streams. The limit prevents
- * an unresponsive member from taking all connection slots.
+ * The maximum number of open requests to one member. The limit prevents an unresponsive member from taking all
+ * connection slots.
  */
 export const MAX_OUTGOING_PER_MEMBER = 8;
-/** The maximum number of requests that wait for a connection slot. The same limit applies separately to streams. */
+/** The maximum number of requests that wait for a connection slot. */
 export const MAX_QUEUED_CALLS = 4_096;
 /**
  * The backoff before reconnecting to a busy member. The actual delay is random, between this value and twice this
@@ -41,10 +38,9 @@ const BUSY_BACKOFF_MS = 100;
 
 /** A connection to open. Unless the call is cancelled, either `established` or `failed` is called, exactly once. */
 export interface Call {
-  readonly kind: ConnectionKind;
   readonly member: string;
   readonly topic: string;
-  /** The size of a request, or 0 for a stream. */
+  /** The size of the request. */
   readonly size: number;
   readonly giveUpAt: Millis;
   readonly established: Established;
@@ -62,21 +58,14 @@ interface Attempt {
   obstacle: string;
 }
 
-/** The connection slots for either requests or streams: the slots in use, and the waiting calls, oldest first. */
-interface Pool {
-  readonly queued: Set<Attempt>;
-  readonly byMember: Map<string, number>;
-  open: number;
-}
-
 /** Opens the outgoing connections of the direct channel, and enforces their limits (direct.md 4). */
 export class Connector {
   readonly #context: SwimContext;
   readonly #parts: { readonly streams: Streams; readonly peers: Peers; readonly acceptor: Acceptor };
-  readonly #pools: Record<ConnectionKind, Pool> = {
-    request: { queued: new Set(), byMember: new Map(), open: 0 },
-    stream: { queued: new Set(), byMember: new Map(), open: 0 },
-  };
+  /** The calls that wait for a connection slot, oldest first. */
+  readonly #queued = new Set<Attempt>();
+  readonly #openByMember = new Map<string, number>();
+  #open = 0;
 
   constructor(context: SwimContext, streams: Streams, peers: Peers, acceptor: Acceptor) {
     this.#context = context;
@@ -97,10 +86,9 @@ export class Connector {
       stream: undefined,
       obstacle: 'this agent has too many open connections',
     };
-    const pool = this.#pools[call.kind];
     attempt.timeout.set(call.giveUpAt);
-    pool.queued.add(attempt);
-    if (!this.#takeSlot(now, attempt) && pool.queued.size > MAX_QUEUED_CALLS) {
+    this.#queued.add(attempt);
+    if (!this.#takeSlot(now, attempt) && this.#queued.size > MAX_QUEUED_CALLS) {
       counters.add('drop:direct-queue-full');
       this.#fail(now, attempt, unreachable(call, attempt.obstacle));
     }
@@ -112,26 +100,24 @@ export class Connector {
    * deep recursion if many queued calls failed immediately.
    */
   #takeSlot(now: Millis, attempt: Attempt): boolean {
-    const { kind, member } = attempt.call;
-    const pool = this.#pools[kind];
-    const used = pool.byMember.get(member) ?? 0;
-    if (pool.open >= MAX_OUTGOING[kind] || used >= MAX_OUTGOING_PER_MEMBER) return false;
-    pool.queued.delete(attempt);
-    pool.open += 1;
-    pool.byMember.set(member, used + 1);
+    const { member } = attempt.call;
+    const used = this.#openByMember.get(member) ?? 0;
+    if (this.#open >= MAX_OUTGOING || used >= MAX_OUTGOING_PER_MEMBER) return false;
+    this.#queued.delete(attempt);
+    this.#open += 1;
+    this.#openByMember.set(member, used + 1);
     attempt.state = 'dialling';
     attempt.obstacle = 'it did not answer in time';
     attempt.retry.set(now);
     return true;
   }
 
-  #releaseSlot(now: Millis, { kind, member }: Call): void {
-    const pool = this.#pools[kind];
-    const used = (pool.byMember.get(member) ?? 0) - 1;
-    pool.open -= 1;
-    if (used > 0) pool.byMember.set(member, used);
-    else pool.byMember.delete(member);
-    for (const attempt of pool.queued) if (this.#takeSlot(now, attempt)) return;
+  #releaseSlot(now: Millis, { member }: Call): void {
+    const used = (this.#openByMember.get(member) ?? 0) - 1;
+    this.#open -= 1;
+    if (used > 0) this.#openByMember.set(member, used);
+    else this.#openByMember.delete(member);
+    for (const attempt of this.#queued) if (this.#takeSlot(now, attempt)) return;
   }
 
   #dial(now: Millis, attempt: Attempt): void {
@@ -139,7 +125,7 @@ export class Connector {
     const { streams, peers, acceptor } = this.#parts;
     const { call } = attempt;
     if (call.member === config.name) {
-      const admitted = acceptor.admit(call.kind, { ...call, from: config.name });
+      const admitted = acceptor.admit({ ...call, from: config.name });
       if (typeof admitted === 'number') this.#refused(now, attempt, admitted);
       else connectLocally(now, this.#context, this.#endpointOf(attempt), admitted).start(now);
       return;
@@ -151,9 +137,9 @@ export class Connector {
 
   #handshake(attempt: Attempt): StreamRole {
     const { config, random } = this.#context;
-    const { kind, member, topic, size } = attempt.call;
+    const { member, topic, size } = attempt.call;
     const nonce = random.bytes(NONCE_BYTES);
-    const frame = { type: FrameType[kind], from: config.name, to: member, nonce, topic, size };
+    const frame = { type: FrameType.request, from: config.name, to: member, nonce, topic, size };
     return {
       // Leave the ping's node name empty, because an agent logs a warning if a ping is addressed to another node.
       opened: (_now, stream) => writeFirstMessage(this.#context, stream, frameInPing(frame, '', 0)),
@@ -207,9 +193,9 @@ export class Connector {
       attempt.obstacle = 'it has too many open connections';
       attempt.retry.set(now + BUSY_BACKOFF_MS * (1 + this.#context.random.float()));
     } else if (refusal === Refusal.topic) {
-      const text = `'${call.member}' has no handler for the ${call.kind} '${call.topic}'. The member runs an older release of reeve, or is a program that uses the library.`;
+      const text = `'${call.member}' has no handler for the request '${call.topic}'. The member runs an older release of reeve, or is a program that uses the library.`;
       this.#fail(now, attempt, new CodedError('ERR_DIRECT_TOPIC', text));
-    } else this.#fail(now, attempt, unreachable(call, `it refused the ${call.kind}`));
+    } else this.#fail(now, attempt, unreachable(call, 'it refused the request'));
   }
 
   /** Marks an attempt as successful. The attempt keeps its connection slot until the connection closes. */
@@ -238,11 +224,11 @@ export class Connector {
     attempt.timeout.cancel();
     attempt.retry.cancel();
     if (stream !== undefined) this.#parts.streams.abandon(stream);
-    if (state === 'queued') this.#pools[call.kind].queued.delete(attempt);
+    if (state === 'queued') this.#queued.delete(attempt);
     else this.#releaseSlot(now, call);
   }
 }
 
-function unreachable({ member, kind }: Call, why: string): CodedError {
-  return new CodedError('ERR_DIRECT_UNREACHABLE', `The ${kind} did not reach '${member}': ${why}.`);
+function unreachable({ member }: Call, why: string): CodedError {
+  return new CodedError('ERR_DIRECT_UNREACHABLE', `The request did not reach '${member}': ${why}.`);
 }

@@ -12,7 +12,7 @@ export const FrameType = {
   welcome: 2,
   message: 3,
   request: 4,
-  stream: 5,
+  // Type 5 is reserved: earlier releases treat it as the start of a byte stream.
   accept: 6,
   refuse: 7,
 } as const;

@@ -6,10 +6,7 @@ import type { Acceptor } from './acceptor.ts';
 import type { Connection } from './connection.ts';
 import type { Connector } from './connector.ts';
 
-/**
- * The longest time for which a request may stay open. The limit applies to both the requester and the responder. Longer
- * exchanges need a stream.
- */
+/** The longest time for which a request may stay open. The limit applies to both the requester and the responder. */
 export const MAX_REQUEST_MS = 600_000;
 
 export interface Request {
@@ -68,7 +65,6 @@ export class Requests {
       finish(at, new CodedError('ERR_DIRECT_TIMEOUT', text));
     });
     const cancelCall = this.#connector.open(now, {
-      kind: 'request',
       member,
       topic,
       size: payload.length,
@@ -77,8 +73,7 @@ export class Requests {
       established: (at, connection) => {
         open = connection;
         timeout.set(giveUpAt);
-        connection.write(at, payload);
-        connection.end(at);
+        connection.send(at, payload);
         const body = new Body(connection, MAX_DIRECT_BODY_BYTES);
         return {
           data: (then, bytes) => body.add(then, bytes),
@@ -100,7 +95,7 @@ export class Requests {
    * arrived.
    */
   serve(topic: string, handler: RequestHandler): void {
-    this.#acceptor.serve('request', topic, (now, connection, size) => {
+    this.#acceptor.serve(topic, (now, connection, size) => {
       const body = new Body(connection, size);
       const timeout = this.#context.deadlines.slot((at) => connection.abort(at, 'the request took too long'));
       timeout.set(now + MAX_REQUEST_MS);
@@ -114,8 +109,7 @@ export class Requests {
           );
           return;
         }
-        connection.write(at, reply);
-        connection.end(at);
+        connection.send(at, reply);
       };
       return {
         data: (at, bytes) => body.add(at, bytes),
@@ -130,7 +124,7 @@ export class Requests {
 }
 
 /** Converts a timeout to a deadline. A timeout that is not a positive number expires at once. */
-export function giveUpTime(now: Millis, timeoutMs: Millis): Millis {
+function giveUpTime(now: Millis, timeoutMs: Millis): Millis {
   return now + (timeoutMs > 0 ? Math.min(timeoutMs, MAX_REQUEST_MS) : 0);
 }
 

@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_DIRECT_BODY_BYTES } from '../../../src/base/direct.ts';
-import { WINDOW_BYTES } from '../../../src/swim/direct/connection.ts';
-import type { DirectStream } from '../../../src/system/direct-channel.ts';
 import { start } from '../../support/library-clusters.ts';
 import { until } from '../../support/until.ts';
 
@@ -14,12 +12,6 @@ async function twoNodes() {
   const b = await start('b', '127.131.1.2', options);
   await a.join([`${b.bindAddress.ip}:${b.bindAddress.port}`]);
   return { a, b };
-}
-
-async function readAll(stream: DirectStream): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of stream) chunks.push(chunk);
-  return Buffer.concat(chunks);
 }
 
 describe('the direct channel on real sockets', () => {
@@ -65,40 +57,5 @@ describe('the direct channel on real sockets', () => {
     await a.shutdown();
     await pending;
     await expect(ask('fail')).rejects.toMatchObject({ code: 'ERR_SHUTDOWN' });
-  });
-
-  it.each(['a', 'b'] as const)('holds back the writer of a stream until %s reads it', async (member) => {
-    const nodes = await twoNodes();
-    const { direct } = nodes[member];
-    const accepted = new Promise<DirectStream>((resolve) =>
-      direct.onStream('s', (_from, stream) => resolve(stream)),
-    );
-    direct.onRequest('echo', (_from, payload) => payload);
-    const near = await nodes.a.direct.open(member, 's', PATIENT);
-    const body = Buffer.alloc(3 * WINDOW_BYTES, 'abcdefg');
-    let isWritten = false;
-    const writing = near.write(body).then(() => {
-      isWritten = true;
-      near.end();
-    });
-    const far = await accepted;
-    await nodes.a.direct.request(member, 'echo', body, PATIENT);
-    expect(isWritten).toBe(false);
-    expect((await readAll(far)).equals(body)).toBe(true);
-    await writing;
-    await far.write(bytes('done'));
-    far.end();
-    expect(String(await readAll(near))).toBe('done');
-  });
-
-  it('fails the reader of a stream when the handler throws or the peer stops', async () => {
-    const { a, b } = await twoNodes();
-    b.direct.onStream('fail', () => Promise.reject(new Error('no such job')));
-    b.direct.onStream('idle', () => {});
-    await expect(readAll(await a.direct.open('b', 'fail', PATIENT))).rejects.toThrow(/no such job/);
-    const idle = await a.direct.open('b', 'idle', PATIENT);
-    await b.shutdown();
-    await expect(readAll(idle)).rejects.toMatchObject({ code: 'ERR_DIRECT_INTERRUPTED' });
-    await expect(idle.write(bytes('late'))).rejects.toMatchObject({ code: 'ERR_DIRECT_INTERRUPTED' });
   });
 });

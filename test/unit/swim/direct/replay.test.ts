@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { RECHECK_AFTER_MS } from '../../../../src/swim/direct/datagrams.ts';
+import { frameInPing, NONCE_BYTES } from '../../../../src/swim/direct/frames.ts';
 import { MAX_SENDERS, REPLAY_WINDOW, ReplayGuard } from '../../../../src/swim/direct/replay-guard.ts';
 import { decodePing, encodeAck } from '../../../../src/swim/messages/messages.ts';
 import { aliveOf, type LoneStream, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
@@ -176,6 +177,12 @@ describe('replayed connections', () => {
     feed(b, far, [...records.slice(0, 2), ...records.slice(1)]);
     feed(a, near, records);
     expect([b.delivered, far.closed, results]).toEqual([[], true, ['ERR_DIRECT_INTERRUPTED']]);
+  });
+
+  it('are closed without a reply if they start with the reserved frame type', () => {
+    const { lone } = node('b', 2);
+    const frame = { type: 5, from: 'a', to: 'b', nonce: new Uint8Array(NONCE_BYTES), topic: 't' };
+    expect(lone.accept(frameInPing(frame, '', 0))).toMatchObject({ written: [], closed: true });
   });
 
   it('do not answer a later request', () => {
