@@ -12,7 +12,7 @@ import {
   prepareSocketDirectory,
   shareSocket,
 } from '../rpc/socket-path.ts';
-import { makePrivateDirectorySync } from '../system/files.ts';
+import { makePrivateDirectory } from '../system/files.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentContext } from './process-host.ts';
@@ -78,7 +78,7 @@ async function listenAt(
       : wanted;
   const server = await listen(context, backend, ports);
   const openSocket = async (): Promise<void> => {
-    if (wanted === '') prepareSocketDirectory(path, uid, makePrivateDirectorySync);
+    if (wanted === '') await prepareSocketDirectory(path, uid, makePrivateDirectory);
     await server.open({ path });
     share(context, path);
   };

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { CodedError } from '../base/errors.ts';
 import { fileErrorText } from '../config/read/file.ts';
 import { codeOf } from '../system/errors.ts';
-import { makePrivateDirectorySync } from '../system/files.ts';
+import { makePrivateDirectory } from '../system/files.ts';
 import { holderOf, type Lock, lockFile } from '../system/lock.ts';
 import { commandOf } from '../system/processes.ts';
 import { refuseUntrustedPath } from '../system/safe-path.ts';
@@ -12,6 +12,9 @@ const LOCK_NAME = 'agent.lock';
 
 /** Interval between attempts to use an unavailable directory. */
 const RETRY_MS = 30_000;
+
+/** A stalled disk must not keep the agent from stopping, or keep the lock from the new process of a restart. */
+const MAX_RELEASE_MS = 500;
 
 /** Error codes that mean the path can never be a directory. They are treated as configuration errors. */
 const NO_DIRECTORY: ReadonlySet<string> = new Set(['ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
@@ -37,7 +40,7 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
       warn(
         `Cannot lock state directory '${path}': ${why}. Nothing prevents a second agent from using the directory.`,
       );
-      return { release: () => {} };
+      return { release: async () => {} };
     }
     const why = `State directory '${path}': ${fileErrorText(file, error)}`;
     if (NO_DIRECTORY.has(code)) throw new CodedError('ERR_STATE_DIR', why, { cause: error });
@@ -49,10 +52,10 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
 }
 
 async function lockNow(path: string, file: string): Promise<Lock> {
-  makePrivateDirectorySync(path);
+  await makePrivateDirectory(path);
   refuseUntrustedPath(path);
   const lock = await lockFile(file, path, 0);
-  if (lock !== undefined) return lock;
+  if (lock !== undefined) return { release: () => lock.release(MAX_RELEASE_MS) };
   throw new CodedError(
     'ERR_STATE_DIR_IN_USE',
     `State directory '${path}' is in use by ${holderText(file)}; stop the other agent or choose another -state-dir`,
@@ -65,7 +68,7 @@ function lockLater(path: string, file: string, warn: (text: string) => void): Lo
   const tryAgain = async (): Promise<void> => {
     const got = await lockNow(path, file).catch(() => undefined);
     if (got === undefined) return;
-    if (tries.signal.aborted) got.release();
+    if (tries.signal.aborted) await got.release();
     else {
       lock = got;
       tries.abort();
@@ -74,9 +77,9 @@ function lockLater(path: string, file: string, warn: (text: string) => void): Lo
   };
   repeat(() => void tryAgain(), RETRY_MS, tries.signal);
   return {
-    release: () => {
+    release: async () => {
       tries.abort();
-      lock?.release();
+      await lock?.release();
     },
   };
 }

@@ -4,7 +4,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
 import { NAME } from '../base/text.ts';
 import { codeOf } from '../system/errors.ts';
-import { replaceFileSync } from '../system/files.ts';
+import { replaceFile } from '../system/files.ts';
 import { recipeFile } from './files.ts';
 import { type Choice, fragmentOf, installedPath, optionValues } from './options.ts';
 import type { JsonObject, JsonValue, Recipe } from './recipe.ts';
@@ -201,12 +201,12 @@ export function refuseEdited({ files, name }: InstallPlan): void {
  * @returns what was written
  * @throws CodedError `ERR_RECIPE_WRITE`, whose message includes the fix
  */
-export function install({ files }: InstallPlan): readonly PlannedFile[] {
+export async function install({ files }: InstallPlan): Promise<readonly PlannedFile[]> {
   const written: PlannedFile[] = [];
   for (const file of files) {
     if (file.standing === 'same') continue;
     try {
-      writeFile(file);
+      await writeFile(file);
     } catch (error) {
       throw writeError(file.path, error, written);
     }
@@ -215,12 +215,12 @@ export function install({ files }: InstallPlan): readonly PlannedFile[] {
   return written;
 }
 
-function writeFile({ path, bytes, mode, standing, present }: PlannedFile): void {
+async function writeFile({ path, bytes, mode, standing, present }: PlannedFile): Promise<void> {
   makeDirectories(dirname(path), (each) => mkdirSync(each));
   if (present !== undefined && (standing === 'edited' || standing === 'foreign'))
-    replaceFileSync(`${path}.old`, present, statSync(path).mode & 0o777);
+    await replaceFile(`${path}.old`, present, statSync(path).mode & 0o777);
   // Ignore the umask. The file has no secrets, and must be readable by an agent that runs as another user.
-  replaceFileSync(path, bytes, mode);
+  await replaceFile(path, bytes, mode);
 }
 
 export function writeError(path: string, error: unknown, written: readonly PlannedFile[]): CodedError {

@@ -8,7 +8,7 @@ import { stage } from '../render/file/stage.ts';
 import { swapIn } from '../render/file/swap.ts';
 import { readTarget, withTarget } from '../render/file/target.ts';
 import type { ManagedBlock } from '../render/spec.ts';
-import { readState, removeIfThereSync } from '../system/files.ts';
+import { readState, removeIfThere } from '../system/files.ts';
 import { locate, type PinnedPath } from '../system/safe-path.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
@@ -94,7 +94,7 @@ export async function cleanBlock(
   if (!existsSync(target)) return false;
   return await withTarget(target, undefined, (opened) =>
     withLock(opened, async () => {
-      recover(opened);
+      await recover(opened);
       const known = readTarget(opened);
       if (known === undefined) return false;
       const split = splitAtBlock(target, known.bytes.toString('latin1'), block);
@@ -102,9 +102,9 @@ export async function cleanBlock(
       const bytes = Buffer.from(split.before + split.after, 'latin1');
       try {
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
-        swapIn(opened, bytes, known, staged);
+        await swapIn(opened, bytes, known, staged);
       } finally {
-        removeIfThereSync(opened.staged);
+        await removeIfThere(opened.staged);
       }
       return true;
     }),

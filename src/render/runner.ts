@@ -12,7 +12,7 @@ import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/safe-path.ts';
 import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
-import { SYSTEM_CLOCK, sleep, startTimer } from '../system/timers.ts';
+import { SYSTEM_CLOCK, sleep, startTimer, within } from '../system/timers.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
@@ -32,6 +32,12 @@ const READ_BY_ALL = 0o004;
 
 /** The number of render attempts kept for reports. Older attempts are only in the log. */
 const MAX_ATTEMPTS_KEPT = 16;
+
+/**
+ * How long a stop waits for a render after its commands were told to terminate. A command is killed within this time,
+ * so only a stalled disk reaches the limit. The render then ends when the disk recovers, and holds its lock until then.
+ */
+const MAX_ABORT_MS = 3_000;
 
 /** A renderer whose template was read and validated. */
 export interface PreparedRenderer {
@@ -231,7 +237,7 @@ export class RendererRunner implements Governed {
     this.#loop.stop();
     this.#watch.stop();
     const timer = startTimer(() => this.#abortController.abort(), graceMs);
-    await this.#running;
+    if (this.#running !== undefined) await within(graceMs + MAX_ABORT_MS, this.#running);
     clearTimeout(timer);
   }
 

@@ -4,14 +4,15 @@ import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ViewEntry } from '../policy/entries.ts';
-import { type FileState, removeIfThereSync } from '../system/files.ts';
+import { inRenderSlot } from '../system/disk-slots.ts';
+import { type FileState, removeIfThere } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
 import { sleep } from '../system/timers.ts';
 import { composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
-import { withLock } from './file/lock.ts';
+import { inTurn, withLock } from './file/lock.ts';
 import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
-import { stage } from './file/stage.ts';
+import { type Staged, stage } from './file/stage.ts';
 import { keepBackup, removeBackup, rollBack, rollBackBlock, type SwapKind, swapIn } from './file/swap.ts';
 import {
   isChangedSince,
@@ -114,6 +115,14 @@ export async function render(transaction: Transaction): Promise<RenderResult> {
   }
 }
 
+interface Swap {
+  readonly bytes: Buffer;
+  readonly known: FileState | undefined;
+  readonly staged: Staged;
+  /** True if a reload or verify command follows, so that a rollback may be needed. */
+  readonly hasMore: boolean;
+}
+
 class Run {
   readonly commands: CommandRecord[] = [];
   readonly notes: string[] = [];
@@ -138,19 +147,20 @@ class Run {
   }
 
   async #opened(target: Target): Promise<Rendered> {
-    if (!isInterrupted(target) && !isOurs(target.pending)) {
-      const known = readTarget(target);
-      this.#stats = known?.stats;
-      if (known?.bytes.equals(await this.#compose(this.#asMeant(known))) === true)
-        return this.#rendered('unchanged');
-    }
+    // Another renderer may be in the middle of an in-place write.
+    const known = await inTurn(target, () =>
+      isInterrupted(target) || isOurs(target.pending) ? undefined : readTarget(target),
+    );
+    this.#stats = known?.stats;
+    if (known?.bytes.equals(await this.#compose(this.#asMeant(known))) === true)
+      return this.#rendered('unchanged');
     requireHelpers(target);
     await this.#transaction.begins?.();
     return await withLock(target, () => this.#locked(target));
   }
 
   async #locked(target: Target): Promise<Rendered> {
-    const found = recover(target);
+    const found = await inRenderSlot(() => recover(target));
     if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_MESSAGES[found]}`);
     try {
       for (let round = 0; round < MAX_ROUNDS; round += 1) {
@@ -158,7 +168,7 @@ class Run {
         if (outcome !== undefined) return this.#rendered(outcome);
       }
     } finally {
-      removeIfThereSync(target.staged);
+      await inRenderSlot(() => removeIfThere(target.staged));
     }
     throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing the file`);
   }
@@ -185,14 +195,13 @@ class Run {
       await this.#afterSwap(target, bytes);
       return 'confirmed';
     }
-    const staged = await stage(target, bytes, known, spec.mode, env['PATH']);
+    const staged = await inRenderSlot(() => stage(target, bytes, known, spec.mode, env['PATH']));
     if (staged.warning !== undefined) this.notes.push(staged.warning);
     if (!(await this.#check(target, known, present))) return undefined;
     this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
-    if (isChangedSince(target, known)) return undefined;
     const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
-    if (hasMore) keepBackup(target, known);
-    const kind = swapIn(target, bytes, known, this.#staysSameFile() ? undefined : staged);
+    const kind = await inRenderSlot(() => this.#swap(target, { bytes, known, staged, hasMore }));
+    if (kind === undefined) return undefined;
     const theirs =
       known?.bytes.equals(this.#overwritten?.ours ?? NOTHING) === true ? this.#overwritten?.theirs : present;
     this.#overwritten =
@@ -200,6 +209,22 @@ class Run {
     this.#noteWrite(target);
     if (hasMore) await this.#afterSwap(target, bytes);
     return kind;
+  }
+
+  /** Installs the new version. Resolves with undefined if another program has changed the file since it was read. */
+  async #swap(target: Target, { bytes, known, staged, hasMore }: Swap): Promise<SwapKind | undefined> {
+    const needsBackup = hasMore && !isOurs(target.pending);
+    if (needsBackup) await keepBackup(target, known);
+    // Check last, because the backup can take seconds on a slow disk.
+    const isStopped = this.#transaction.signal?.aborted === true;
+    if (!isStopped && !isChangedSince(target, known))
+      return await swapIn(target, bytes, known, this.#staysSameFile() ? undefined : staged);
+    if (needsBackup) await removeBackup(target);
+    if (!isStopped) return undefined;
+    throw new CodedError(
+      'ERR_RENDER_STOPPED',
+      'the file was not touched because the agent is stopping; it is rendered at the next start',
+    );
   }
 
   #noteWrite(target: Target): void {
@@ -249,7 +274,7 @@ class Run {
         if (!(error instanceof CodedError) || error.code !== 'ERR_TEMPLATE') throw error;
       });
       if (composed === undefined) return undefined;
-      await stage(target, composed.bytes, known, spec.mode, env['PATH']);
+      await inRenderSlot(() => stage(target, composed.bytes, known, spec.mode, env['PATH']));
       const trial = await this.#command('check', target);
       if (trial === undefined) return undefined;
       if (!trial.ok && !isRejection(trial)) throw checkFailure(trial);
@@ -274,14 +299,14 @@ class Run {
         );
       }
       const { block } = this.#transaction.spec;
-      if (block === undefined || !rollBackBlock(target, written, block)) {
-        rollBack(target, this.#staysSameFile());
+      if (block === undefined || !(await inRenderSlot(() => rollBackBlock(target, written, block)))) {
+        await inRenderSlot(() => rollBack(target, this.#staysSameFile()));
         this.#noteWrite(target);
       }
       const { reloadIntervalMs = 0 } = this.#transaction.spec;
       if (reloadIntervalMs > 0) await sleep(reloadIntervalMs, { signal: this.#transaction.signal });
       const again = await this.#command('reload', target);
-      removeBackup(target);
+      await inRenderSlot(() => removeBackup(target));
       const after =
         again === undefined || again.ok
           ? ''
@@ -291,7 +316,7 @@ class Run {
         `${step} failed, the change was rolled back: ${described(record)}${after}`,
       );
     }
-    removeBackup(target);
+    await inRenderSlot(() => removeBackup(target));
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {

@@ -145,13 +145,13 @@ function groupOf(path: string): string {
  * @param make creates a private directory and its parents
  * @throws CodedError `ERR_SOCKET_DIRECTORY` if another user owns the directory or can write to the directory
  */
-export function prepareSocketDirectory(
+export async function prepareSocketDirectory(
   socketPath: string,
   uid: number,
-  make: (directory: string) => void,
-): void {
+  make: (directory: string) => Promise<void>,
+): Promise<void> {
   const directory = dirname(socketPath);
-  make(directory);
+  await make(directory);
   if (ownedOnlyBy(directoryAt(directory, uid), uid)) return;
   throw new CodedError(
     'ERR_SOCKET_DIRECTORY',

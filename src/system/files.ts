@@ -22,6 +22,7 @@ import { basename, dirname, join } from 'node:path';
 import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { makeDirectories } from '../base/make-directories.ts';
+import { inFileSlot } from './disk-slots.ts';
 import { codeOf } from './errors.ts';
 import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './safe-path.ts';
 
@@ -355,8 +356,24 @@ export function removeIfThereSync(at: string): void {
  * only to the user who owns it. If renaming is impossible, as with a bind mount in a container, the file is written in
  * place. Rejects with a system error or an error from `locate`; the old content is then intact. The caller must order
  * its writes to one path.
+ *
+ * @param signal once aborted, the file is no longer replaced, because another process may have taken it over
  */
-export async function replaceFile(path: string, content: string | Uint8Array, mode?: number): Promise<void> {
+export function replaceFile(
+  path: string,
+  content: string | Uint8Array,
+  mode?: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  return inFileSlot(() => replaceNow(path, content, mode, signal));
+}
+
+async function replaceNow(
+  path: string,
+  content: string | Uint8Array,
+  mode?: number,
+  signal?: AbortSignal,
+): Promise<void> {
   const place = locate(path);
   try {
     const bytes = typeof content === 'string' ? Buffer.from(content) : content;
@@ -366,9 +383,10 @@ export async function replaceFile(path: string, content: string | Uint8Array, mo
     const isTrap = known !== undefined && mode === PRIVATE_MODE && isForeign(place, known);
     const owner = isTrap ? {} : { uid: known?.uid, gid: known?.gid };
     try {
-      await replaceIn(place, place.name, bytes, { mode: wanted, ...owner });
+      await replaceIn(place, place.name, bytes, { mode: wanted, ...owner }, signal);
     } catch (error) {
       if (known === undefined || isTrap || !needsWritingInPlace(error)) throw error;
+      signal?.throwIfAborted();
       await overwriteFile(place, bytes, known, mode);
     }
   } finally {
@@ -382,11 +400,13 @@ export async function replaceIn(
   name: string,
   bytes: Uint8Array,
   attributes: Attributes,
+  signal?: AbortSignal,
 ): Promise<void> {
   await removeLeftovers(place);
   const beside = place.at(`.reeve-${process.pid}-${randomUUID()}.tmp`);
   try {
     await writeNewFile(beside, bytes, attributes);
+    signal?.throwIfAborted();
     await rename(beside, place.at(name));
   } catch (error) {
     await unlink(beside).catch(() => undefined);
@@ -512,8 +532,8 @@ export async function makePrivateDirectory(path: string): Promise<void> {
 async function makeOneDirectory(path: string): Promise<void> {
   const place = locate(path);
   try {
-    await mkdir(place.at(), { mode: 0o700 });
-    await syncDirectory(place);
+    if (lstatSync(place.at(), { throwIfNoEntry: false }) !== undefined) return;
+    await inFileSlot(() => mkdir(place.at(), { mode: 0o700 }).then(() => syncDirectory(place)));
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
   } finally {
@@ -543,7 +563,11 @@ const DISK_FAILURES: ReadonlySet<string> = new Set(['EIO', 'ENOSPC', 'EDQUOT']);
  * Removes one of the agent's files durably. A missing file or directory is not an error. If the path is a symlink, the
  * link is removed and its target stays.
  */
-export async function removeFile(path: string): Promise<void> {
+export function removeFile(path: string): Promise<void> {
+  return inFileSlot(() => removeNow(path));
+}
+
+async function removeNow(path: string): Promise<void> {
   let place: PinnedPath | undefined;
   try {
     // Locating an unused name pins the directory without following a link at the file's own name.

@@ -1,20 +1,12 @@
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fstatSync,
-  lstatSync,
-  openSync,
-  readFileSync,
-  type Stats,
-  statSync,
-  unlinkSync,
-} from 'node:fs';
+import { constants, fstatSync, lstatSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { CodedError } from '../base/errors.ts';
+import type { Slots } from './disk-slots.ts';
 import { codeOf } from './errors.ts';
-import { removeIfThereSync, writeAllSync } from './files.ts';
+import { removeIfThere, writeAll } from './files.ts';
 import { runProgram } from './programs.ts';
 import { isTrustedUser } from './safe-path.ts';
+import { within } from './timers.ts';
 
 /**
  * Kernel file locks. A lock is released whenever the process that holds the lock exits, even after a crash.
@@ -37,31 +29,44 @@ const IS_LOCKED = 1;
 const CANNOT_CREATE_CODES: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EROFS']);
 
 export interface Lock {
-  release(): void;
+  /**
+   * Never rejects.
+   * @param maxWaitMs how long each of the two steps, removing and closing the file, waits for a stalled disk
+   */
+  release(maxWaitMs?: number): Promise<void>;
 }
 
 /**
  * Takes a lock. The lock file exists only while the lock is held.
  *
  * @param waitMs how long to wait while another process holds the lock
+ * @param inSlot runs the steps that write to the disk
  * @returns undefined if the wait times out
  * @throws CodedError `ERR_LOCK_PROGRAM` if flock is not installed; otherwise a system error
  */
-export async function lockFile(path: string, directory: string, waitMs: number): Promise<Lock | undefined> {
+export async function lockFile(
+  path: string,
+  directory: string,
+  waitMs: number,
+  inSlot: Slots = (work) => work(),
+): Promise<Lock | undefined> {
   const until = performance.now() + waitMs;
   for (;;) {
-    const { descriptor, isFile } = openLock(path, directory);
+    const { file, isFile } = await inSlot(() => openLock(path, directory));
     let isKept = false;
     try {
-      if (!(await flock(descriptor, until - performance.now()))) return undefined;
+      if (!(await flock(file.fd, until - performance.now()))) return undefined;
       // The previous holder of the lock may have removed the lock file by now. Another process may then have created
       // and locked a new file.
-      isKept = !isFile || isStillThere(path, descriptor);
+      isKept = !isFile || isStillThere(path, file.fd);
       if (!isKept) continue;
-      if (isFile) writeHolder(descriptor);
-      return { release: () => release(descriptor, isFile ? path : undefined) };
+      if (isFile) await inSlot(() => writeHolder(file));
+      return {
+        release: (ms = Number.POSITIVE_INFINITY) =>
+          inSlot(() => release(file, isFile ? path : undefined, ms)),
+      };
     } finally {
-      if (!isKept) closeSync(descriptor);
+      if (!isKept) await file.close();
     }
   }
 }
@@ -76,20 +81,20 @@ export function holderOf(path: string): number | undefined {
   }
 }
 
-function openLock(path: string, directory: string): { descriptor: number; isFile: boolean } {
+async function openLock(path: string, directory: string): Promise<{ file: FileHandle; isFile: boolean }> {
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   try {
     for (let removals = 0; removals < MAX_REMOVALS; removals += 1) {
       const known = lstatSync(path, { throwIfNoEntry: false });
-      if (known !== undefined && !isOurs(known)) removeIfThereSync(path);
-      const descriptor = openSync(path, flags, PRIVATE_MODE);
-      const stats = fstatSync(descriptor);
+      if (known !== undefined && !isOurs(known)) await removeIfThere(path);
+      const file = await open(path, flags, PRIVATE_MODE);
+      const stats = fstatSync(file.fd);
       if (isOurs(stats)) {
         // A script that ran flock(1) as root may have created a world-readable lock file. Make it private.
-        if (isOpen(stats)) fchmodSync(descriptor, PRIVATE_MODE);
-        return { descriptor, isFile: true };
+        if (isOpen(stats)) await file.chmod(PRIVATE_MODE);
+        return { file, isFile: true };
       }
-      closeSync(descriptor);
+      await file.close();
     }
     throw new CodedError(
       'ERR_FOREIGN_LINK',
@@ -97,7 +102,7 @@ function openLock(path: string, directory: string): { descriptor: number; isFile
     );
   } catch (error) {
     if (!CANNOT_CREATE_CODES.has(codeOf(error))) throw error;
-    return { descriptor: openSync(directory, constants.O_RDONLY), isFile: false };
+    return { file: await open(directory, constants.O_RDONLY), isFile: false };
   }
 }
 
@@ -119,11 +124,11 @@ function isStillThere(path: string, descriptor: number): boolean {
   return now?.ino === ino && now.dev === dev;
 }
 
-function writeHolder(descriptor: number): void {
+async function writeHolder(file: FileHandle): Promise<void> {
   try {
     // Do not write the PID if the file has a second hard link, because the file may not be a lock file at all.
-    if (fstatSync(descriptor).nlink !== 1) return;
-    writeAllSync(descriptor, Buffer.from(`${process.pid}\n`.padEnd(12)), 0);
+    if (fstatSync(file.fd).nlink !== 1) return;
+    await writeAll(file, Buffer.from(`${process.pid}\n`.padEnd(12)));
   } catch {
     // Ignore a failure to write the PID, for example on a full disk. The PID is used only in messages, and the lock
     // works without the PID.
@@ -134,13 +139,13 @@ function writeHolder(descriptor: number): void {
  * Removes the lock file and then releases the lock. A process that is waiting for the lock notices that the file is
  * gone, and retries.
  */
-function release(descriptor: number, path: string | undefined): void {
+async function release(file: FileHandle, path: string | undefined, maxWaitMs: number): Promise<void> {
   try {
-    if (path !== undefined && isStillThere(path, descriptor)) unlinkSync(path);
+    if (path !== undefined && isStillThere(path, file.fd)) await within(maxWaitMs, unlink(path));
   } catch {
     // A leftover file is harmless, because it is no longer locked.
   }
-  closeSync(descriptor);
+  await within(maxWaitMs, file.close()).catch(() => undefined);
 }
 
 /** Locks the descriptor. Resolves with false if another process holds the lock for longer than `waitMs`. */

@@ -3,11 +3,11 @@ import { basename, join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import {
   type FileState,
-  overwriteFileSync,
+  overwriteFile,
   readState,
-  removeIfThereSync,
-  replaceInSync,
-  syncDirectorySync,
+  removeIfThere,
+  replaceIn,
+  syncDirectory,
 } from '../../system/files.ts';
 import { isOurs, readTarget, type Target, targetError } from './target.ts';
 
@@ -49,23 +49,23 @@ export type Recovery =
  * Overwrites the file with `after`, and uses a journal to protect the write. `before` must be the file's current
  * content. If the write fails, for example on a full disk, the write is rolled back.
  */
-export function writeInPlace(target: Target, before: Buffer, after: Buffer): void {
-  replaceInSync(target.helpers, basename(target.journal), encode({ before, after }), PRIVATE);
+export async function writeInPlace(target: Target, before: Buffer, after: Buffer): Promise<void> {
+  await replaceIn(target.helpers, basename(target.journal), encode({ before, after }), PRIVATE);
   // Another program may have written to the file while the journal was being written.
   const known = readTarget(target);
   if (known?.bytes.equals(before) === false) {
-    removeIfThereSync(target.journal);
+    await removeIfThere(target.journal);
     throw new Error('another process has just changed the file');
   }
   try {
-    overwriteFileSync(target.place, after, known?.stats);
+    await overwriteFile(target.place, after, known?.stats);
   } catch (error) {
     // If the rollback failed too, keep the journal for the next render.
-    if (isUndone(target, before)) removeIfThereSync(target.journal);
+    if (await isUndone(target, before)) await removeIfThere(target.journal);
     throw error;
   }
-  removeIfThereSync(target.journal);
-  syncDirectorySync(target.helpers);
+  await removeIfThere(target.journal);
+  await syncDirectory(target.helpers);
 }
 
 /**
@@ -73,7 +73,7 @@ export function writeInPlace(target: Target, before: Buffer, after: Buffer): voi
  *
  * @throws CodedError `ERR_RENDER_JOURNAL` for an invalid journal
  */
-export function recover(target: Target): Recovery {
+export async function recover(target: Target): Promise<Recovery> {
   const name = basename(target.journal);
   const found = isInterrupted(target) ? readState(target.helpers, name) : undefined;
   if (found === undefined) return 'none';
@@ -82,15 +82,15 @@ export function recover(target: Target): Recovery {
   let outcome = chooseRecovery(journal, now?.bytes);
   if (outcome === 'completed') {
     try {
-      overwriteFileSync(target.place, journal.after, now?.stats);
+      await overwriteFile(target.place, journal.after, now?.stats);
     } catch (error) {
-      if (!isUndone(target, journal.before)) throw targetError(target.path, error);
+      if (!(await isUndone(target, journal.before))) throw targetError(target.path, error);
       outcome = 'undone';
     }
   }
-  if (outcome === 'foreign') replaceInSync(target.helpers, `${name}-aside`, found.bytes, PRIVATE);
-  removeIfThereSync(target.journal);
-  syncDirectorySync(target.helpers);
+  if (outcome === 'foreign') await replaceIn(target.helpers, `${name}-aside`, found.bytes, PRIVATE);
+  await removeIfThere(target.journal);
+  await syncDirectory(target.helpers);
   return outcome;
 }
 
@@ -122,10 +122,10 @@ function isTorn(now: Buffer, before: Buffer, after: Buffer): boolean {
 }
 
 /** Restores the old content if necessary and returns true on success. Needs no additional disk space. */
-function isUndone(target: Target, before: Buffer): boolean {
+async function isUndone(target: Target, before: Buffer): Promise<boolean> {
   try {
     const now = readTarget(target);
-    if (now?.bytes.equals(before) !== true) overwriteFileSync(target.place, before, now?.stats);
+    if (now?.bytes.equals(before) !== true) await overwriteFile(target.place, before, now?.stats);
     return true;
   } catch {
     return false;

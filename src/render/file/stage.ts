@@ -1,7 +1,7 @@
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { CommandRecord } from '../../api/renderers.ts';
-import { type FileState, isSameFile, removeIfThereSync } from '../../system/files.ts';
+import { type FileState, isSameFile, removeIfThere } from '../../system/files.ts';
 import { runCommand } from './command.ts';
 import type { Target } from './target.ts';
 
@@ -34,7 +34,7 @@ export async function stage(
   mode: number,
   path: string | undefined,
 ): Promise<Staged> {
-  removeIfThereSync(target.staged);
+  await removeIfThere(target.staged);
   // Access the staged file only through this descriptor. The user who owns the directory could replace the staged file
   // with a link.
   const staged = await open(target.staged, 'wx+', 0o600);

@@ -1,4 +1,5 @@
-import { linkSync, lstatSync, renameSync } from 'node:fs';
+import { lstatSync } from 'node:fs';
+import { link, rename } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { codeOf } from '../../system/errors.ts';
@@ -7,15 +8,15 @@ import {
   isSameFile,
   needsWritingInPlace,
   readState,
-  removeIfThereSync,
-  replaceInSync,
-  syncDirectorySync,
-  writeNewFileSync,
+  removeIfThere,
+  replaceIn,
+  syncDirectory,
+  writeNewFile,
 } from '../../system/files.ts';
 import { type BlockSpec, joinBlock, splitAtBlock } from './block.ts';
 import { writeInPlace } from './in-place.ts';
 import type { Staged } from './stage.ts';
-import { isOurs, isThere, readTarget, type Target, targetError } from './target.ts';
+import { isThere, readTarget, type Target, targetError } from './target.ts';
 
 const NOTHING = new Uint8Array(0);
 /** Only the agent's user may access helper files. */
@@ -26,20 +27,19 @@ export type SwapKind = 'created' | 'replaced' | 'in-place';
 
 /**
  * Saves a backup of the last good version next to the target. Also creates a marker file, which shows that the new
- * version is not yet verified. While the marker exists, later unverified versions do not replace the backup.
+ * version is not yet verified. While the marker exists, later unverified versions must not replace the backup.
  */
-export function keepBackup(target: Target, known: FileState | undefined): void {
-  if (isOurs(target.pending)) return;
-  removeIfThereSync(target.old);
-  if (known !== undefined && !isLinked(target.file, target.old))
-    writeNewFileSync(target.old, known.bytes, PRIVATE);
-  replaceInSync(target.helpers, basename(target.pending), NOTHING, PRIVATE);
+export async function keepBackup(target: Target, known: FileState | undefined): Promise<void> {
+  await removeIfThere(target.old);
+  if (known !== undefined && !(await isLinked(target.file, target.old)))
+    await writeNewFile(target.old, known.bytes, PRIVATE);
+  await replaceIn(target.helpers, basename(target.pending), NOTHING, PRIVATE);
 }
 
 /** Creates a hard link. Returns false if the link cannot be created. */
-function isLinked(from: string, to: string): boolean {
+async function isLinked(from: string, to: string): Promise<boolean> {
   try {
-    linkSync(from, to);
+    await link(from, to);
     return true;
   } catch {
     return false;
@@ -47,10 +47,10 @@ function isLinked(from: string, to: string): boolean {
 }
 
 /** Removes the files that `keepBackup` created. Called after the new version was verified or rolled back. */
-export function removeBackup(target: Target): void {
+export async function removeBackup(target: Target): Promise<void> {
   // Remove the marker first. A marker without a backup would mean that the target did not exist before.
-  removeIfThereSync(target.pending);
-  removeIfThereSync(target.old);
+  await removeIfThere(target.pending);
+  await removeIfThere(target.old);
 }
 
 /**
@@ -58,67 +58,67 @@ export function removeBackup(target: Target): void {
  *
  * @param staged undefined to always overwrite an existing file in place
  */
-export function swapIn(
+export async function swapIn(
   target: Target,
   bytes: Buffer,
   known: FileState | undefined,
   staged: Staged | undefined,
-): SwapKind {
+): Promise<SwapKind> {
   const mayRename =
     known === undefined || (staged?.sameAttributes === true && known.stats.nlink <= linksOf(target, known));
   if (mayRename) {
     try {
-      renameSync(target.staged, target.file);
-      syncDirectorySync(target.place);
+      await rename(target.staged, target.file);
+      await syncDirectory(target.place);
       return known === undefined ? 'created' : 'replaced';
     } catch (error) {
       if (known === undefined || !needsWritingInPlace(error)) throw targetError(target.path, error);
     }
   }
-  removeIfThereSync(target.staged);
-  unshareBackup(target, known);
-  overwriteWith(target, known?.bytes ?? Buffer.alloc(0), bytes);
+  await removeIfThere(target.staged);
+  await unshareBackup(target, known);
+  await overwriteWith(target, known?.bytes ?? Buffer.alloc(0), bytes);
   return 'in-place';
 }
 
 /** Restores the version that `keepBackup` saved. */
-export function rollBack(target: Target, inPlace = false): void {
+export async function rollBack(target: Target, inPlace = false): Promise<void> {
   if (!isThere(target.old)) {
-    removeIfThereSync(target.file);
-    syncDirectorySync(target.place);
+    await removeIfThere(target.file);
+    await syncDirectory(target.place);
     return;
   }
   if (!inPlace) {
     try {
-      renameSync(target.old, target.file);
-      syncDirectorySync(target.place);
+      await rename(target.old, target.file);
+      await syncDirectory(target.place);
       return;
     } catch (error) {
       if (!needsWritingInPlace(error)) throw targetError(target.path, error);
     }
   }
   const [now, old] = [readTarget(target), readState(target.helpers, basename(target.old))];
-  if (now !== undefined && old !== undefined) overwriteWith(target, now.bytes, old.bytes);
+  if (now !== undefined && old !== undefined) await overwriteWith(target, now.bytes, old.bytes);
 }
 
 /**
  * Rolls back only the managed block if other programs have changed the file since reeve wrote `written`. The lines that
  * those programs added are preserved. Returns false if no other program has changed the file.
  */
-export function rollBackBlock(target: Target, written: Buffer, block: BlockSpec): boolean {
+export async function rollBackBlock(target: Target, written: Buffer, block: BlockSpec): Promise<boolean> {
   const now = readTarget(target)?.bytes;
   if (now === undefined || now.equals(written)) return false;
   const old = readState(target.helpers, basename(target.old))?.bytes.toString('latin1') ?? '';
   const { inside } = splitAtBlock(target.path, old, block);
   const split = splitAtBlock(target.path, now.toString('latin1'), block);
   const text = inside === undefined ? split.before + split.after : joinBlock(split, inside, block);
-  overwriteWith(target, now, Buffer.from(text, 'latin1'));
+  await overwriteWith(target, now, Buffer.from(text, 'latin1'));
   return true;
 }
 
-function overwriteWith(target: Target, before: Buffer, after: Buffer): void {
+async function overwriteWith(target: Target, before: Buffer, after: Buffer): Promise<void> {
   try {
-    writeInPlace(target, before, after);
+    await writeInPlace(target, before, after);
   } catch (error) {
     throw new CodedError(
       'ERR_RENDER_TARGET',
@@ -143,11 +143,11 @@ export function whyNotWritten(error: unknown): string {
  * Replaces the backup with a copy if the backup is a hard link to the target. Overwriting the target in place would
  * otherwise change the backup too.
  */
-function unshareBackup(target: Target, known: FileState | undefined): void {
+async function unshareBackup(target: Target, known: FileState | undefined): Promise<void> {
   if (known === undefined || !isSameFile(lstatSync(target.old, { throwIfNoEntry: false }), known.stats))
     return;
-  removeIfThereSync(target.old);
-  writeNewFileSync(target.old, known.bytes, PRIVATE);
+  await removeIfThere(target.old);
+  await writeNewFile(target.old, known.bytes, PRIVATE);
 }
 
 /**

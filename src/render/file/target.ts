@@ -1,7 +1,7 @@
 import { accessSync, constants, lstatSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { type FileState, isSameFile, makePrivateDirectorySync, readState } from '../../system/files.ts';
+import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
 import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 const MAX_FILE_BYTES = 64 << 20;
@@ -51,13 +51,13 @@ export interface Target {
  * `/etc`.
  * @throws CodedError `ERR_RENDER_TARGET`
  */
-export function openTarget(target: string, spare?: string): Target {
+export async function openTarget(target: string, spare?: string): Promise<Target> {
   const place = reported(target, () => locate(target));
   try {
     const known = lstatSync(place.at(), { throwIfNoEntry: false });
     if (known !== undefined && !known.isFile()) throw targetError(target, 'it is not a regular file');
     const isBeside = spare === undefined || isWritable(place);
-    const helpers = isBeside ? place : reported(spare, () => madeDirectory(spare));
+    const helpers = isBeside ? place : await madeDirectory(spare);
     const nameOf = (what: string): string => `.${place.name}.reeve-${what}`;
     const helper = (what: string): string => helpers.at(nameOf(what));
     return {
@@ -89,7 +89,7 @@ export async function withTarget<T>(
   spare: string | undefined,
   work: (target: Target) => Promise<T> | T,
 ): Promise<T> {
-  const opened = openTarget(target, spare);
+  const opened = await openTarget(target, spare);
   try {
     return await work(opened);
   } finally {
@@ -179,7 +179,11 @@ function isWritable(place: PinnedPath): boolean {
   }
 }
 
-function madeDirectory(directory: string): PinnedPath {
-  makePrivateDirectorySync(directory);
-  return locate(join(directory, 'helper'));
+async function madeDirectory(directory: string): Promise<PinnedPath> {
+  try {
+    await makePrivateDirectory(directory);
+    return locate(join(directory, 'helper'));
+  } catch (error) {
+    throw targetError(directory, error);
+  }
 }

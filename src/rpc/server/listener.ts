@@ -1,10 +1,11 @@
-import { existsSync, lstatSync, unlinkSync } from 'node:fs';
+import { existsSync, lstatSync } from 'node:fs';
+import { unlink } from 'node:fs/promises';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { changeSocket } from '../../system/clients/socket-file.ts';
 import { systemText } from '../../system/errors.ts';
-import { moveAsideSync } from '../../system/files.ts';
+import { moveAside } from '../../system/files.ts';
 import { isPlanted } from '../../system/safe-path.ts';
 import { addressText, type RpcAddress } from '../protocol.ts';
 
@@ -135,7 +136,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return;
   if (isPlanted(path)) {
-    moveAsideSync(path);
+    await moveAside(path);
     return;
   }
   if (!found.isSocket()) {
@@ -151,7 +152,7 @@ async function removeStaleSocket(path: string): Promise<void> {
     );
   }
   try {
-    unlinkSync(path);
+    await unlink(path);
   } catch (error) {
     throw new CodedError('ERR_RPC_LISTEN', `cannot remove the stale socket ${path}: ${messageOf(error)}`, {
       cause: error,

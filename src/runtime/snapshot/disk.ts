@@ -3,12 +3,7 @@ import { type FileHandle, open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
-import {
-  needsWritingInPlace,
-  overwriteFileSync,
-  removeIfThereSync,
-  requireOwnContent,
-} from '../../system/files.ts';
+import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
 import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
 
 /** A new file is world-readable, because member names and addresses are not secret. Existing files keep their mode. */
@@ -190,7 +185,7 @@ export class SnapshotDisk implements LineStore {
       } catch (error) {
         const mayOverwrite = needsWritingInPlace(error) || codeOf(error) === 'EISDIR';
         if (known === undefined || !mayOverwrite) throw error;
-        overwriteFileSync(place, bytes, known);
+        await overwriteFile(place, bytes, known);
         if (this.#openError !== undefined) await this.#open(FLAGS);
         this.#openError = undefined;
         this.#size = bytes.length;
@@ -216,7 +211,7 @@ export class SnapshotDisk implements LineStore {
    */
   async #replaceViaTemp(place: PinnedPath, bytes: Uint8Array): Promise<void> {
     const beside = compactPath(place);
-    removeIfThereSync(beside);
+    await removeIfThere(beside);
     const fresh = await open(beside, FLAGS | constants.O_EXCL, this.#mode);
     try {
       await fresh.appendFile(bytes);
@@ -224,7 +219,7 @@ export class SnapshotDisk implements LineStore {
       await rename(beside, place.at());
     } catch (error) {
       await fresh.close();
-      removeIfThereSync(beside);
+      await removeIfThere(beside);
       throw error;
     }
     const old = this.#handle;

@@ -147,7 +147,7 @@ describe('the lock of a state directory', () => {
     const held = await lock();
     expect(readFileSync(path('state/agent.lock'), 'utf8').trim()).toBe(`${process.pid}`);
     expect([modeOf('state'), modeOf('state/agent.lock')]).toEqual([0o700, 0o600]);
-    held.release();
+    await held.release();
     expect(readdirSync(path('state'))).toEqual([]);
   });
 
@@ -156,7 +156,7 @@ describe('the lock of a state directory', () => {
     mkdirSync(path('theirs'));
     chownSync(path('theirs'), 65_534, 65_534);
     const told: string[] = [];
-    (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
+    await (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
     expect(told).toEqual([expect.stringContaining('user 65534 can change it')]);
     expect(readdirSync(path('theirs'))).toEqual([]);
   });
@@ -180,17 +180,17 @@ describe('the lock of a state directory', () => {
     );
     writeFileSync(path('state/agent.lock'), '');
     await expect(lock()).rejects.toThrow('is in use by another agent; stop the other agent');
-    held.release();
-    (await lock()).release();
+    await held.release();
+    await (await lock()).release();
   });
 
   it.each([
     ['a living process has', `${process.ppid} 1\n`],
     ['nobody can have', 'nonsense'],
   ])('left behind by a crash is stale, even with a PID that %s', async (_whose, content) => {
-    (await lock()).release();
+    await (await lock()).release();
     writeFileSync(path('state/agent.lock'), content);
-    (await lock()).release();
+    await (await lock()).release();
   });
 
   it('is taken later where the directory cannot be made yet: the agent goes on meanwhile, and says so', async () => {
@@ -210,8 +210,8 @@ describe('the lock of a state directory', () => {
     vi.advanceTimersByTime(30_000);
     await vi.waitFor(() => expect(told[1]).toMatch(/can be used again$/), 15_000);
     await expect(lock('disk/state')).rejects.toThrow('is in use by');
-    held.release();
-    (await lock('disk/state')).release();
+    await held.release();
+    await (await lock('disk/state')).release();
   });
 
   it('says where a directory cannot be made', async () => {

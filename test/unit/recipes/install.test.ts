@@ -31,7 +31,7 @@ const standings = (...given: Parameters<typeof plan>) => plan(...given).files.ma
 
 describe('adding a recipe', () => {
   test('writes template, record and configuration, the configuration last, and nothing else', async () => {
-    const written = add();
+    const written = await add();
     expect(written.map(({ path }) => path)).toEqual([
       files.path('conf/mine.liquid'),
       files.path('conf/mine.recipe'),
@@ -48,7 +48,7 @@ describe('adding a recipe', () => {
     const mask = process.umask(0o077);
     try {
       files.put('tiny/check.sh', '#!/bin/sh\n');
-      add({}, { files: { ...TINY.files, check: 'check.sh' } });
+      await add({}, { files: { ...TINY.files, check: 'check.sh' } });
     } finally {
       process.umask(mask);
     }
@@ -61,21 +61,21 @@ describe('adding a recipe', () => {
   });
 
   test('again writes nothing', async () => {
-    add();
+    await add();
     expect(standings()).toEqual(['same', 'same', 'same']);
-    expect(add()).toEqual([]);
+    expect(await add()).toEqual([]);
   });
 
   test('applies a changed option and a newer template to unedited files', async () => {
-    add();
+    await add();
     expect(standings({ head: 'x' })).toEqual(['same', 'ours', 'ours']);
-    add({ head: 'x' }, {}, `${TINY_TEMPLATE}# newer\n`);
+    await add({ head: 'x' }, {}, `${TINY_TEMPLATE}# newer\n`);
     expect(files.text('conf/mine.liquid')).toContain('# newer');
     expect(files.text('conf/mine.json')).toContain('"head": "x"');
   });
 
   test('refuses to write over what was edited or came from elsewhere, and names it', async () => {
-    add();
+    await add();
     files.put('conf/mine.liquid', 'my own\n');
     const edited = plan();
     expect(() => refuseEdited(edited)).toThrow(`${files.path('conf/mine.liquid')} was edited since`);
@@ -85,16 +85,16 @@ describe('adding a recipe', () => {
   });
 
   test('by force keeps the edited file beside it', async () => {
-    add();
+    await add();
     files.put('conf/mine.liquid', 'my own\n');
-    install(plan());
+    await install(plan());
     expect(files.text('conf/mine.liquid')).toBe(TINY_TEMPLATE);
     expect(files.text('conf/mine.liquid.old')).toBe('my own\n');
   });
 
   test('that cannot be written says what to do', async () => {
     files.put('conf', 'a file where the directory should be');
-    expect(() => add()).toThrow(/cannot write .*mine\.liquid/);
+    await expect(add()).rejects.toThrow(/cannot write .*mine\.liquid/);
   });
 
   test('keeps short lists on one line without changing their meaning', () => {
@@ -109,7 +109,7 @@ describe('adding a recipe', () => {
 
 describe('the record', () => {
   test('remembers what was chosen, and which files were edited', async () => {
-    add({ head: 'x' });
+    await add({ head: 'x' });
     const [record] = installedIn(conf());
     expect(record).toMatchObject({ name: 'mine', recipe: 'tiny', target: '/nowhere/names' });
     expect(record!.choice.values.get('head')).toBe('x');
@@ -132,13 +132,13 @@ describe('the record', () => {
 describe('removing a recipe', () => {
   test('leaves nothing that add wrote, and everything else', async () => {
     files.put('conf/agent.json', '{}');
-    add();
+    await add();
     remove(planRemoval(conf(), readRecord(conf(), 'mine')!));
     expect(readdirSync(conf())).toEqual(['agent.json']);
   });
 
   test('keeps everything when one file was edited, and goes ahead by force', async () => {
-    add();
+    await add();
     files.put('conf/mine.liquid', 'my own\n');
     const removal = planRemoval(conf(), readRecord(conf(), 'mine')!);
     expect(() => refuseEditedRemoval(removal)).toThrow('mine.liquid was edited since it was written');
@@ -148,10 +148,10 @@ describe('removing a recipe', () => {
   });
 
   test('deletes the configuration first, so that it never refers to a deleted file', async () => {
-    add();
+    await add();
     const { files: order } = planRemoval(conf(), readRecord(conf(), 'mine')!);
     expect(order[0]).toBe(files.path('conf/mine.json'));
-    add({ head: 'x' });
+    await add({ head: 'x' });
     expect(planRemoval(conf(), readRecord(conf(), 'mine')!).files[0]).toBe(files.path('conf/mine.json'));
   });
 });

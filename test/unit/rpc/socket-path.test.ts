@@ -9,7 +9,7 @@ import {
   shareSocket,
   socketCandidates,
 } from '../../../src/rpc/socket-path.ts';
-import { makePrivateDirectorySync } from '../../../src/system/files.ts';
+import { makePrivateDirectory } from '../../../src/system/files.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 const uid = process.getuid?.() ?? -1;
@@ -83,45 +83,45 @@ describe('the default socket of an agent', () => {
 });
 
 describe('the directory of a socket', () => {
-  it('is made for its owner alone', () => {
-    prepareSocketDirectory(join(directory, 'd', 's.sock'), uid, makePrivateDirectorySync);
+  it('is made for its owner alone', async () => {
+    await prepareSocketDirectory(join(directory, 'd', 's.sock'), uid, makePrivateDirectory);
     expect(statSync(join(directory, 'd')).mode & 0o777).toBe(0o700);
   });
 
-  it('that others may write to is refused', () => {
+  it('that others may write to is refused', async () => {
     mkdirSync(join(directory, 'd'));
     chmodSync(join(directory, 'd'), 0o777);
-    expect(() =>
-      prepareSocketDirectory(join(directory, 'd', 's.sock'), uid, makePrivateDirectorySync),
-    ).toThrow('other users must not have write access');
+    await expect(
+      prepareSocketDirectory(join(directory, 'd', 's.sock'), uid, makePrivateDirectory),
+    ).rejects.toThrow('other users must not have write access');
   });
 
   it('may be reached by a link of its own user or of root, as with DynamicUser', async () => {
     mkdirSync(join(directory, 'private'), { mode: 0o700 });
     symlinkSync('private', join(directory, 'link'));
     const path = join(directory, 'link', NAME);
-    prepareSocketDirectory(path, uid, makePrivateDirectorySync);
+    await prepareSocketDirectory(path, uid, makePrivateDirectory);
     await socketAt(path);
     expect(socketCandidates({ XDG_RUNTIME_DIR: join(directory, 'link') }, uid)).toContain(path);
     chmodSync(join(directory, 'private'), 0o777);
-    expect(() => prepareSocketDirectory(path, uid, makePrivateDirectorySync)).toThrow(
+    await expect(prepareSocketDirectory(path, uid, makePrivateDirectory)).rejects.toThrow(
       'other users must not have write access',
     );
   });
 
-  it.runIf(uid === 0)('may not be reached by a link of another user', () => {
+  it.runIf(uid === 0)('may not be reached by a link of another user', async () => {
     mkdirSync(join(directory, 'd'), { mode: 0o700 });
     symlinkSync('d', join(directory, 'link'));
     lchownSync(join(directory, 'link'), 4711, 4711);
-    expect(() =>
-      prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectorySync),
-    ).toThrow('another user could have created');
+    await expect(
+      prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
+    ).rejects.toThrow('another user could have created');
   });
 
-  it('of another user is refused', () => {
-    expect(() =>
-      prepareSocketDirectory(join(directory, 's.sock'), uid + 1, makePrivateDirectorySync),
-    ).toThrow('must be a directory');
+  it('of another user is refused', async () => {
+    await expect(
+      prepareSocketDirectory(join(directory, 's.sock'), uid + 1, makePrivateDirectory),
+    ).rejects.toThrow('must be a directory');
   });
 });
 

@@ -29,6 +29,8 @@ import {
 } from '../../../src/system/files.ts';
 import { locate } from '../../../src/system/safe-path.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { stallSync } from '../../support/stalled-sync.ts';
+import { until } from '../../support/until.ts';
 
 const NOBODY = 65_534;
 const IS_ROOT = process.getuid?.() === 0;
@@ -63,6 +65,18 @@ describe('replacing a file', () => {
     for (const pid of [process.pid, process.ppid, 2 ** 23]) writeFileSync(path(temporary(pid)), '');
     await replaceFile(path('f'), 'one');
     expect(readdirSync(directory).sort()).toEqual([temporary(process.ppid), 'f']);
+  });
+
+  it('leaves the old content if the signal aborts while the disk is stalled', async () => {
+    writeFileSync(path('f'), 'old');
+    const stop = new AbortController();
+    const stall = await stallSync((file) => file.startsWith(directory));
+    const replaced = replaceFile(path('f'), 'stale', undefined, stop.signal);
+    await until(() => stall.count > 0);
+    stop.abort();
+    stall.resume();
+    await expect(replaced).rejects.toThrow('aborted');
+    expect([textOf('f'), readdirSync(directory)]).toEqual(['old', ['f']]);
   });
 
   it('preserves the mode of a file, and keeps a symlink a symlink', async () => {

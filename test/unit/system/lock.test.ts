@@ -33,11 +33,11 @@ describe('a lock', () => {
     const held = await lock();
     expect(await lock()).toBeUndefined();
     const next = lock(5_000);
-    held?.release();
+    await held?.release();
     const taken = await next;
     expect(taken).toBeDefined();
     expect(await lock()).toBeUndefined();
-    taken?.release();
+    await taken?.release();
     expect(readdirSync(directory)).toEqual([]);
   });
 
@@ -47,7 +47,7 @@ describe('a lock', () => {
     await other.kill();
     const held = await lock();
     expect(held).toBeDefined();
-    held?.release();
+    await held?.release();
   });
 
   it.runIf(process.getuid?.() === 0)(
@@ -60,13 +60,13 @@ describe('a lock', () => {
       const other = await holder(path);
       const held = await lock();
       expect(held).toBeDefined();
-      held?.release();
+      await held?.release();
       await other.kill();
 
       const secret = join(directory, 'secret');
       writeFileSync(secret, 'of root, and longer than a number', { mode: 0o600 });
       linkSync(secret, path);
-      (await lock())?.release();
+      await (await lock())?.release();
       expect(readFileSync(secret, 'utf8')).toBe('of root, and longer than a number');
     },
   );
@@ -87,7 +87,7 @@ describe('a lock', () => {
     const other = await holder(directory);
     const held = await lock();
     expect(held).toBeDefined();
-    held?.release();
+    await held?.release();
     await other.kill();
   });
 });

@@ -104,7 +104,7 @@ export const command = defineCommand({
     const plan = planInstall({ ...request, extra: withDropIn ? [dropIn] : [] });
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
-    const written = flags['dry-run'] ? [] : install(plan);
+    const written = flags['dry-run'] ? [] : await install(plan);
     const isSandboxed = withDropIn || isServiceConfigDir(directory);
     const report: AddReport = {
       plan,

@@ -10,21 +10,21 @@ const files = scratch();
 const latin1 = (content: string) => Buffer.from(content, 'latin1');
 
 /** A file that holds `now`, with the journal that a write of `before` → `after` would have left. */
-function interrupted(before: string, after: string, now: string) {
-  const paths = openTarget(files.path('f'));
+async function interrupted(before: string, after: string, now: string) {
+  const paths = await openTarget(files.path('f'));
   put(paths.file, before);
   // A journal is left by a write that cannot finish: its file is gone.
   rmSync(paths.file);
-  expect(() => writeInPlace(paths, latin1(before), latin1(after))).toThrow('ENOENT');
+  await expect(writeInPlace(paths, latin1(before), latin1(after))).rejects.toThrow('ENOENT');
   put(paths.file, now);
   return paths;
 }
 
 describe('a write in place', () => {
-  it('leaves the new content, the same file and no journal', () => {
-    const paths = openTarget(files.path('f'));
+  it('leaves the new content, the same file and no journal', async () => {
+    const paths = await openTarget(files.path('f'));
     put(paths.file, 'a long old content');
-    writeInPlace(paths, latin1('a long old content'), latin1('new'));
+    await writeInPlace(paths, latin1('a long old content'), latin1('new'));
     expect([text(paths.file), readdirSync(dirname(paths.file))]).toEqual(['new', ['f']]);
   });
 
@@ -34,47 +34,47 @@ describe('a write in place', () => {
     ['was torn', 'ned', 'completed', 'newer'],
     ['was torn before its cut', 'newer', 'whole', 'newer'],
     ['met zeros after a power cut', 'n\0\0', 'completed', 'newer'],
-  ])('that %s is detected from its journal', (_title, now, outcome, then) => {
-    const paths = interrupted('old', 'newer', now);
-    expect([recover(paths), text(paths.file)]).toEqual([outcome, then]);
+  ])('that %s is detected from its journal', async (_title, now, outcome, then) => {
+    const paths = await interrupted('old', 'newer', now);
+    expect([await recover(paths), text(paths.file)]).toEqual([outcome, then]);
     expect(existsSync(paths.journal)).toBe(false);
-    expect(recover(paths)).toBe('none');
+    expect(await recover(paths)).toBe('none');
   });
 
-  it('whose file was changed by others since is left alone, and its journal put aside', () => {
-    const paths = interrupted('old', 'newer', 'theirs');
-    expect([recover(paths), text(paths.file)]).toEqual(['foreign', 'theirs']);
+  it('whose file was changed by others since is left alone, and its journal put aside', async () => {
+    const paths = await interrupted('old', 'newer', 'theirs');
+    expect([await recover(paths), text(paths.file)]).toEqual(['foreign', 'theirs']);
     expect(text(`${paths.journal}-aside`)).toContain('newer');
   });
 
-  it('is whole or undone after any interruption: at each byte, before and after the cut', () => {
+  it('is whole or undone after any interruption: at each byte, before and after the cut', async () => {
     const content = fc.string({ unit: fc.constantFrom('a', 'b', '\n', '\xff'), maxLength: 12 });
-    fc.assert(
-      fc.property(content, content, fc.nat(), (before, after, at) => {
+    await fc.assert(
+      fc.asyncProperty(content, content, fc.nat(), async (before, after, at) => {
         const cut = at % (after.length + 1);
         const torn = after.slice(0, cut) + before.slice(cut);
-        const paths = interrupted(before, after, torn);
-        recover(paths);
+        const paths = await interrupted(before, after, torn);
+        await recover(paths);
         expect([before, after]).toContain(text(paths.file));
       }),
       { numRuns: 50 },
     );
   });
 
-  it('reports a journal with a newer format, and leaves it untouched', () => {
-    const paths = openTarget(files.path('f'));
+  it('reports a journal with a newer format, and leaves it untouched', async () => {
+    const paths = await openTarget(files.path('f'));
     put(paths.file, 'old');
     put(paths.journal, 'reeve-journal-2 x\n');
-    expect(() => recover(paths)).toThrow(/has the newer format 'reeve-journal-2'/);
+    await expect(recover(paths)).rejects.toThrow(/has the newer format 'reeve-journal-2'/);
     expect([text(paths.file), text(paths.journal)]).toEqual(['old', 'reeve-journal-2 x\n']);
   });
 
-  it('rejects an invalid journal and changes nothing', () => {
-    const paths = openTarget(files.path('f'));
+  it('rejects an invalid journal and changes nothing', async () => {
+    const paths = await openTarget(files.path('f'));
     put(paths.file, 'old');
     for (const journal of ['', 'x', 'reeve-journal-1 1 1 abc\nab', 'reeve-journal-1 9 9 abc\nab']) {
       put(paths.journal, journal);
-      expect(() => recover(paths)).toThrow(expect.objectContaining({ code: 'ERR_RENDER_JOURNAL' }));
+      await expect(recover(paths)).rejects.toThrow(expect.objectContaining({ code: 'ERR_RENDER_JOURNAL' }));
       expect([text(paths.file), text(paths.journal)]).toEqual(['old', journal]);
     }
   });

@@ -7,7 +7,7 @@ import { put, scratch } from '../samples.ts';
 const files = scratch();
 
 it('a new version takes owner and mode from the file that was read, not from one that replaced it', async () => {
-  const target = openTarget(files.path('f'));
+  const target = await openTarget(files.path('f'));
   put(target.file, 'secret');
   const known = readTarget(target);
   renameSync(target.file, files.path('g'));
