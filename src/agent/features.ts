@@ -6,7 +6,6 @@ import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { handlersFeature, startHandlers } from '../handlers/feature.ts';
 import { healthFeature } from '../health/feature.ts';
-import { historyFeature } from '../history/feature.ts';
 import { coordinatorFeature } from '../jobs/coordinator/feature.ts';
 import { drainFeature } from '../jobs/drain/feature.ts';
 import { announceJobs, targetFeature } from '../jobs/target/feature.ts';
@@ -15,6 +14,7 @@ import { Renderers } from '../render/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
 import { ClusterSettings } from '../settings/feature.ts';
+import { whyFeature } from '../why/feature.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
@@ -56,7 +56,7 @@ export async function startFeatures(
   add(renderers);
   const dns = add(dnsFeature(host, (duty) => duties.ownerReports(duty)));
   const health = add(healthFeature(host, () => all.flatMap((feature) => feature.problems?.() ?? [])));
-  const history = add(historyFeature(host, { ...health, renderers }));
+  const history = add(whyFeature(host, { ...health, renderers }));
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,
     checks: services,

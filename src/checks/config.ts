@@ -11,9 +11,8 @@ import {
 } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
-import { type SpecSources, supervisedSpecs } from '../handlers/config.ts';
-import { HANDLER_FIELDS } from '../handlers/config-keys.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { namedProgram, PROGRAM_FIELDS, type SpecSources } from '../process/config.ts';
+import type { NamedProgram } from '../process/spec.ts';
 import { encodeTags } from '../serf/members/tags.ts';
 import { HTTP_FIELDS, httpError, httpOptions, maskedUrl } from './config-http.ts';
 import type { CheckSpec, CheckTag } from './spec.ts';
@@ -27,9 +26,9 @@ import { tagsOf } from './status.ts';
  */
 const MAX_CHECKS = 256;
 
-const { run, command, user, directory, environment } = HANDLER_FIELDS;
-/** The handler fields that also apply to a check that runs a program. */
-const PROGRAM_FIELDS = { run, command, user, directory, environment } as const;
+const { run, command, user, directory, environment } = PROGRAM_FIELDS;
+/** The program fields that apply to a check that runs a program. */
+const COMMAND_FIELDS = { run, command, user, directory, environment } as const;
 
 const CHECK_FIELDS = {
   http: {
@@ -39,7 +38,7 @@ const CHECK_FIELDS = {
   ...HTTP_FIELDS,
   tcp: { type: 'string', doc: 'An address that must accept TCP connections, such as `127.0.0.1:5432`.' },
   unit: { type: 'string', doc: 'A systemd unit that must be active, such as `nginx.service`.' },
-  ...PROGRAM_FIELDS,
+  ...COMMAND_FIELDS,
   run: {
     ...run,
     doc: 'A shell command, run with `/bin/sh -c`. The check passes if the command exits with status 0.',
@@ -87,7 +86,7 @@ const CHECK_FIELDS = {
 
 export interface CheckConfig {
   readonly spec: CheckSpec;
-  readonly program: SupervisedSpec | undefined;
+  readonly program: NamedProgram | undefined;
 }
 
 type Check = Stated<typeof CHECK_FIELDS>;
@@ -207,9 +206,9 @@ function programOf(
   { name, timeoutMs }: CheckSpec,
   block: Block,
   sources: SpecSources,
-): SupervisedSpec | undefined {
-  const fields = [...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field));
-  return supervisedSpecs(new Map([[name, new Map([...fields, ['timeout', timeoutMs]])]]), sources)[0];
+): NamedProgram | undefined {
+  const fields = [...block].filter(([field]) => Object.hasOwn(COMMAND_FIELDS, field));
+  return namedProgram(name, new Map([...fields, ['timeout', timeoutMs]]), sources);
 }
 
 function invalid(text: string): CodedError {
@@ -223,8 +222,8 @@ function checkCheck(block: Block): string | undefined {
   if (kinds.length !== 1)
     return `set exactly one of http, tcp, unit, run and command${kinds.length === 0 ? '' : `, not ${kinds.join(' and ')}`}`;
   const [way = ''] = kinds;
-  const isProgram = Object.hasOwn(PROGRAM_FIELDS, way);
-  const idle = [...block.keys()].find((field) => Object.hasOwn(PROGRAM_FIELDS, field) && !isProgram);
+  const isProgram = Object.hasOwn(COMMAND_FIELDS, way);
+  const idle = [...block.keys()].find((field) => Object.hasOwn(COMMAND_FIELDS, field) && !isProgram);
   if (idle !== undefined)
     return `'${idle}' applies only to checks with 'run' or 'command', but this check uses '${way}': remove '${idle}'`;
   const httpOnly = [...block.keys()].find((field) => Object.hasOwn(HTTP_FIELDS, field) && way !== 'http');

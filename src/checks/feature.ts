@@ -9,8 +9,8 @@ import { messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { RestartState, StartupHost } from '../feature/host.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
+import type { ProgramRunner } from '../process/runner.ts';
 import { commandEnvironment } from '../system/command-environment.ts';
 import { exitText } from '../system/programs.ts';
 import { StateFile } from '../system/state-file.ts';
@@ -48,7 +48,7 @@ export class AgentChecks implements Feature {
   readonly #trust: TrustStore;
   #saveTimer: Timer | undefined;
   #isUnsaved = false;
-  #handlers: HandlerRunner | undefined;
+  #handlers: ProgramRunner | undefined;
   #self: (() => MemberInfo) | undefined;
   #onChange: (() => void) | undefined;
 
@@ -98,7 +98,7 @@ export class AgentChecks implements Feature {
     );
   }
 
-  start(handlers: HandlerRunner, self: () => MemberInfo): void {
+  start(handlers: ProgramRunner, self: () => MemberInfo): void {
     this.#self = self;
     this.#handlers = handlers;
     this.#checks.start();

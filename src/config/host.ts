@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
-import type { HandlerUser } from '../handlers/supervised.ts';
+import type { ProgramUser } from '../process/spec.ts';
 import { resolveHost } from '../runtime/network/resolve.ts';
 import type { Lookup } from './address.ts';
 
@@ -13,7 +13,7 @@ export interface ConfigHost {
   interfaceAddresses(name: string): readonly string[] | undefined;
   readonly lookup: Lookup;
   /** Looks up a system user; undefined if the user does not exist. */
-  user(name: string): HandlerUser | undefined;
+  user(name: string): ProgramUser | undefined;
   /** Looks up a group ID; undefined if the group does not exist. */
   group(name: string): number | undefined;
 }
@@ -34,7 +34,7 @@ export const systemHost: ConfigHost = {
 /** The timeout for looking up a user or group. The lookup may query a directory server over the network. */
 const LOOKUP_TIMEOUT_MS = 5_000;
 
-function findUser(name: string): HandlerUser | undefined {
+function findUser(name: string): ProgramUser | undefined {
   const [found, , uid, gid, , home] = entryOf('passwd', name);
   if (found === undefined || !/^\d+$/.test(uid ?? '') || !/^\d+$/.test(gid ?? '')) return undefined;
   return { name: found, uid: Number(uid), gid: Number(gid), home: home ?? '/' };

@@ -1,6 +1,6 @@
 import type { AgentConfig } from '../config/settings.ts';
-import { SECRET_NAMES } from '../config/table/table.ts';
 import type { AgentLog } from '../log/logging.ts';
+import { SECRET_VARIABLES } from '../process/environment.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import { systemRandom } from '../runtime/system.ts';
 import type { Environment } from '../system/programs.ts';
@@ -141,5 +141,5 @@ function schedule({ processHost, log, until }: DiscoveryContext, firstMs: number
 
 /** Returns the environment in which `exec:` sources run: the agent's environment without the agent's secrets. */
 function withoutSecrets(env: Environment): Environment {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_NAMES.includes(name)));
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_VARIABLES.includes(name)));
 }

@@ -1,13 +1,11 @@
 import { MAX_WEIGHT } from '../api/duties.ts';
 import type { BlockFields } from '../base/config-spec.ts';
-import { HANDLER_FIELDS } from '../handlers/config-keys.ts';
+import { PROGRAM_FIELDS } from '../process/config.ts';
 import { POLL_INTERVAL_MS } from './core/duties.ts';
 
 /** The fields of a duty in the configuration. */
 
-const { run, command, timeout, stop_grace, user, directory, environment } = HANDLER_FIELDS;
-/** The handler fields that also apply to a duty's program. */
-export const PROGRAM_FIELDS = { run, command, timeout, stop_grace, user, directory, environment } as const;
+const { run } = PROGRAM_FIELDS;
 
 const MIN_LEASE_MS = 1_000;
 export const MAX_LEASE_MS = 10_000;

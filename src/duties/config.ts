@@ -1,5 +1,4 @@
 import { dutyTags, MAX_EPOCH_LENGTH } from '../api/duties.ts';
-import { assert } from '../base/assert.ts';
 import {
   BLOCKS,
   type Block,
@@ -12,10 +11,11 @@ import { formatDuration } from '../base/duration.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
 import { compareText } from '../base/text.ts';
-import { type SpecSources, supervisedSpecs } from '../handlers/config.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
+import type { SpecSources } from '../process/config.ts';
+import { namedProgram, PROGRAM_FIELDS } from '../process/config.ts';
+import type { NamedProgram } from '../process/spec.ts';
 import { encodeTags } from '../serf/members/tags.ts';
-import { DEFAULT_LEASE_MS, DUTY_FIELDS, MAX_LEASE_MS, MAX_VOTERS, PROGRAM_FIELDS } from './config-keys.ts';
+import { DEFAULT_LEASE_MS, DUTY_FIELDS, MAX_LEASE_MS, MAX_VOTERS } from './config-keys.ts';
 import { type DutyRule, statusOfRule } from './core/ownership.ts';
 
 /** The configuration keys `duties` and `recipe_duties`: singleton jobs that fail over between members. */
@@ -26,14 +26,14 @@ const PROBE_TIMEOUT_MS = 10_000;
 export interface DutySpec {
   readonly rule: DutyRule;
   /** The program that is notified of ownership changes. A duty without a program affects only `reeve run-if-owner`. */
-  readonly program: SupervisedSpec | undefined;
+  readonly program: NamedProgram | undefined;
   /**
    * The user's program from `duties.NAME`. Set only if a recipe also defines a program for the duty. The recipe's
    * program runs first.
    */
-  readonly additionalProgram?: SupervisedSpec | undefined;
-  readonly verify?: { readonly program: SupervisedSpec; readonly intervalMs: number } | undefined;
-  readonly rank?: SupervisedSpec | undefined;
+  readonly additionalProgram?: NamedProgram | undefined;
+  readonly verify?: { readonly program: NamedProgram; readonly intervalMs: number } | undefined;
+  readonly rank?: NamedProgram | undefined;
 }
 
 export interface DutySources extends SpecSources {
@@ -96,7 +96,7 @@ function dutySpec(name: string, block: Block, sources: DutySources): DutySpec {
   if (problem !== undefined) throw invalid(name, problem);
   const duty = stated(DUTY_FIELDS, block);
   const { count, weight, sticky, verify, rank, voters = [], checks = [] } = duty;
-  const probe = (command: readonly string[], timeoutMs: number): SupervisedSpec => {
+  const probe = (command: readonly string[], timeoutMs: number): NamedProgram => {
     const shared = [...block].filter(([field]) => field !== 'run');
     return programOf(name, new Map([...shared, ['command', command], ['timeout', timeoutMs]]), sources);
   };
@@ -174,12 +174,9 @@ function isProgramField(field: string): boolean {
   return Object.hasOwn(PROGRAM_FIELDS, field);
 }
 
-/** Builds the handler spec that runs a duty's program. The program's runs appear in the run history as `duty.NAME`. */
-function programOf(name: string, block: Block, sources: DutySources): SupervisedSpec {
-  const fields = new Map([...block].filter(([field]) => isProgramField(field)));
-  const [spec] = supervisedSpecs(new Map([[`duty.${name}`, fields]]), sources);
-  assert(spec !== undefined, 'each block yields one handler');
-  return spec;
+/** Builds a duty's program. The program's runs appear in the run history as `duty.NAME`. */
+function programOf(name: string, block: Block, sources: DutySources): NamedProgram {
+  return namedProgram(`duty.${name}`, block, sources);
 }
 
 function quorumOf({ quorum }: DutyFields): number {

@@ -1,8 +1,8 @@
-import type { HandlerRun } from '../handlers/context.ts';
-import { backoffAfter } from '../handlers/kinds/retry.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
+import type { ProgramRun } from '../process/outcome.ts';
 import { lastLine, type SupervisedWork } from '../process/program.ts';
+import { backoffAfter } from '../process/retry.ts';
+import type { ProgramRunner } from '../process/runner.ts';
+import type { NamedProgram } from '../process/spec.ts';
 import { sleep } from '../system/timers.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
 
@@ -25,9 +25,9 @@ export interface NotifierParts {
   /** Returns the length of the lease that is in effect, or 0 if no lease is in effect. */
   readonly leaseMs: () => number;
   readonly logError: (text: string) => void;
-  readonly handlers: Pick<HandlerRunner, 'begin'>;
+  readonly handlers: Pick<ProgramRunner, 'begin'>;
   /** Returns the duty's programs from the current configuration, in the order in which they run. */
-  readonly programs: () => readonly SupervisedSpec[];
+  readonly programs: () => readonly NamedProgram[];
   /** Evaluates the duty again, which may change the duty's pending transition. */
   readonly evaluate: () => void;
 }
@@ -37,7 +37,7 @@ export class DutyNotifier {
   readonly #parts: NotifierParts;
   #isNotifying = false;
   #run:
-    | { readonly transition: DutyTransition; readonly run: HandlerRun; readonly graceMs: number }
+    | { readonly transition: DutyTransition; readonly run: ProgramRun; readonly graceMs: number }
     | undefined;
   /** Interrupts the backoff before a retry. */
   #wake = new AbortController();

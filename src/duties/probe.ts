@@ -1,9 +1,9 @@
 import { asBuffer } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
-import { plainOutcome, type RunOutcome } from '../handlers/context.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { plainOutcome, type RunOutcome } from '../process/outcome.ts';
 import { failureText, outcomeOf } from '../process/program.ts';
+import type { ProgramRunner } from '../process/runner.ts';
+import type { NamedProgram } from '../process/spec.ts';
 
 /** The longest excerpt of a program's output that goes into an error message. */
 const MAX_EXCERPT = 200;
@@ -13,8 +13,8 @@ const MAX_EXCERPT = 200;
  */
 const INTERRUPT_GRACE_MS = 60;
 
-export type ProbeRunner = Pick<HandlerRunner, 'runQuietly'> & {
-  readonly history: Pick<HandlerRunner['history'], 'note'>;
+export type ProbeRunner = Pick<ProgramRunner, 'runQuietly'> & {
+  readonly history: Pick<ProgramRunner['history'], 'note'>;
 };
 
 /** Returns the first non-empty line of a program's output. */
@@ -46,7 +46,7 @@ export class DutyProbe {
 
   /** Starts a run. Calls `onEnd` with the run's outcome, or with undefined if the run was interrupted. */
   start(
-    spec: SupervisedSpec,
+    spec: NamedProgram,
     variables: ReadonlyMap<string, string>,
     onEnd: (outcome?: RunOutcome) => void,
   ): void {

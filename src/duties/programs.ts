@@ -1,10 +1,9 @@
 import { dutyStatusesOf } from '../api/duties.ts';
 import { ipText } from '../base/address.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { RunOutcome } from '../handlers/context.ts';
-import { type DutyCall, dutyWork } from '../handlers/input/duty.ts';
-import type { HandlerRunner } from '../handlers/runner.ts';
+import type { RunOutcome } from '../process/outcome.ts';
 import { lastLine } from '../process/program.ts';
+import type { ProgramRunner } from '../process/runner.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 import type { DutySpec } from './config.ts';
 import type { Duty } from './core/duty.ts';
@@ -12,8 +11,9 @@ import { MIN_RESEND_MS } from './core/rank-election.ts';
 import { encodeRankMessage, parseRank, RANK_TOPIC } from './core/rank-messages.ts';
 import { DutyNotifier } from './notifier.ts';
 import { DutyProbe, firstLine, type ProbeRunner } from './probe.ts';
+import { type DutyCall, dutyWork } from './program-input.ts';
 
-export type DutyRunner = Pick<HandlerRunner, 'begin'> & ProbeRunner;
+export type DutyRunner = Pick<ProgramRunner, 'begin'> & ProbeRunner;
 
 export interface ProgramsParts {
   readonly duty: Duty;

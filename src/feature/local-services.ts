@@ -1,7 +1,7 @@
 import { type LocalService, SERVICES_TAG } from '../api/services.ts';
 import { CodedError } from '../base/errors.ts';
-import { encodeDocument, type ServiceDocument } from '../services/core/document.ts';
-import { tagValue } from '../services/core/tag.ts';
+import { encodeDocument, type ServiceDocument } from '../catalog/document.ts';
+import { tagValue } from '../catalog/tag.ts';
 import { type AgentTags, SERVICES_TAG_OWNER } from './agent-tags.ts';
 
 /**

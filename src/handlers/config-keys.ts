@@ -1,43 +1,13 @@
 import type { BlockFields } from '../base/config-spec.ts';
-import { POLICY_FIELDS } from '../policy/config-keys.ts';
-import { SELF_RULES, SERVICE_RULES } from '../policy/view.ts';
+import { MEMBER_FIELDS, POLICY_FIELDS } from '../policy/config-keys.ts';
+import { PROGRAM_FIELDS } from '../process/config.ts';
 import { HANDLER_KINDS, OVERFLOW_RULES } from './supervised.ts';
 
 /** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */
 
-export const MEMBER_FIELDS = {
-  name: { type: 'string', doc: 'Regular expression that must match the whole member name.' },
-  tags: {
-    type: 'map',
-    doc: 'Maps tag names to regular expressions. Each expression must match the whole tag value.',
-  },
-  self: {
-    type: 'string',
-    choices: SELF_RULES,
-    default: 'include',
-    doc: 'Whether the local node is selected. With `include`, the local node is treated like any other member. With `only`, no other member is selected. With `exclude`, the local node is never selected.',
-  },
-  statuses: {
-    type: 'strings',
-    defaultText: '`alive`',
-    doc: 'For `state` handlers: select only members with one of these statuses (alive, leaving, left, failed).',
-  },
-  service: {
-    type: 'string',
-    choices: SERVICE_RULES,
-    defaultText: '`any`, or `in` if `provides` is set',
-    doc: 'For `state` handlers: set to `in` to select only members that are in service. Members in maintenance mode or with failing checks are then excluded.',
-  },
-  provides: {
-    type: 'string',
-    defaultText: 'none',
-    doc: 'For `state` handlers: a service name, or `*` for all services. Selects the matching service instances on the selected members, and adds `instances` and `services` to the input of the handler.',
-  },
-} as const satisfies BlockFields;
-
 export const HANDLER_FIELDS = {
-  run: { type: 'string', doc: 'A command for `/bin/sh -c`. Set either `run` or `command`.' },
-  command: { type: 'strings', doc: 'A program and its arguments, started without a shell.' },
+  run: PROGRAM_FIELDS.run,
+  command: PROGRAM_FIELDS.command,
   kind: {
     type: 'string',
     choices: HANDLER_KINDS,
@@ -59,12 +29,8 @@ export const HANDLER_FIELDS = {
     defaultText: 'all',
     doc: 'For `state` handlers: the keys of the [cluster settings](settings.md) that the handler receives. Changes to other keys do not trigger the handler. An empty list selects no settings.',
   },
-  timeout: {
-    type: 'duration',
-    defaultText: '`handler_timeout`',
-    doc: 'Maximum run time of the handler. For a `persistent` handler, the timeout is instead the time that the handler may take to acknowledge an event or to read its input. 0 disables the limit.',
-  },
-  stop_grace: { type: 'duration', default: '5s', doc: 'Time to wait after SIGTERM before sending SIGKILL.' },
+  timeout: PROGRAM_FIELDS.timeout,
+  stop_grace: PROGRAM_FIELDS.stop_grace,
   queue: {
     type: 'block',
     doc: 'The queue of events that wait for the handler.',
@@ -112,20 +78,9 @@ export const HANDLER_FIELDS = {
     default: 1,
     doc: 'Number of concurrent runs. With a value above 1, events may be handled out of order. Only for `classic` handlers.',
   },
-  user: { type: 'string', doc: "User to run as, with all of that user's groups. Requires `setpriv`." },
-  directory: { type: 'string', defaultText: "the agent's working directory", doc: 'Working directory.' },
-  environment: {
-    type: 'block',
-    doc: "Environment variables for the handler, in addition to the variables that Serf sets. The agent's secrets are never passed to the handler.",
-    fields: {
-      inherit: {
-        type: 'strings',
-        defaultText: 'all',
-        doc: 'Names of the variables to inherit from the agent. No other variables are inherited.',
-      },
-      set: { type: 'map', doc: 'Additional variables and their values.' },
-    },
-  },
+  user: PROGRAM_FIELDS.user,
+  directory: PROGRAM_FIELDS.directory,
+  environment: PROGRAM_FIELDS.environment,
   rerun_interrupted: {
     type: 'bool',
     default: false,

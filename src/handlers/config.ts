@@ -1,32 +1,17 @@
 import { SETTING_KEY, SETTING_KEY_RULE } from '../api/settings.ts';
-import { bytesOfText } from '../base/bytes.ts';
 import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { shellWord } from '../base/text.ts';
 import { type EventFilter, parseEventFilter } from '../events/filter.ts';
 import { policyOf } from '../policy/config-keys.ts';
 import { viewFilter } from '../policy/view.ts';
+import type { SpecSources } from '../process/config.ts';
+import { fingerprintOf, programProblem, programSpec } from '../process/config.ts';
 import { FIELDS_OF_KINDS, HANDLER_FIELDS } from './config-keys.ts';
-import type { HandlerUser, ProgramSpec, SupervisedSpec } from './supervised.ts';
+import type { SupervisedSpec } from './supervised.ts';
 
 /** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
 
-export interface SpecSources {
-  readonly host: { user(name: string): HandlerUser | undefined };
-  /** The value of `handler_timeout`. */
-  readonly timeoutMs: number;
-  /**
-   * The names of the environment variables that contain the agent's secrets. A handler must not inherit these
-   * variables.
-   */
-  readonly secretNames: readonly string[];
-}
-
 type Handler = Stated<typeof HANDLER_FIELDS>;
-type Program = Pick<
-  Handler,
-  'run' | 'command' | 'user' | 'directory' | 'environment' | 'timeout' | 'stop_grace'
->;
 
 /** @throws CodedError `ERR_HANDLER_SPEC` naming the handler */
 export function supervisedSpecs(
@@ -67,7 +52,7 @@ function supervisedSpec(name: string, block: Block, sources: SpecSources): Super
     policy: policyOf(handler),
     acknowledge: handler.acknowledge,
     inFlight: handler.in_flight,
-    fingerprint: JSON.stringify([plain(block), program.user ?? null, program.timeoutMs]),
+    fingerprint: fingerprintOf(block, program),
   };
 }
 
@@ -80,27 +65,6 @@ function settingKeysOf(keys: readonly string[] | undefined): readonly string[] |
   );
 }
 
-/** @throws CodedError `ERR_HANDLER_SPEC` if the user does not exist or the environment is invalid */
-export function programSpec(program: Program, sources: SpecSources): ProgramSpec {
-  const { run } = program;
-  const command = run === undefined ? (program.command ?? []) : ['/bin/sh', '-c', run];
-  return {
-    command,
-    shown: run ?? command.map(shellWord).join(' '),
-    user: userOf(program, sources.host),
-    directory: program.directory,
-    environment: environmentOf(program, sources.secretNames),
-    timeoutMs: program.timeout ?? sources.timeoutMs,
-    stopGraceMs: program.stop_grace,
-  };
-}
-
-/** Returns an error message unless exactly one of `run` and `command` is set. */
-export function programProblem({ run, command }: Program): string | undefined {
-  if ((run === undefined) === (command === undefined)) return "give either 'run' or 'command'";
-  return (run ?? command?.[0] ?? '').trim() === '' ? "'run' or 'command' is empty" : undefined;
-}
-
 function filtersOf({ events }: Handler): readonly EventFilter[] {
   return events.flatMap((entry) => {
     const filters = parseEventFilter(entry);
@@ -110,39 +74,6 @@ function filtersOf({ events }: Handler): readonly EventFilter[] {
       `'events' contains '${filters.invalid}', which is not a valid event`,
     );
   });
-}
-
-function userOf({ user: name }: Program, host: SpecSources['host']): HandlerUser | undefined {
-  if (name === undefined) return undefined;
-  const user = host.user(name);
-  if (user !== undefined) return user;
-  throw new CodedError('ERR_HANDLER_SPEC', `user '${name}' does not exist on this system`);
-}
-
-function environmentOf(
-  { environment: { inherit, set = new Map() } }: Program,
-  secretNames: readonly string[],
-): SupervisedSpec['environment'] {
-  const secret = inherit?.find((name) => secretNames.includes(name));
-  if (secret !== undefined) {
-    throw new CodedError(
-      'ERR_HANDLER_SPEC',
-      `environment.inherit lists the variable ${secret}, which contains an agent secret and is never passed to handlers`,
-    );
-  }
-  const bad = [...set.keys()].find((name) => name === '' || name.includes('=') || name.includes('\0'));
-  if (bad !== undefined) {
-    throw new CodedError('ERR_HANDLER_SPEC', `environment.set: '${bad}' is not a valid variable name`);
-  }
-  return { inherit, set };
-}
-
-/** Converts a block to plain arrays sorted by key, so that equivalent blocks serialize identically. */
-function plain(value: unknown): unknown {
-  if (!(value instanceof Map)) return value;
-  return [...value]
-    .map(([key, inner]) => [String(key), plain(inner)] as const)
-    .sort(([a], [b]) => Buffer.compare(bytesOfText(a), bytesOfText(b)));
 }
 
 function checkHandler(block: Block): string | undefined {

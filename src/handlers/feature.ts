@@ -1,20 +1,19 @@
 import { join } from 'node:path';
-import { SECRET_NAMES } from '../config/table/table.ts';
 import { watchCatalog } from '../feature/catalog-changes.ts';
 import { steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
+import { RunHistory } from '../process/history.ts';
+import { runFile } from '../process/history-file.ts';
+import { sandboxHints } from '../process/sandbox.ts';
 import type { Renderers } from '../render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { HandlerOperations } from './operations.ts';
 import { handlerProblems } from './problems.ts';
-import { RunHistory } from './record/history.ts';
-import { runFile } from './record/history-file.ts';
 import { HandlerRestart } from './restart.ts';
 import { HandlerRunner } from './runner.ts';
-import { sandboxHints } from './sandbox.ts';
 
 const HISTORY_NAME = 'handler-runs.jsonl';
 
@@ -88,7 +87,6 @@ export function startHandlers(host: FeatureHost): HandlerRunner {
       log: (level, text) => log.write(level, 'agent', level === 'DEBUG' ? text : oneLine(text)),
       metrics,
       onHold: (kind, name, text) => history.held(kind, name, text),
-      secretNames: SECRET_NAMES,
       memory: new GuardStateFile(host, 'handler'),
     },
   });

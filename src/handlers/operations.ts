@@ -11,9 +11,9 @@ import { jsonIn } from '../base/text.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
+import type { RunOutcome } from '../process/outcome.ts';
 import type { Renderers } from '../render/feature.ts';
-import type { RunOutcome } from './context.ts';
-import { eventOfJson } from './record/event-json.ts';
+import { eventOfJson } from './input/event-json.ts';
 import { eventOfRecord, type HandlerRunner } from './runner.ts';
 import type { HandlerUnit } from './unit.ts';
 

@@ -1,12 +1,5 @@
-import { type HandlerRecord, shownHandler } from '../api/handlers.ts';
+import { ALL_FAILING_STEP, type HandlerRecord, SETTLING_STEP, shownHandler } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
-
-/** Advice for the operator while a handler or renderer waits for its first state sync with the cluster. */
-export const SETTLING_STEP =
-  'wait; if the handler stays on hold, check that this node can reach the other members over TCP';
-
-/** Advice for the operator while instances stay in a view because all of these instances fail their checks. */
-export const ALL_FAILING_STEP = "run 'reeve checks' on an affected host, and fix the service or its check";
 
 /** Reports each handler that is blocked by a guard, and each handler whose last run failed. */
 export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {

@@ -1,8 +1,9 @@
 import { Ring } from '../base/ring.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
+import { eventJson } from '../events/json.ts';
 import { sleep, within } from '../system/timers.ts';
+import { eventOfJson } from './input/event-json.ts';
 import { EventUnit } from './kinds/event-unit.ts';
-import { eventJson, eventOfJson } from './record/event-json.ts';
 import type { HandlerUnit } from './unit.ts';
 
 /** How long a restart waits for running and queued handlers. */

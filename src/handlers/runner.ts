@@ -4,23 +4,22 @@ import { jsonIn } from '../base/text.ts';
 import type { ClusterEvent } from '../events/event.ts';
 import type { Balancer } from '../policy/balancer.ts';
 import { ChannelPool } from '../process/channels.ts';
+import { RunHistory } from '../process/history.ts';
+import type { ProgramRun } from '../process/outcome.ts';
 import { launchOf, runSupervised, type SupervisedWork } from '../process/program.ts';
+import type { ProgramRunner } from '../process/runner.ts';
+import { recordedRun } from '../process/runner.ts';
 import { ScriptProcess, type ScriptResult } from '../process/script.ts';
+import type { NamedProgram } from '../process/spec.ts';
 import { startTimer } from '../system/timers.ts';
-import {
-  DEFAULT_HANDLER_LIMITS,
-  type HandlerContext,
-  type HandlerLimits,
-  type HandlerRun,
-} from './context.ts';
+import { DEFAULT_HANDLER_LIMITS, type HandlerContext, type HandlerLimits } from './context.ts';
+import { eventOfJson } from './input/event-json.ts';
 import { classicUnit, scriptFingerprint, scriptUnit } from './kinds/event-handlers.ts';
 import { PersistentUnit } from './kinds/persistent-unit.ts';
 import { StateUnit } from './kinds/state-unit.ts';
-import { eventOfJson } from './record/event-json.ts';
-import { RunHistory } from './record/history.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
-import { type HandlerUnit, recordedRun, type UnitParts } from './unit.ts';
+import type { HandlerUnit, UnitParts } from './unit.ts';
 
 export interface HandlerRunnerOptions {
   /** The entries of `event_handlers`. */
@@ -36,7 +35,7 @@ export interface HandlerRunnerOptions {
  * Dispatches events to handlers. Each handler has its own bounded queue, and handlers run concurrently. A hung handler
  * therefore does not delay the other handlers. Dispatching never blocks and never throws.
  */
-export class HandlerRunner {
+export class HandlerRunner implements ProgramRunner {
   readonly history: RunHistory;
   readonly #parts: UnitParts;
   #units: readonly HandlerUnit[] = [];
@@ -81,19 +80,13 @@ export class HandlerRunner {
     return this.#units.flatMap((unit) => (unit instanceof StateUnit ? [unit.asBalancer()] : []));
   }
 
-  /** Runs a program for another part of the agent, with a handler's limits and run history. */
-  begin(spec: SupervisedSpec, work: SupervisedWork, cause: RunCause, attempt: number): HandlerRun {
+  begin(spec: NamedProgram, work: SupervisedWork, cause: RunCause, attempt: number): ProgramRun {
     const start = { handler: spec.name, cause, attempt, about: work.subject };
     return recordedRun(this.history, start, () => runSupervised(spec, this.#parts, work));
   }
 
-  /**
-   * Runs a program on behalf of another part of the agent. The program gets a handler's user, environment and limits.
-   * The run is neither logged nor recorded in the run history. Rejects if the program is not allowed to run or cannot
-   * be started.
-   */
   async runQuietly(
-    spec: SupervisedSpec,
+    spec: NamedProgram,
     about: ReadonlyMap<string, string>,
     until: AbortSignal,
     abortGraceMs = this.#parts.limits.abortGraceMs,

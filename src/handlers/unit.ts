@@ -1,17 +1,9 @@
 import type { HandlerStatus } from '../api/handlers.ts';
-import { messageOf } from '../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
-import type { ChannelPool } from '../process/channels.ts';
-import type { Environment } from '../system/programs.ts';
-import {
-  AGENT_STOPPING,
-  type HandlerContext,
-  type HandlerLimits,
-  type HandlerRun,
-  plainOutcome,
-  type RunOutcome,
-} from './context.ts';
-import type { RunHistory, RunStart } from './record/history.ts';
+import type { RunHistory } from '../process/history.ts';
+import type { RunOutcome } from '../process/outcome.ts';
+import type { ProgramParts } from '../process/program.ts';
+import type { HandlerContext, HandlerLimits } from './context.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 
 /** The interface between the runner and all kinds of handlers. */
@@ -60,45 +52,8 @@ export interface HandlerUnit {
   stop(graceMs: number): void;
 }
 
-export interface UnitParts {
+export interface UnitParts extends ProgramParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
-  readonly pool: ChannelPool;
   readonly history: RunHistory;
-  /** A copy of the agent's environment, taken at startup because reading `process.env` for every run is slow. */
-  readonly inherited: Environment;
-}
-
-/**
- * Starts a run, and records the run's start and end in the run history. The run can be stopped even before it has
- * started. Never rejects.
- */
-export function recordedRun(
-  history: RunHistory,
-  start: RunStart,
-  begin: () => HandlerRun | Promise<HandlerRun>,
-): HandlerRun {
-  const { id, saved } = history.begin(start);
-  let run: HandlerRun | undefined;
-  let stopped: { readonly graceMs: number; readonly reason: string } | undefined;
-  const stopIfRequested = (): void => stopped && run?.stop(stopped.graceMs, stopped.reason);
-  const execute = async (): Promise<RunOutcome> => {
-    await saved;
-    if (stopped !== undefined) return plainOutcome(false, `not started because ${stopped.reason}`);
-    run = await begin();
-    stopIfRequested();
-    return await run.done;
-  };
-  const note = (outcome: RunOutcome): RunOutcome => {
-    history.end(start.handler, id, outcome);
-    return outcome;
-  };
-  const done = execute().then(note, (error: unknown) => note(plainOutcome(false, messageOf(error))));
-  return {
-    done,
-    stop(graceMs, reason = AGENT_STOPPING) {
-      stopped = { graceMs, reason };
-      stopIfRequested();
-    },
-  };
 }

@@ -1,16 +1,15 @@
 import { type DeclaredJob, JOBS_TAG } from '../api/jobs.ts';
 import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { programProblem, programSpec, type SpecSources } from '../handlers/config.ts';
-import { HANDLER_FIELDS } from '../handlers/config-keys.ts';
-import type { ProgramSpec } from '../handlers/supervised.ts';
+import { PROGRAM_FIELDS, programProblem, programSpec, type SpecSources } from '../process/config.ts';
+import type { ProgramSpec } from '../process/spec.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
 import { encodeJobsTag, MAX_JOBS } from './core/tag.ts';
 import { shellCommand } from './shell-line.ts';
 
 /** The `jobs` configuration key: the programs that operators may run on this member with `reeve job run`. */
 
-const { run, command, user, directory, environment, timeout, stop_grace } = HANDLER_FIELDS;
+const { run, command, user, directory, environment, timeout, stop_grace } = PROGRAM_FIELDS;
 
 const JOB_FIELDS = {
   run: {

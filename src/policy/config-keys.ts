@@ -2,6 +2,7 @@ import type { BlockFields, Stated } from '../base/config-spec.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Amount } from './config.ts';
 import type { ActingRules } from './governor-types.ts';
+import { SELF_RULES, SERVICE_RULES } from './view.ts';
 
 /** The fields that control when `state` handlers and renderers act. */
 
@@ -175,3 +176,33 @@ function percent(field: string, text: string): number {
   if (share <= 1) return share;
   throw new CodedError('ERR_CONFIG_RANGE', `'guards.${field}' is ${text}, but must be at most 100%`);
 }
+
+export const MEMBER_FIELDS = {
+  name: { type: 'string', doc: 'Regular expression that must match the whole member name.' },
+  tags: {
+    type: 'map',
+    doc: 'Maps tag names to regular expressions. Each expression must match the whole tag value.',
+  },
+  self: {
+    type: 'string',
+    choices: SELF_RULES,
+    default: 'include',
+    doc: 'Whether the local node is selected. With `include`, the local node is treated like any other member. With `only`, no other member is selected. With `exclude`, the local node is never selected.',
+  },
+  statuses: {
+    type: 'strings',
+    defaultText: '`alive`',
+    doc: 'For `state` handlers: select only members with one of these statuses (alive, leaving, left, failed).',
+  },
+  service: {
+    type: 'string',
+    choices: SERVICE_RULES,
+    defaultText: '`any`, or `in` if `provides` is set',
+    doc: 'For `state` handlers: set to `in` to select only members that are in service. Members in maintenance mode or with failing checks are then excluded.',
+  },
+  provides: {
+    type: 'string',
+    defaultText: 'none',
+    doc: 'For `state` handlers: a service name, or `*` for all services. Selects the matching service instances on the selected members, and adds `instances` and `services` to the input of the handler.',
+  },
+} as const satisfies BlockFields;

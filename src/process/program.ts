@@ -1,22 +1,30 @@
 import { asBuffer } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
-import {
-  AGENT_STOPPING,
-  type HandlerRun,
-  plainOutcome,
-  type RunOutcome,
-  SUCCESS,
-} from '../handlers/context.ts';
-import { type HandlerEnvironment, supervisedEnvironment } from '../handlers/input/environment.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
-import type { UnitParts } from '../handlers/unit.ts';
+import type { TraceLevel } from '../base/trace.ts';
+import type { Environment } from '../system/programs.ts';
 import { exitText } from '../system/programs.ts';
 import { diagnoseCommand } from '../system/scripts/script-diagnostics.ts';
+import type { ChannelPool } from './channels.ts';
+import type { ProgramSelf } from './environment.ts';
+import { type ProgramEnvironment, supervisedEnvironment } from './environment.ts';
+import { AGENT_STOPPING, type ProgramRun, plainOutcome, type RunOutcome, SUCCESS } from './outcome.ts';
 import { MAX_OUTPUT_BYTES, ScriptProcess, type ScriptResult } from './script.ts';
 import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
+import type { NamedProgram } from './spec.ts';
+
+/** What the agent provides to run a program. */
+export interface ProgramParts {
+  readonly context: {
+    log(level: TraceLevel, text: string): void;
+    self(): ProgramSelf;
+  };
+  readonly pool: ChannelPool;
+  /** A copy of the agent's environment, taken at startup because reading `process.env` for every run is slow. */
+  readonly inherited: Environment;
+}
 
 export interface ProgramOptions {
-  readonly parts: UnitParts;
+  readonly parts: ProgramParts;
   /** The handler's name in log lines, such as `Script 'notify.sh'`. */
   readonly who: string;
   /** The prefix of the log line for a failure. */
@@ -35,7 +43,7 @@ export interface ProgramOptions {
 }
 
 /** Runs a program once and logs the outcome. Never rejects. */
-export async function runHandlerProgram(options: ProgramOptions): Promise<HandlerRun> {
+export async function runHandlerProgram(options: ProgramOptions): Promise<ProgramRun> {
   const { parts, input, timeoutMs, termGraceMs, onSlow } = options;
   try {
     const launch = options.launch();
@@ -114,10 +122,10 @@ export interface SupervisedWork {
 
 /** Runs a supervised handler's program once. The program's stdout and stderr are separate streams. */
 export function runSupervised(
-  spec: SupervisedSpec,
-  parts: UnitParts,
+  spec: NamedProgram,
+  parts: ProgramParts,
   { input, about, subject, answer = () => {} }: SupervisedWork,
-): Promise<HandlerRun> {
+): Promise<ProgramRun> {
   const who = `Handler '${spec.name}'`;
   return runHandlerProgram({
     parts,
@@ -140,29 +148,29 @@ export function runSupervised(
 
 /** The spawn settings of a supervised handler: its own user, directory and environment. */
 export function launchOf(
-  spec: SupervisedSpec,
+  spec: NamedProgram,
   about: ReadonlyMap<string, string>,
-  parts: UnitParts,
+  parts: ProgramParts,
 ): SpawnSpec {
   return supervisedLaunch(spec, environmentOf(spec, about, parts));
 }
 
 /** A supervised handler's environment, excluding inherited variables. */
 export function supervisedVariables(
-  spec: SupervisedSpec,
+  spec: NamedProgram,
   about: ReadonlyMap<string, string>,
-  { context }: UnitParts,
+  { context }: ProgramParts,
 ): Readonly<Record<string, string>> {
   return environmentOf(spec, about, { context, inherited: {} });
 }
 
 function environmentOf(
-  spec: SupervisedSpec,
+  spec: NamedProgram,
   about: ReadonlyMap<string, string>,
-  { context, inherited }: Pick<UnitParts, 'context' | 'inherited'>,
-): HandlerEnvironment {
+  { context, inherited }: Pick<ProgramParts, 'context' | 'inherited'>,
+): ProgramEnvironment {
   return supervisedEnvironment(
-    { inherited, secretNames: context.secretNames, self: context.self() },
+    { inherited, self: context.self() },
     { rule: spec.environment, user: spec.user, about: [...about, ['REEVE_HANDLER', spec.name]] },
   );
 }

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { bytesOfText } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
-import type { HandlerEnvironment } from '../handlers/input/environment.ts';
-import type { HandlerUser, SupervisedSpec } from '../handlers/supervised.ts';
 import { codeOf } from '../system/errors.ts';
 import type { PipeOwner } from '../system/pipes.ts';
 import { diagnoseScript } from '../system/scripts/script-diagnostics.ts';
 import { refuseForeignProgram } from '../system/scripts/script-files.ts';
+import type { ProgramEnvironment } from './environment.ts';
+import type { NamedProgram, ProgramUser } from './spec.ts';
 
 /** A program to start in its own process group. The program inherits only what is specified here. */
 export interface SpawnSpec {
@@ -14,7 +14,7 @@ export interface SpawnSpec {
   readonly args: readonly string[];
   /** The program's working directory. Defaults to the agent's. */
   readonly directory?: string | undefined;
-  readonly environment: HandlerEnvironment;
+  readonly environment: ProgramEnvironment;
   /**
    * The user that runs the program. Not set if the program runs as the agent's user. This user must be able to open
    * `/dev/stdout` and similar paths.
@@ -33,7 +33,7 @@ const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
-export function scriptLaunch(script: string, environment: HandlerEnvironment): SpawnSpec {
+export function scriptLaunch(script: string, environment: ProgramEnvironment): SpawnSpec {
   refuseForeignProgram(['/bin/sh', '-c', script]);
   const exports = rawVariables(environment);
   // If variables must be exported, a wrapper shell exports them and then replaces itself with `/bin/sh -c`.
@@ -47,7 +47,7 @@ export function scriptLaunch(script: string, environment: HandlerEnvironment): S
  * unchanged, but Node.js encodes the environment as UTF-8. The commands temporarily append an underscore to each value,
  * so that the shell does not strip a trailing newline.
  */
-function rawVariables(variables: HandlerEnvironment): string {
+function rawVariables(variables: ProgramEnvironment): string {
   let lines = '';
   for (const name in variables) {
     const value = variables[name] ?? '';
@@ -64,8 +64,8 @@ function rawVariables(variables: HandlerEnvironment): string {
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
 export function supervisedLaunch(
-  spec: Pick<SupervisedSpec, 'command' | 'user' | 'directory'>,
-  environment: HandlerEnvironment,
+  spec: Pick<NamedProgram, 'command' | 'user' | 'directory'>,
+  environment: ProgramEnvironment,
 ): SpawnSpec {
   const { command, directory } = spec;
   const user = spec.user === undefined || isAgent(spec.user) ? undefined : spec.user;
@@ -74,7 +74,7 @@ export function supervisedLaunch(
   return { file, args, directory, environment, owner: user, apart: true };
 }
 
-function isAgent(user: HandlerUser): boolean {
+function isAgent(user: ProgramUser): boolean {
   return process.getuid?.() === user.uid && process.getgid?.() === user.gid;
 }
 
@@ -82,7 +82,7 @@ function isAgent(user: HandlerUser): boolean {
  * Returns the `setpriv` command prefix that runs a program as this user. `setpriv` keeps the user's supplementary
  * groups. The `uid` option of Node.js would drop those groups.
  */
-function asUser({ uid, gid }: HandlerUser): readonly string[] {
+function asUser({ uid, gid }: ProgramUser): readonly string[] {
   return ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--init-groups', '--'];
 }
 

@@ -12,25 +12,28 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, delimiter, join } from 'node:path';
 import { CodedError } from '../base/errors.ts';
+import { dutyWork } from '../duties/program-input.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../events/event.ts';
-import { dutyWork } from '../handlers/input/duty.ts';
-import { eventVariables, supervisedEnvironment } from '../handlers/input/environment.ts';
 import { selectEvent } from '../handlers/input/selection.ts';
-import { handlerInput } from '../handlers/input/stdin.ts';
 import type { SupervisedSpec } from '../handlers/supervised.ts';
+import { eventVariables, supervisedEnvironment } from '../process/environment.ts';
+import type { NamedProgram } from '../process/spec.ts';
+import { handlerInput } from '../process/stdin.ts';
 import { daemonPath } from './checker.ts';
 import type { Fixture, FixtureEvent } from './fixtures.ts';
 import type { JsonObject } from './recipe.ts';
 
 /** Loads the handler or duty program `name` from a configuration fragment, as an agent would. */
-export type HandlerLoader = (fragment: JsonObject, name: string) => SupervisedSpec;
+export type HandlerLoader = (fragment: JsonObject, name: string) => TestedProgram;
+
+type TestedProgram = SupervisedSpec | NamedProgram;
 
 const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 
 const RUN_TIMEOUT_MS = 20_000;
 
 export interface HandlerTrial {
-  readonly spec: SupervisedSpec;
+  readonly spec: TestedProgram;
   /** The target path in the configuration. The test never touches that file. */
   readonly target: string;
   /** Maps each file path in the configuration to the file's actual location during the test. */
@@ -48,7 +51,7 @@ export interface HandlerTrial {
  */
 export function runHandlerFixture(trial: HandlerTrial, fixture: Fixture): Buffer {
   const { spec, target } = trial;
-  if (spec.kind !== 'classic') {
+  if ('kind' in spec && spec.kind !== 'classic') {
     throw new CodedError('ERR_RECIPE', `handlers of kind '${spec.kind}' cannot be tested with fixtures`);
   }
   const work = mkdtempSync(join(tmpdir(), 'reeve-recipe-'));
@@ -80,7 +83,7 @@ function runOnce(
   const [program = '', ...args] = spec.command.map((word) => places.get(word) ?? word);
   const set = new Map([...spec.environment.set].map(([name, value]) => [name, places.get(value) ?? value]));
   const env = supervisedEnvironment(
-    { inherited: { PATH: stubDirectory + delimiter + daemonPath(path), HOME: work }, secretNames: [], self },
+    { inherited: { PATH: stubDirectory + delimiter + daemonPath(path), HOME: work }, self },
     { rule: { inherit: undefined, set }, user: undefined, about: invocation.about },
   );
   // Use files for stdin and stderr. With Node's default sockets, a handler cannot open `/dev/stdin` or `/dev/stderr`.
@@ -102,11 +105,12 @@ function runOnce(
 }
 
 /** Returns the program's input for an event, or undefined if the handler's filters do not match the event. */
-function handlerInputOf(spec: SupervisedSpec, fixtureEvent: FixtureEvent, self: MemberInfo) {
+function handlerInputOf(spec: TestedProgram, fixtureEvent: FixtureEvent, self: MemberInfo) {
   const transition = DUTY_TRANSITIONS.find((one) => fixtureEvent.event === `duty-${one}`);
   if (transition !== undefined)
     return dutyWork({ name: spec.name.replace(/^duty\./, ''), transition, epoch: 1, self });
-  const event = selectEvent(spec.filters, spec.members, eventOf(fixtureEvent), self.name);
+  const given = eventOf(fixtureEvent);
+  const event = 'kind' in spec ? selectEvent(spec.filters, spec.members, given, self.name) : given;
   return event && { about: eventVariables(event), input: handlerInput(event) };
 }
 

@@ -1,6 +1,6 @@
+import { ALL_FAILING_STEP, SETTLING_STEP } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { RendererRecord } from '../api/renderers.ts';
-import { ALL_FAILING_STEP, SETTLING_STEP } from '../handlers/problems.ts';
 
 /** Reports each renderer that is blocked by a guard, and each renderer whose last attempt failed. */
 export function rendererProblems(renderers: readonly RendererRecord[]): readonly HealthProblem[] {

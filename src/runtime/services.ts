@@ -1,7 +1,7 @@
 import { bytesOfText } from '../base/bytes.ts';
 import type { CodedError } from '../base/errors.ts';
+import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../catalog/replica.ts';
 import type { Serf } from '../serf/serf.ts';
-import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../services/core/replica.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 import { systemClock, systemRandom } from './system.ts';

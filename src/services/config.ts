@@ -2,9 +2,9 @@ import { definitionProblem, MAX_SERVICE_WEIGHT, MAX_SERVICES, SERVICES_TAG } fro
 import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
+import { encodeDocument } from '../catalog/document.ts';
+import { tagValue } from '../catalog/tag.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
-import { encodeDocument } from './core/document.ts';
-import { tagValue } from './core/tag.ts';
 import type { ServiceSpec } from './local/spec.ts';
 
 /** The `services` configuration key: the services that this member provides. */

@@ -276,7 +276,6 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
       log: (level, text) => {
         if (level === 'ERR' || level === 'WARN') process.stderr.write(`[${level}] ${text}\n`);
       },
-      secretNames: [],
     },
   });
 }

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import type { StateInput } from '../../src/handlers/record/event-json.ts';
+import type { StateInput } from '../../src/handlers/input/event-json.ts';
 import { folderOfTest } from '../support/folder.ts';
 import {
   type Daemon,

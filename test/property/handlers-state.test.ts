@@ -1,16 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemberInfo } from '../../src/events/event.ts';
-import {
-  DEFAULT_HANDLER_LIMITS,
-  type HandlerContext,
-  plainOutcome,
-  type RunOutcome,
-} from '../../src/handlers/context.ts';
+import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from '../../src/handlers/context.ts';
 import { StateUnit } from '../../src/handlers/kinds/state-unit.ts';
-import { RunHistory } from '../../src/handlers/record/history.ts';
 import type { UnitParts } from '../../src/handlers/unit.ts';
 import { ChannelPool } from '../../src/process/channels.ts';
+import { RunHistory } from '../../src/process/history.ts';
+import { plainOutcome, type RunOutcome } from '../../src/process/outcome.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
 import { supervised } from '../unit/handlers/harness.ts';
@@ -134,7 +130,6 @@ class World {
       facts: () => clusterFacts([...this.table.values()], { nobodyToJoin: true }),
       respond: () => undefined,
       log: () => undefined,
-      secretNames: [],
     };
     const pool = new ChannelPool(() => undefined);
     return { context, limits: DEFAULT_HANDLER_LIMITS, pool, inherited: {}, history: new RunHistory() };

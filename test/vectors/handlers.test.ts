@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import { textOfBytes } from '../../src/base/bytes.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../../src/events/event.ts';
-import { handlerEnvironment } from '../../src/handlers/input/environment.ts';
-import { handlerInput } from '../../src/handlers/input/stdin.ts';
+import { handlerEnvironment } from '../../src/process/environment.ts';
+import { handlerInput } from '../../src/process/stdin.ts';
 import { member, query, user } from '../unit/events/samples.ts';
 
 interface HandlerVector {
@@ -74,7 +74,7 @@ describe('handler runs captured from serf 0.9.4', () => {
       if (name.startsWith('SERF_TAG_')) tags.set(name.slice(9).toLowerCase().replaceAll('_', '.'), value);
     }
     const self = { name: vector.env['SERF_SELF_NAME']!, tags };
-    const environment = handlerEnvironment(eventOf(vector), { inherited: {}, secretNames: [], self });
+    const environment = handlerEnvironment(eventOf(vector), { inherited: {}, self });
     expect(environment).toEqual(vector.env);
   });
 

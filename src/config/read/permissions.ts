@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
-import type { SupervisedSpec } from '../../handlers/supervised.ts';
+import type { NamedProgram } from '../../process/spec.ts';
 import { isOpenToWriters, writableByOthers } from '../../system/safe-path.ts';
 import { foreignWriters } from '../../system/scripts/script-files.ts';
 import { mapSteps, type Steps } from '../../system/time-slices.ts';
@@ -66,8 +66,8 @@ export function* programNotes(
   return notes.flat();
 }
 
-type Program = Pick<SupervisedSpec, 'command'> &
-  Partial<Pick<SupervisedSpec, 'directory' | 'user'>> & { readonly what: string };
+type Program = Pick<NamedProgram, 'command'> &
+  Partial<Pick<NamedProgram, 'directory' | 'user'>> & { readonly what: string };
 
 /**
  * Returns warnings about configuration files that another user owns or could replace. Applies only if the agent runs as

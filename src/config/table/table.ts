@@ -4,7 +4,6 @@ import { CHECK_KEYS } from '../../checks/config.ts';
 import { DNS_KEYS } from '../../dns/config.ts';
 import { DUTY_KEYS } from '../../duties/config.ts';
 import { HANDLER_KEYS } from '../../handlers/config.ts';
-import { SECRET_VARIABLES } from '../../handlers/input/environment.ts';
 import { HISTORY_KEYS } from '../../history/config.ts';
 import { JOB_KEYS } from '../../jobs/config.ts';
 import { MAINTENANCE_KEYS } from '../../maintenance/config.ts';
@@ -77,9 +76,3 @@ export function findKey(text: string): ConfigKey | undefined {
   const lower = text.toLowerCase();
   return CONFIG_KEYS.find((key) => key === lower);
 }
-
-/** Environment variables that contain the agent's secrets. */
-export const SECRET_NAMES: readonly string[] = [
-  ...SECRET_VARIABLES,
-  ...CONFIG_KEYS.flatMap((key) => (specOf(key).masked ? (specOf(key).env ?? []) : [])),
-];

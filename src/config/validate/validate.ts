@@ -4,9 +4,10 @@ import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../checks/config.ts
 import { dnsConfig } from '../../dns/config.ts';
 import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../duties/config.ts';
 import { virtualIpsOf } from '../../duties/virtual-ips.ts';
-import { type SpecSources, supervisedSpecs } from '../../handlers/config.ts';
+import { supervisedSpecs } from '../../handlers/config.ts';
 import { parseHandlerSpec } from '../../handlers/spec.ts';
 import { jobSpecs, withJobsTag } from '../../jobs/config.ts';
+import type { SpecSources } from '../../process/config.ts';
 import { rendererSpecSteps } from '../../render/config.ts';
 import { serviceSpecs, withServicesTag } from '../../services/config.ts';
 import { assignCheck } from '../../services/local/spec.ts';
@@ -18,7 +19,7 @@ import type { Diagnostic } from '../read/diagnostic.ts';
 import type { MergedConfig, Refusal } from '../read/merge.ts';
 import { programNotes } from '../read/permissions.ts';
 import type { AgentConfig, CheckedConfig } from '../settings.ts';
-import { CONFIG_KEYS, type ConfigKey, type ConfigValues, SECRET_NAMES } from '../table/table.ts';
+import { CONFIG_KEYS, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
 import { checkJoinEntries } from './join-entries.ts';
@@ -69,7 +70,7 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
   if (values.rejoin_after_leave && snapshotPath === '') {
     notes.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   }
-  const sources = { host: cachedUsers(host), timeoutMs: values.handler_timeout, secretNames: SECRET_NAMES };
+  const sources = { host: cachedUsers(host), timeoutMs: values.handler_timeout };
   const { services, ownChecks, otherTags } = checkedServices(checks, values, tags, sources);
   const jobs = checks.run(['jobs'], [], () => jobSpecs(values.jobs, sources));
   const withJobs = checks.run(['jobs'], otherTags, () => withJobsTag(jobs, otherTags, values.protocol));

@@ -2,13 +2,13 @@ import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import { matches } from '../../events/filter.ts';
+import { eventVariables, handlerEnvironment } from '../../process/environment.ts';
+import type { ProgramRun } from '../../process/outcome.ts';
 import { runHandlerProgram, runSupervised, supervisedVariables } from '../../process/program.ts';
 import { scriptLaunch } from '../../process/spawn-spec.ts';
+import { handlerInput } from '../../process/stdin.ts';
 import { within } from '../../system/timers.ts';
-import type { HandlerRun } from '../context.ts';
-import { eventVariables, handlerEnvironment } from '../input/environment.ts';
 import { selectEvent } from '../input/selection.ts';
-import { handlerInput } from '../input/stdin.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { UnitParts } from '../unit.ts';
@@ -61,8 +61,7 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
       },
       concerns: (event) => spec.filters.filter((filter) => matches(filter, event)).map(() => event),
       run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier)),
-      environment: (event) =>
-        handlerEnvironment(event, { inherited: {}, secretNames: [], self: context.self() }),
+      environment: (event) => handlerEnvironment(event, { inherited: {}, self: context.self() }),
     },
     parts,
   );
@@ -91,8 +90,8 @@ const EARLIER_WAIT_MS = 250;
  */
 function startInOrder(
   event: ClusterEvent,
-  begin: (earlier: Promise<unknown> | undefined) => Promise<HandlerRun>,
-): Promise<HandlerRun> {
+  begin: (earlier: Promise<unknown> | undefined) => Promise<ProgramRun>,
+): Promise<ProgramRun> {
   const earlier = runsOn.get(event);
   const run = begin(earlier);
   if (event.type === 'query') runsOn.set(event, Promise.all([earlier, run.then(({ done }) => done)]));
@@ -104,7 +103,7 @@ async function start(
   { event, cause }: Job,
   parts: UnitParts,
   earlier: Promise<unknown> | undefined,
-): Promise<HandlerRun> {
+): Promise<ProgramRun> {
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
@@ -115,7 +114,7 @@ async function start(
     failed: `Error invoking script '${command}'`,
     command,
     launch: () => {
-      const source = { inherited, secretNames: context.secretNames, self: context.self() };
+      const source = { inherited, self: context.self() };
       return scriptLaunch(command, handlerEnvironment(event, source));
     },
     input: handlerInput(event),

@@ -2,20 +2,14 @@ import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
+import type { ProgramRun, RunOutcome } from '../../process/outcome.ts';
+import { backoffAfter, triesAgain } from '../../process/retry.ts';
+import { recordedRun } from '../../process/runner.ts';
+import { handlerInput } from '../../process/stdin.ts';
 import { sleep } from '../../system/timers.ts';
-import type { HandlerRun, RunOutcome } from '../context.ts';
-import { handlerInput } from '../input/stdin.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import {
-  type DryRun,
-  type HandlerUnit,
-  notConcerned,
-  recordedRun,
-  type UnitParts,
-  type UnitSpec,
-} from '../unit.ts';
+import { type DryRun, type HandlerUnit, notConcerned, type UnitParts, type UnitSpec } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
-import { backoffAfter, triesAgain } from './retry.ts';
 
 export interface Job {
   readonly event: ClusterEvent;
@@ -34,7 +28,7 @@ export interface EventWork {
    * the members that the handler selects.
    */
   readonly concerns: (event: ClusterEvent) => readonly ClusterEvent[];
-  readonly run: (job: Job) => HandlerRun | Promise<HandlerRun>;
+  readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
   /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
   readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
 }
@@ -50,7 +44,7 @@ export class EventUnit implements HandlerUnit {
   readonly #parts: UnitParts;
   readonly #backlog: BacklogNotice;
   readonly #waiting: Ring<Job>;
-  readonly #running = new Set<HandlerRun>();
+  readonly #running = new Set<ProgramRun>();
   /** Aborting this controller prevents any failed run from being retried. */
   readonly #abortController = new AbortController();
   #workers = 0;

@@ -1,7 +1,7 @@
 import { Ring } from '../../base/ring.ts';
 import { jsonIn, jsonText } from '../../base/text.ts';
 import type { ClusterEvent } from '../../events/event.ts';
-import { eventJson } from '../record/event-json.ts';
+import { eventJson } from '../../events/json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 
 /**

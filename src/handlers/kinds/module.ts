@@ -3,20 +3,15 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import type { ProgramSelf } from '../../process/environment.ts';
+import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
 import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
-import {
-  type HandlerContext,
-  type HandlerLimits,
-  type HandlerRun,
-  type HandlerSelf,
-  plainOutcome,
-  type RunOutcome,
-} from '../context.ts';
+import type { HandlerContext, HandlerLimits } from '../context.ts';
 
 /** The `context` argument of a module handler's `handle(event, context)` function. */
 export interface ModuleContext {
-  readonly self: HandlerSelf;
+  readonly self: ProgramSelf;
   /** This signal aborts when the handler times out or when the agent stops. */
   readonly signal: AbortSignal;
   /** Answers the query being handled; text is sent as UTF-8. Throws ERR_NOT_A_QUERY for other events. */
@@ -41,7 +36,7 @@ export interface ModuleHandlerOptions {
  * yields blocks the agent too. If a call is slow but does yield, the agent abandons the call after the timeout and the
  * grace period. If the module changes on disk, the module is reloaded at the next event.
  */
-export function runModuleHandler(options: ModuleHandlerOptions): HandlerRun {
+export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
   const { path, context, limits } = options;
   const abort = new AbortController();
   const timers: Timer[] = [];

@@ -3,18 +3,19 @@ import { bytesOfText } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import { eventJson } from '../../events/json.ts';
+import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../process/program.ts';
+import { backoffAfter } from '../../process/retry.ts';
+import { recordedRun } from '../../process/runner.ts';
 import { ScriptProcess } from '../../process/script.ts';
 import { exitText } from '../../system/programs.ts';
 import { sleep, startTimer, type Timer } from '../../system/timers.ts';
-import { type HandlerRun, plainOutcome, type RunOutcome } from '../context.ts';
 import { selectEvent } from '../input/selection.ts';
-import { eventJson } from '../record/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { type DryRun, type HandlerUnit, notConcerned, recordedRun, type UnitParts } from '../unit.ts';
+import { type DryRun, type HandlerUnit, notConcerned, type UnitParts } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
 import { acknowledgementIn, Feed, lineSplitter } from './feed.ts';
-import { backoffAfter } from './retry.ts';
 
 /** Lines are combined into one write of up to this many characters, to reduce the number of system calls. */
 const BATCH_CHARACTERS = 65_536;
@@ -178,7 +179,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#cancelBackoff = () => {};
   }
 
-  #runOnce(): HandlerRun {
+  #runOnce(): ProgramRun {
     this.#starts += 1;
     const start = {
       handler: this.spec.name,
@@ -189,7 +190,7 @@ export class PersistentUnit implements HandlerUnit {
     return recordedRun(this.#parts.history, start, () => this.#begin());
   }
 
-  async #begin(): Promise<HandlerRun> {
+  async #begin(): Promise<ProgramRun> {
     const launch = launchOf(this.spec, PROCESS_VARIABLES, this.#parts);
     const process = new ScriptProcess({
       channels: await this.#parts.pool.acquire(undefined, launch),

@@ -8,14 +8,15 @@ import type { Action, GovernorOptions } from '../../policy/governor-types.ts';
 import { type Clock, type Governed, GovernorLoop } from '../../policy/loop.ts';
 import { isSameSettings, NO_SETTINGS } from '../../policy/settings-input.ts';
 import { changeBetween, isUnchanged, select } from '../../policy/view.ts';
+import type { ProgramRun, RunOutcome } from '../../process/outcome.ts';
 import { runSupervised, supervisedVariables } from '../../process/program.ts';
+import { recordedRun } from '../../process/runner.ts';
 import { SYSTEM_CLOCK } from '../../system/timers.ts';
-import type { HandlerRun, RunOutcome } from '../context.ts';
-import { stateInput, viewText } from '../record/event-json.ts';
+import { stateInput, viewText } from '../input/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { type DryRun, type HandlerUnit, recordedRun, type UnitParts } from '../unit.ts';
+import type { DryRun, HandlerUnit, UnitParts } from '../unit.ts';
 
-type StartRun = (action: Action, spec: SupervisedSpec) => HandlerRun | Promise<HandlerRun>;
+type StartRun = (action: Action, spec: SupervisedSpec) => ProgramRun | Promise<ProgramRun>;
 
 /**
  * A handler that receives the whole member list. A governor (src/policy) schedules the handler's runs. Events only wake
@@ -28,7 +29,7 @@ export class StateUnit implements HandlerUnit, Governed {
   readonly #start: StartRun;
   readonly #loop: GovernorLoop;
   #spec: SupervisedSpec;
-  #run: HandlerRun | undefined;
+  #run: ProgramRun | undefined;
   #runs = 0;
   #skipped = 0;
   #failures = 0;
@@ -219,7 +220,7 @@ function programRun(
   spec: SupervisedSpec,
   parts: UnitParts,
   input: Uint8Array,
-): Promise<HandlerRun> {
+): Promise<ProgramRun> {
   return runSupervised(spec, parts, {
     input,
     about: STATE_VARIABLES,

@@ -6,11 +6,10 @@ import {
   type RunSummary,
   type TargetRecord,
 } from '../../api/jobs.ts';
-import { SECRET_NAMES } from '../../config/table/table.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost, StartupHost } from '../../feature/host.ts';
-import type { RunHistory } from '../../handlers/record/history.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
+import type { RunHistory } from '../../process/history.ts';
 import { within } from '../../system/timers.ts';
 import { declaredJob, requireStateDirectory, tagsOfJobs } from '../config.ts';
 import { TARGET_TOPICS } from '../core/target/job-target.ts';
@@ -104,7 +103,7 @@ function connect(host: FeatureHost, { history, ...sources }: Sources) {
   const link = new JobLink(host.direct);
   const scripts = new JobScripts({
     history,
-    environment: () => ({ inherited: env, secretNames: SECRET_NAMES, self: cluster.localMember() }),
+    environment: () => ({ inherited: env, self: cluster.localMember() }),
     pidFileOf: (id) => sources.store.pathOf(id, 'pid'),
     warn: (text) => log.write('WARN', 'agent', text),
   });

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { JOB_ID_VARIABLE, type JobRequest } from '../../api/jobs.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { plainOutcome } from '../../handlers/context.ts';
-import { type EnvironmentSource, supervisedEnvironment } from '../../handlers/input/environment.ts';
-import type { RunHistory } from '../../handlers/record/history.ts';
-import { withSandboxAdvice } from '../../handlers/sandbox.ts';
 import { ChannelPool } from '../../process/channels.ts';
+import { type EnvironmentSource, supervisedEnvironment } from '../../process/environment.ts';
+import type { RunHistory } from '../../process/history.ts';
+import { plainOutcome } from '../../process/outcome.ts';
 import { failureText, outcomeOf } from '../../process/program.ts';
+import { withSandboxAdvice } from '../../process/sandbox.ts';
 import { ScriptProcess, type ScriptResult } from '../../process/script.ts';
 import { type SpawnSpec, supervisedLaunch } from '../../process/spawn-spec.ts';
 import { terminateGroup } from '../../system/groups.ts';

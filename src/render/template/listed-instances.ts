@@ -3,9 +3,9 @@ import { outOfService } from '../../api/service.ts';
 import { INSTANCE_STATUSES, type ServiceInstance } from '../../api/services.ts';
 import { ipText } from '../../base/address.ts';
 import type { CodedError } from '../../base/errors.ts';
+import { buildInstances, isListed, NO_SERVICES } from '../../catalog/instances.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { InstanceSource } from '../../policy/view.ts';
-import { buildInstances, isListed, NO_SERVICES } from '../../services/core/instances.ts';
 
 /** Provides service instances from JSON instead of from an agent, for offline previews and recipe fixtures. */
 

@@ -1,8 +1,8 @@
 import type { HealthProblem } from '../../api/health.ts';
 import type { Millis } from '../../base/machine.ts';
-import { MAX_DOCUMENT_BYTES } from '../core/document.ts';
-import type { ServiceReplica } from '../core/replica.ts';
-import { MAX_STORED_BYTES } from '../core/statements.ts';
+import { MAX_DOCUMENT_BYTES } from '../../catalog/document.ts';
+import type { ServiceReplica } from '../../catalog/replica.ts';
+import { MAX_STORED_BYTES } from '../../catalog/statements.ts';
 
 /** If fetching a member's service document takes longer than this, the delay is reported as a problem. */
 const OVERDUE_MS = 30_000;

@@ -1,8 +1,8 @@
 import { definitionProblem, MAX_SERVICES, SERVICES_TAG } from '../../../src/api/services.ts';
 import { bytesOfText, textOfBytes } from '../../../src/base/bytes.ts';
-import { decodeDocument, encodeDocument } from '../../../src/services/core/document.ts';
-import { buildInstances } from '../../../src/services/core/instances.ts';
-import { announcementOf } from '../../../src/services/core/tag.ts';
+import { decodeDocument, encodeDocument } from '../../../src/catalog/document.ts';
+import { buildInstances } from '../../../src/catalog/instances.ts';
+import { announcementOf } from '../../../src/catalog/tag.ts';
 import { member } from '../../support/member.ts';
 import { definition } from '../../support/services.ts';
 import { hold, refusable, type Target } from '../target.ts';

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { AgentChecks } from '../../../src/checks/feature.ts';
 import { DutyStateFile } from '../../../src/duties/state-file.ts';
 import { GuardStateFile } from '../../../src/feature/guard-state.ts';
-import { runFile } from '../../../src/handlers/record/history-file.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import { runFile } from '../../../src/process/history-file.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
 
 /** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */

@@ -4,7 +4,7 @@ import { excerpt } from '../../../src/config/read/diagnostic.ts';
 import { shownValue } from '../../../src/config/show/shown.ts';
 import { decodeConfig } from '../../support/decode-config.ts';
 
-const SOURCES = { host: { user: () => undefined }, timeoutMs: 300_000, secretNames: [] };
+const SOURCES = { host: { user: () => undefined }, timeoutMs: 300_000 };
 
 function specsOf(checks: object) {
   const [entry] = decodeConfig('agent.json', JSON.stringify({ checks }));

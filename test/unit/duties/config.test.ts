@@ -11,7 +11,6 @@ function specs(duties: object, recipes: object = {}) {
   const sources = {
     host: { user: () => undefined },
     timeoutMs: 60_000,
-    secretNames: [],
     probeIntervalMs: 5_000,
   };
   return dutySpecs(blocks('duties', duties), sources, blocks('recipe_duties', recipes));

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Duty } from '../../../src/duties/core/duty.ts';
 import { DutyNotifier } from '../../../src/duties/notifier.ts';
-import { plainOutcome, type RunOutcome } from '../../../src/handlers/context.ts';
-import { dutyWork } from '../../../src/handlers/input/duty.ts';
+import { dutyWork } from '../../../src/duties/program-input.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import { plainOutcome, type RunOutcome } from '../../../src/process/outcome.ts';
 import type { SupervisedWork } from '../../../src/process/program.ts';
 import { deferred } from '../agent/fakes.ts';
 import { host, rule, Subject } from './samples.ts';

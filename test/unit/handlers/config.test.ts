@@ -13,7 +13,6 @@ function specs(handlers: object) {
       user: (name) => (name === 'www' ? { name, uid: 33, gid: 33, home: '/var/www' } : undefined),
     },
     timeoutMs: 5 * MINUTE,
-    secretNames: ['SERF_ENCRYPT'],
   });
 }
 

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
-import type { RunHistory } from '../../../src/handlers/record/history.ts';
 import { HandlerRunner } from '../../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { viewFilter } from '../../../src/policy/view.ts';
+import type { RunHistory } from '../../../src/process/history.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { DEFAULT_GUARDS } from '../policy/samples.ts';
 
@@ -18,7 +18,6 @@ class FakeContext implements HandlerContext {
   /** Kept apart from `lines`, because any script can be slow on a busy machine. */
   readonly slowWarnings: string[] = [];
   readonly answers: { readonly id: number; readonly text: string }[] = [];
-  readonly secretNames = ['MY_TOKEN'];
   tags = new Map([['role', 'web']]);
   table: MemberInfo[] = [];
   refusal: Error | undefined;

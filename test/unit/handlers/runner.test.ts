@@ -224,12 +224,12 @@ describe('a script', () => {
 
   test('sees neither the secrets of the agent nor those that the agent names', async () => {
     process.env['SERF_RPC_AUTH'] = 'hidden-1';
-    process.env['MY_TOKEN'] = 'hidden-2';
+    process.env['REEVE_ENCRYPT_KEY'] = 'hidden-2';
     const { runner, context } = realRunner(['query=env']);
     runner.dispatch(query('q'));
     await runner.stop();
     delete process.env['SERF_RPC_AUTH'];
-    delete process.env['MY_TOKEN'];
+    delete process.env['REEVE_ENCRYPT_KEY'];
     expect(context.answers[0]?.text).toContain('SERF_SELF_NAME=node-a');
     expect(context.answers[0]?.text).not.toContain('hidden-');
   });

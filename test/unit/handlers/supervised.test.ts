@@ -152,9 +152,9 @@ describe('a supervised handler', () => {
 
   test('gets of the environment only what its list allows, and never a secret', async () => {
     process.env['HARMLESS'] = 'yes';
-    process.env['MY_TOKEN'] = 'hidden-1';
+    process.env['REEVE_ENCRYPT_KEY'] = 'hidden-1';
     process.env['SERF_RPC_AUTH'] = 'hidden-2';
-    const inherit = ['PATH', 'HARMLESS', 'MY_TOKEN'];
+    const inherit = ['PATH', 'HARMLESS'];
     const listed = supervised('listed', {
       run: 'env',
       environment: { inherit, set: new Map([['MODE', 'fast']]) },
@@ -163,7 +163,7 @@ describe('a supervised handler', () => {
     const { runner } = supervisedRunner([listed, all]);
     runner.dispatch(user('u', 1));
     await runner.stop();
-    for (const name of ['HARMLESS', 'MY_TOKEN', 'SERF_RPC_AUTH']) delete process.env[name];
+    for (const name of ['HARMLESS', 'REEVE_ENCRYPT_KEY', 'SERF_RPC_AUTH']) delete process.env[name];
     const seen = runner.history.last('listed')?.stdout ?? '';
     const names = seen.split('\n').flatMap((line) => (line === '' ? [] : [line.split('=')[0]]));
     const own = [

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { SERVICES_TAG } from '../../../src/api/services.ts';
+import { buildInstances } from '../../../src/catalog/instances.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
-import { explainMemberServices, explainNamedService } from '../../../src/history/why/services.ts';
-import { buildInstances } from '../../../src/services/core/instances.ts';
+import { explainMemberServices, explainNamedService } from '../../../src/why/services.ts';
 import { member } from '../../support/member.ts';
 
 const definitions = ['api', 'web'].map((id) => ({

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Explanation } from '../../../src/api/history.ts';
 import { Journal } from '../../../src/history/journal.ts';
-import { explain } from '../../../src/history/why/why.ts';
 import { blockInbound, blockOutbound, separate } from '../../../src/sim/world/network/conditions.ts';
+import { explain } from '../../../src/why/why.ts';
 import { addHistoryNode, historyCluster } from '../../support/machines/history-nodes.ts';
 
 /** What a person is told about real faults: the protocol itself runs, in virtual time, and each node keeps its history. */

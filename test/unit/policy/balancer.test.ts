@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { buildInstances, NO_SERVICES } from '../../../src/catalog/instances.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
 import type { GovernorOptions } from '../../../src/policy/governor-types.ts';
 import { GovernorLoop } from '../../../src/policy/loop.ts';
 import { viewFilter } from '../../../src/policy/view.ts';
-import { buildInstances, NO_SERVICES } from '../../../src/services/core/instances.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { DEFAULT_GUARDS, member } from './samples.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { InstanceStatus } from '../../../src/api/services.ts';
 import { CodedError } from '../../../src/base/errors.ts';
-import { stateInput } from '../../../src/handlers/record/event-json.ts';
+import { stateInput } from '../../../src/handlers/input/event-json.ts';
 import { MAX_CATALOG_WAIT_MS } from '../../../src/policy/catalog-wait.ts';
 import { DEFAULT_RETRY } from '../../../src/policy/config.ts';
 import { Governor } from '../../../src/policy/governor.ts';

@@ -1,7 +1,7 @@
 import type { Explanation, WhyAnswer } from '../../../api/history.ts';
 import { capital } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
-import { explainNamedService } from '../../../history/why/services.ts';
+import { explainNamedService } from '../../../why/services.ts';
 import {
   type AgentClient,
   type CommandContext,

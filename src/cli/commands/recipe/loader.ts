@@ -29,7 +29,7 @@ const loadRenderer: RendererLoader = (fragment, name) => {
 
 /** Reads a handler, or the program of a duty, as the agent does. */
 const loadHandler: HandlerLoader = (fragment, name) => {
-  const sources = { host: systemHost, timeoutMs: 0, secretNames: [] };
+  const sources = { host: systemHost, timeoutMs: 0 };
   const [duty] = dutySpecs(blocksOf(fragment, name, 'duties'), { ...sources, probeIntervalMs: 0 });
   const blocks = blocksOf(fragment, name, 'handlers');
   const spec = duty?.program ?? supervisedSpecs(blocks, sources).find((one) => one.name === name);

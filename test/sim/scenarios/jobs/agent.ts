@@ -1,6 +1,7 @@
 import { outOfService } from '../../../../src/api/service.ts';
 import type { CodedError } from '../../../../src/base/errors.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
+import { isListed } from '../../../../src/catalog/instances.ts';
 import type { ClusterParts, CoordinatorParts } from '../../../../src/jobs/core/coordinator/parts.ts';
 import { RunCoordinator } from '../../../../src/jobs/core/coordinator/run-coordinator.ts';
 import type { SendRequest } from '../../../../src/jobs/core/link.ts';
@@ -9,7 +10,6 @@ import { jobFinder } from '../../../../src/jobs/core/tag.ts';
 import { JobTarget, TARGET_TOPICS } from '../../../../src/jobs/core/target/job-target.ts';
 import type { TargetParts } from '../../../../src/jobs/core/target/parts.ts';
 import type { Maintenance } from '../../../../src/maintenance/maintenance.ts';
-import { isListed } from '../../../../src/services/core/instances.ts';
 import { drainOf } from './drain.ts';
 import type { Host } from './host.ts';
 import { senderOf, serve } from './link.ts';

@@ -1,10 +1,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { seededRandom } from '../../../../src/base/random.ts';
+import type { FetchSettled } from '../../../../src/catalog/fetcher.ts';
+import { ServiceReplica } from '../../../../src/catalog/replica.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { decodeTags, encodeTags } from '../../../../src/serf/members/tags.ts';
-import type { FetchSettled } from '../../../../src/services/core/fetcher.ts';
-import { ServiceReplica } from '../../../../src/services/core/replica.ts';
 import { member } from '../../../support/member.ts';
 import { statementOf } from '../../../support/services.ts';
 import { servicesOf } from './trial.ts';

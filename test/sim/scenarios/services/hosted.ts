@@ -2,7 +2,7 @@ import type { ServiceDefinition, ServiceHealth } from '../../../../src/api/servi
 import { bytesOfText } from '../../../../src/base/bytes.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
-import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../../../../src/services/core/replica.ts';
+import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../../../../src/catalog/replica.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import type { World } from '../../../../src/sim/world/world.ts';
 import { statementOf } from '../../../support/services.ts';

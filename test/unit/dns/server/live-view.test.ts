@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { ServiceCatalog } from '../../../../src/api/services.ts';
+import { buildInstances, NO_SERVICES } from '../../../../src/catalog/instances.ts';
 import { LiveView } from '../../../../src/dns/server/live-view.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { buildInstances, NO_SERVICES } from '../../../../src/services/core/instances.ts';
 import { dnsQuery, responderOf, summary } from '../../../support/dns.ts';
 import { member } from '../../../support/member.ts';
 

@@ -4,7 +4,7 @@ import type { LeaseStatus } from '../../../../src/duties/core/leased/status.ts';
 import { DutyMonitor } from '../../../../src/duties/core/report/monitor.ts';
 import { type LocalDuty, surveyDuties } from '../../../../src/duties/core/report/survey.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { explainDuties } from '../../../../src/history/why/duties.ts';
+import { explainDuties } from '../../../../src/why/duties.ts';
 import { host, rule } from '../samples.ts';
 
 const OWNER = { 'duty.vip': '7' };

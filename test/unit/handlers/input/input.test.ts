@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
-import { handlerEnvironment } from '../../../../src/handlers/input/environment.ts';
-import { handlerInput } from '../../../../src/handlers/input/stdin.ts';
+import { handlerEnvironment } from '../../../../src/process/environment.ts';
+import { handlerInput } from '../../../../src/process/stdin.ts';
 import { member, query, user } from '../../events/samples.ts';
 
 describe('handlerEnvironment', () => {
@@ -15,9 +15,7 @@ describe('handlerEnvironment', () => {
         SERF_RPC_AUTH: 's',
         REEVE_RPC_AUTH: 's',
         SERF_ENCRYPT: 's',
-        MINE: 's',
       },
-      secretNames: ['MINE'],
       self: self({ role: 'db' }),
     });
     expect(environment).toEqual({
@@ -32,7 +30,7 @@ describe('handlerEnvironment', () => {
   });
 
   test('a role that is not set is an empty variable', () => {
-    const environment = handlerEnvironment(query('q'), { inherited: {}, secretNames: [], self: self({}) });
+    const environment = handlerEnvironment(query('q'), { inherited: {}, self: self({}) });
     expect(environment).toMatchObject({ SERF_SELF_ROLE: '', SERF_QUERY_NAME: 'q', SERF_QUERY_LTIME: '1' });
   });
 
@@ -45,19 +43,18 @@ describe('handlerEnvironment', () => {
     ['é.1', '__1'],
     ['nul\0=', 'NUL__'],
   ])('tag %j is SERF_TAG_%s', (tag, variable) => {
-    const source = { inherited: {}, secretNames: [], self: self({ [tag]: 'v' }) };
+    const source = { inherited: {}, self: self({ [tag]: 'v' }) };
     expect(handlerEnvironment(query('q'), source)).toHaveProperty(`SERF_TAG_${variable}`, 'v');
   });
 
   test('a NUL in a value becomes U+FFFD, because no environment can hold it', () => {
-    const source = { inherited: {}, secretNames: [], self: self({ t: 'a\0b' }) };
+    const source = { inherited: {}, self: self({ t: 'a\0b' }) };
     expect(handlerEnvironment(query('q'), source)).toHaveProperty('SERF_TAG_T', 'a\ufffdb');
   });
 
-  test("is recomputed when the agent's secrets or variables change", () => {
-    const source = { inherited: { A: '1', B: '2' }, secretNames: [], self: self({}) };
+  test("is recomputed when the agent's variables change", () => {
+    const source = { inherited: { A: '1', B: '2' }, self: self({}) };
     expect(handlerEnvironment(query('q'), source)).toMatchObject({ A: '1', B: '2' });
-    expect(handlerEnvironment(query('q'), { ...source, secretNames: ['A'] })).not.toHaveProperty('A');
     expect(handlerEnvironment(query('q'), { ...source, inherited: { A: '3' } })).toMatchObject({ A: '3' });
   });
 });

@@ -23,7 +23,7 @@ function file(name: string, content: string, mode = 0o755): string {
 function specs(fields: object): readonly JobSpec[] {
   const user = (name: string) => ({ name, uid: 900, gid: 900, home: name === 'ann' ? '/home/ann' : '/' });
   const block = new Map(Object.entries(fields));
-  return jobSpecs(new Map([['deploy', block]]), { host: { user }, timeoutMs: 0, secretNames: [] });
+  return jobSpecs(new Map([['deploy', block]]), { host: { user }, timeoutMs: 0 });
 }
 
 describe('the paths that a script writes to', () => {

@@ -1,0 +1,54 @@
+import { ipText } from '../base/address.ts';
+import { asBuffer, NO_BYTES } from '../base/bytes.ts';
+import { compareText } from '../base/text.ts';
+import type { ClusterEvent, MemberInfo, MemberStatus } from './event.ts';
+
+export interface MemberJson {
+  readonly name: string;
+  readonly addr: string;
+  readonly port: number;
+  readonly status: MemberStatus;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Converts a member to JSON. Tags are sorted so that equal members serialize identically. */
+export function memberJson(member: MemberInfo): MemberJson {
+  const tags = [...member.tags].sort(([a], [b]) => compareText(a, b));
+  return {
+    name: member.name,
+    addr: ipText(member.addr) ?? '',
+    port: member.port,
+    status: member.status,
+    tags: Object.fromEntries(tags),
+  };
+}
+
+export function eventJson(event: ClusterEvent): object {
+  switch (event.type) {
+    case 'user':
+      return { event: 'user', name: event.name, ltime: event.ltime, ...payloadJson(event.payload) };
+    case 'query':
+      return {
+        event: 'query',
+        name: event.name,
+        ltime: event.ltime,
+        source: event.sourceNode,
+        timeout_ms: Math.round(event.timeoutMs),
+        ...payloadJson(event.payload),
+      };
+    default:
+      return { event: event.type, members: event.members.map(memberJson) };
+  }
+}
+
+/** A UTF-8 payload goes in `payload`. Any other payload is base64-encoded in a separate field. */
+function payloadJson(payload: Uint8Array | null): object {
+  const bytes = payload ?? NO_BYTES;
+  try {
+    return { payload: UTF8.decode(bytes) };
+  } catch {
+    return { payload_base64: asBuffer(bytes).toString('base64') };
+  }
+}

@@ -1,0 +1,92 @@
+import type { Explanation, HistoryEntry } from '../api/history.ts';
+import { capital } from '../base/format.ts';
+import { shellWord } from '../base/text.ts';
+import { clock } from '../system/local-time.ts';
+import { explainLiving } from './alive.ts';
+import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
+import { explainFailed } from './failed.ts';
+import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
+
+/** Name conflicts older than this are ignored, because the second node may have been renamed since. */
+const CONFLICT_MS = 10 * 60_000;
+
+/** Explains a member's status: a verdict, the supporting observations, and the next steps. */
+export function explain(facts: WhyFacts): Explanation {
+  const { node, members, history, problems } = facts;
+  const member = members.find(({ name }) => name === node);
+  // Keep only entries about this member. The `node` filter also matches entries that this member reported about other
+  // members.
+  const nodeEntries = history
+    .entries({ node: (name) => name === node })
+    .filter((entry) => entry.node === node);
+  const found = withConflict({ ...facts, member, memberHistory: nodeEntries });
+  const [problem, ...others] = problems;
+  if (problem === undefined) return found;
+  return {
+    verdict: `${capital(problem)}.`,
+    sentences: [
+      ...others.map((text) => `${capital(text)}.`),
+      `Last known state: ${found.verdict}`,
+      ...found.sentences,
+    ],
+    next: [
+      `Fix the network of this host first: run 'ip address' and 'ip route', and check that firewalls allow the gossip port`,
+      `For the current status of ${node}, run on any other member: reeve why ${shellWord(node)}`,
+    ],
+  };
+}
+
+function byStatus(facts: WhyContext): Explanation {
+  const { member } = facts;
+  switch (member?.status) {
+    case 'failed':
+      return explainFailed(facts, member);
+    case 'left':
+      return explainLeft(facts, member);
+    case 'leaving':
+      return explainLeaving(facts);
+    case 'alive':
+      return explainLiving(facts, member);
+    default:
+      return explainUnknown(facts);
+  }
+}
+
+export function lastConflictOf(
+  node: string,
+  history: WhyFacts['history'],
+  now: Date,
+): HistoryEntry | undefined {
+  const since = new Date(now.getTime() - CONFLICT_MS).toISOString();
+  const found = history.entries({ since, types: ['conflict'], node: (name) => name === node });
+  return found.at(-1);
+}
+
+/**
+ * Adds a recent name conflict to the explanation. During a conflict, a history entry may refer to either of the two
+ * nodes with that name.
+ */
+function withConflict(facts: WhyContext): Explanation {
+  const { node, member, members, history, rivalPort, now } = facts;
+  const found = byStatus(facts);
+  const last = lastConflictOf(node, history, now);
+  if (last?.address === undefined || member === undefined || last.address === member.address) return found;
+  const rival = hostOf(last.address);
+  const isRenamed = members.some(({ name, address }) => name !== node && address === last.address);
+  if (rivalPort === 'refused' || isRenamed) {
+    const then = `At ${clock(last.at, now)} an agent on ${rival} used the name ${node} too. That agent no longer uses the name.`;
+    return { ...found, sentences: [then, ...found.sentences] };
+  }
+  return {
+    verdict: `Two nodes are called ${node}: ${member.address}, which is the member, and ${last.address}.`,
+    sentences: [
+      `The second node was last seen at ${clock(last.at, now)}. The first node keeps the name. An agent that loses the name conflict vote exits.`,
+      found.verdict,
+      ...found.sentences,
+    ],
+    next: [
+      `On ${rival}: give the agent a unique name (-node=NAME or node_name) and restart the agent`,
+      ...found.next,
+    ],
+  };
+}
