@@ -55,7 +55,9 @@ export async function startFeatures(
   const handlers = add(handlersFeature(host, runner, renderers));
   add(renderers);
   const dns = add(dnsFeature(host, (duty) => duties.ownerReports(duty)));
-  const health = add(healthFeature(host, () => all.flatMap((feature) => feature.problems?.() ?? [])));
+  const health = add(
+    healthFeature(host, () => [...all, host.stores].flatMap((part) => part.problems?.() ?? [])),
+  );
   const history = add(whyFeature(host, { ...health, renderers }));
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,

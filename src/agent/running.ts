@@ -1,15 +1,21 @@
 import { messageOf } from '../base/errors.ts';
+import { listed } from '../base/format.ts';
 import type { AgentConfig } from '../config/settings.ts';
 import { type Mdns, startMdns } from '../discovery/mdns/mdns.ts';
 import { AgentTags } from '../feature/agent-tags.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { LocalServices } from '../feature/local-services.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
 import type { Announcer } from '../log/output.ts';
+import { dateOf } from '../platform/clock.ts';
+import { Stores } from '../platform/stores.ts';
+import { Topics } from '../platform/topics.ts';
 import { ReachabilitySweep } from '../policy/reachability.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { RpcServer } from '../rpc/server/server.ts';
 import type { Cluster } from '../runtime/cluster.ts';
+import { type Platform, systemPlatform } from '../runtime/platform.ts';
 import { yieldToEventLoop } from '../system/time-slices.ts';
 import { within } from '../system/timers.ts';
 import { type Features, startFeatures } from './features.ts';
@@ -35,12 +41,18 @@ type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & {
  * leases expire soon.
  */
 const MAX_RESTART_STOP_MS = 1_500;
+/** How long a stopping agent waits for its disk. */
+const MAX_STOP_FLUSH_MS = 15_000;
+/** A restart waits only briefly for the disk, because the next process receives everything that is not saved. */
+const MAX_RESTART_FLUSH_MS = 250;
 
 /** State that lasts from the beginning of startup until the agent exits. */
 interface Lifecycle {
   config: AgentConfig;
   /** The configuration keys that changed since startup and take effect only after a restart. */
   needsRestart: readonly string[];
+  readonly platform: Platform;
+  isRestarting: boolean;
   readonly ended: Promise<number>;
   readonly end: (code: number) => void;
   /** Cleanup functions, registered in startup order and run in reverse. */
@@ -70,7 +82,15 @@ export class RunningAgent {
     const ended = new Promise<number>((resolve) => {
       end = resolve;
     });
-    const lifecycle: Lifecycle = { config, needsRestart: [], ended, end, cleanups: [] };
+    const lifecycle: Lifecycle = {
+      config,
+      platform: systemPlatform(),
+      isRestarting: false,
+      needsRestart: [],
+      ended,
+      end,
+      cleanups: [],
+    };
     try {
       return new RunningAgent(lifecycle, await startParts(lifecycle, context));
     } catch (error) {
@@ -99,7 +119,7 @@ export class RunningAgent {
 
   /** True if this process replaced another in a planned restart. */
   get isRestarted(): boolean {
-    return this.#parts.host.restartState !== undefined;
+    return this.#parts.host.stores.isRestarted;
   }
 
   /** Resolves when the agent should stop for a planned restart. */
@@ -131,6 +151,7 @@ export class RunningAgent {
     return new Map<string, string | number>([
       ...this.cluster.stats(),
       ...this.cluster.counters(),
+      ...this.#parts.host.topics.counters.values,
       ...this.#parts.all.flatMap((feature) => [...(feature.counters?.() ?? [])]),
     ]);
   }
@@ -179,6 +200,7 @@ export class RunningAgent {
   async handOver(restart: PreparedRestart): Promise<void> {
     const { host, all, checks, runner, renderers, mdns, server, started, dispatched } = this.#parts;
     restart.commit();
+    this.#lifecycle.isRestarting = true;
     host.log.write('INFO', 'agent', 'Handing over to the new process');
     // Stop the slow components before stopping the node, so that the node keeps answering peers in the meantime.
     await Promise.all([mdns?.close(), checks.stop()]);
@@ -189,9 +211,12 @@ export class RunningAgent {
     await host.cluster.shutdown();
     const releasePort = holdPort(started.bind);
     await dispatched;
-    const state = Object.assign({}, restart.state, ...all.map((feature) => feature.finalRestartState?.()));
-    const handover = handoverOf(host, started, { ...restart, state });
+    const final = Object.assign({}, ...all.map((feature) => feature.finalRestartState?.()));
     await cleanUp(this.#lifecycle);
+    const handover = handoverOf(host, started, {
+      ...restart,
+      state: { ...final, ...host.stores.restartState() },
+    });
     await restart.finish(handover, releasePort);
     // Let the RPC session send its reply to the restart request before the server closes.
     await yieldToEventLoop();
@@ -208,15 +233,29 @@ export class RunningAgent {
 /** Locks the state directory, and prepares the resources that features need before the node starts. */
 async function prepareHost(
   lifecycle: Lifecycle,
-  { processHost: { env, now }, log, metrics, takeover }: StartContext,
+  { processHost: { env }, log, metrics, takeover }: StartContext,
 ) {
-  const { config, cleanups } = lifecycle;
+  const { config, platform, cleanups } = lifecycle;
+  const { clock, random } = platform;
+  const now = (): Date => dateOf(clock);
   const { values } = config;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
   if (values.state_dir !== '') {
     const lock = await lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
+  const stores = new Stores({
+    clock,
+    disk: values.state_dir === '' ? undefined : platform.disk(values.state_dir),
+    inherited: takeover?.handover.features,
+    warn: (text) => warn(oneLine(text)),
+  });
+  cleanups.push(async () => {
+    await stores.flush(lifecycle.isRestarting ? MAX_RESTART_FLUSH_MS : MAX_STOP_FLUSH_MS);
+    const unsaved = stores.close();
+    if (unsaved.length === 0 || lifecycle.isRestarting) return;
+    warn(oneLine(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`));
+  });
   const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
@@ -227,6 +266,10 @@ async function prepareHost(
   cleanups.push(() => tags.close());
   const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
   const startup: StartupHost = {
+    nodeName: config.nodeName,
+    clock,
+    random,
+    stores,
     env,
     now,
     log,
@@ -241,7 +284,7 @@ async function prepareHost(
 }
 
 async function startNode(
-  { config, end, cleanups }: Lifecycle,
+  { config, platform, end, cleanups }: Lifecycle,
   startup: StartupHost,
   keys: readonly Uint8Array[],
   takeover: Takeover | undefined,
@@ -249,6 +292,7 @@ async function startNode(
   const { log, metrics, history, tags } = startup;
   await takeover?.claimPort();
   const cluster = await startCluster(
+    platform,
     config,
     { keys, tags: tags.current },
     {
@@ -273,7 +317,14 @@ async function startNode(
   );
   tags.publishTo((changed) => cluster.setTags(changed));
   startup.localServices.serveWith((document) => cluster.serviceReplica.setOwn(document));
-  return { ...startup, cluster, direct: cluster.direct, services: cluster.services, reachability };
+  return {
+    ...startup,
+    cluster,
+    direct: cluster.direct,
+    topics: new Topics(cluster.direct),
+    services: cluster.services,
+    reachability,
+  };
 }
 
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
@@ -293,6 +344,7 @@ async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Pa
   const counters = () =>
     new Map([
       ...cluster.counters(),
+      ...host.topics.counters.values,
       ...features.dns.counters(),
       ...features.clusterSettings.counters(),
       ...servers.flatMap((one) => [...one.counters]),

@@ -7,6 +7,7 @@ import { virtualIpsOf } from '../duties/virtual-ips.ts';
 import { requireStateDirectory } from '../jobs/config.ts';
 import { Cluster } from '../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
+import type { Platform } from '../runtime/platform.ts';
 import type { SnapshotOptions } from '../runtime/snapshot/file.ts';
 import { serfConfigErrors } from '../serf/config.ts';
 import { encodeTags } from '../serf/members/tags.ts';
@@ -77,12 +78,13 @@ export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' |
  * @throws CodedError with Serf's message, naming the process that uses the port if that process can be identified
  */
 export async function startCluster(
+  platform: Platform,
   config: AgentConfig,
   state: StartState,
   hooks: ClusterHooks,
 ): Promise<Cluster> {
   try {
-    return await Cluster.start({ ...clusterOptions(config, state), ...hooks });
+    return await Cluster.startOn(platform, { ...clusterOptions(config, state), ...hooks });
   } catch (error) {
     throw new CodedError(
       'ERR_START',

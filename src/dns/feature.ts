@@ -15,11 +15,14 @@ export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => re
   const started = host.config();
   let server: DnsServer | undefined;
   let isStopped = false;
+  let wasReadyAtStop = false;
+  // After `reeve restart`, the new process has the member list of the previous process.
+  const wasReady = host.stores.carry('dns', () => (wasReadyAtStop ? 'ready' : undefined)) === 'ready';
   const apply = async ({ dns }: AgentConfig): Promise<void> => {
     if (server === undefined && dns === undefined) return;
     const module = await import('./server/server.ts');
     if (isStopped) return;
-    server ??= new module.DnsServer(serverHost(host, started, ownerReports));
+    server ??= new module.DnsServer(serverHost(host, started, ownerReports, wasReady));
     await server.configure(dns);
   };
   const feature = {
@@ -27,9 +30,9 @@ export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => re
     reload: apply,
     problems: () => server?.problems() ?? [],
     counters: () => server?.counters() ?? new Map<string, number>(),
-    finalRestartState: () => (server?.isReady ? { dns: 'ready' } : {}),
     async stop() {
       isStopped = true;
+      wasReadyAtStop ||= server?.isReady === true;
       await server?.configure(undefined);
     },
   } satisfies Feature;
@@ -40,10 +43,9 @@ function serverHost(
   host: FeatureHost,
   started: AgentConfig,
   ownerReports: ServerHost['ownerReports'],
+  wasReady: boolean,
 ): ServerHost {
-  const { cluster, services, config, history, log, restartState } = host;
-  // After `reeve restart`, the new process has the member list of the previous process.
-  const wasReady = restartState?.['dns'] === 'ready';
+  const { cluster, services, config, history, log } = host;
   return {
     cluster,
     services,

@@ -2,7 +2,6 @@ import type { AgentConfig } from '../config/settings.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ClusterFacts } from '../policy/governor-types.ts';
 import type { Cluster } from '../runtime/cluster.ts';
-import { systemClock } from '../runtime/system.ts';
 import { PROFILES } from '../swim/config.ts';
 import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { FeatureHost } from './host.ts';
@@ -31,17 +30,18 @@ export function steadyFacts(
 }
 
 export function clusterFacts({
+  clock,
   cluster,
   config,
   reachability,
-}: Pick<FeatureHost, 'cluster' | 'config' | 'reachability'>): ClusterFacts {
+}: Pick<FeatureHost, 'clock' | 'cluster' | 'config' | 'reachability'>): ClusterFacts {
   const members = cluster.members();
   const { heardAt, suspects } = cluster.peerHealth();
   return {
     members,
     suspects,
     silent:
-      hasOthers(members) && systemClock() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
+      hasOthers(members) && clock.now() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
     nobodyToJoin: hasNoJoinTargets(cluster, config()),
     reachability,

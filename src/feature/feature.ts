@@ -5,7 +5,7 @@ import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 import type { RestartState } from './host.ts';
 
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
-export interface Feature {
+export interface Feature<C = AgentConfig> {
   /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
   readonly operations: Partial<OperationHandlers>;
   /**
@@ -17,8 +17,8 @@ export interface Feature {
   onEvent?(event: ClusterEvent): void;
   onMembersChanged?(): void;
   /** Validates new settings before a reload changes anything. A rejection cancels the reload. */
-  prepareReload?(config: AgentConfig): Promise<void>;
-  reload?(config: AgentConfig): Promise<void> | void;
+  prepareReload?(config: C): Promise<void>;
+  reload?(config: C): Promise<void> | void;
   /**
    * Returns problems for `reeve health`. Unprivileged users can read the problems, so a problem must not contain
    * commands or command output.
@@ -27,11 +27,11 @@ export interface Feature {
   /** Counters included in the metrics that SIGUSR1 prints. */
   counters?(): ReadonlyMap<string, number>;
   /**
-   * Prepares for `reeve restart`, and returns JSON state that the next process receives as `restartState`. The states
-   * of all features are merged, so use the feature's name as the key. The hook may take a long time. A rejection
-   * cancels the restart, and the agent keeps running. During a restart, `stop` is called but `release` is not.
+   * Prepares for `reeve restart`. The hook may take a long time. A rejection cancels the restart, and the agent keeps
+   * running. During a restart, `stop` is called but `release` is not. The next process then receives the state of the
+   * stores.
    */
-  prepareRestart?(): Promise<RestartState>;
+  prepareRestart?(): Promise<unknown>;
   /** Resumes normal work after a cancelled restart. This hook may be called even if `prepareRestart` was never called. */
   cancelRestart?(): void;
   /**

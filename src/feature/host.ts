@@ -1,8 +1,12 @@
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
+import type { Random } from '../base/random.ts';
 import type { AgentConfig } from '../config/settings.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { RestartState, Stores } from '../platform/stores.ts';
+import type { Topics } from '../platform/topics.ts';
 import type { ReachabilitySweep } from '../policy/reachability.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
@@ -11,18 +15,19 @@ import type { Environment } from '../system/programs.ts';
 import type { AgentTags } from './agent-tags.ts';
 import type { LocalServices } from './local-services.ts';
 
-/**
- * JSON state that an agent passes to its next process during `reeve restart`. The next process may run a different
- * release of reeve.
- */
-export type RestartState = Readonly<Record<string, unknown>>;
+export type { RestartState };
 
 /**
  * The services that the agent provides to features before the node starts. If a feature sets tags at this stage, the
- * node's first announcement includes those tags.
+ * node's first announcement includes those tags. `C` is the part of the configuration that the feature reads.
  */
-export interface StartupHost {
+export interface StartupHost<C = AgentConfig> {
+  readonly nodeName: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly stores: Stores;
   readonly env: Environment;
+  /** The wall clock of `clock`. */
   readonly now: () => Date;
   readonly log: AgentLog;
   /** Undefined if no metrics are configured. */
@@ -32,7 +37,7 @@ export interface StartupHost {
   /** Announces the services of this member. */
   readonly localServices: LocalServices;
   /** The current settings; a reload changes them. */
-  readonly config: () => AgentConfig;
+  readonly config: () => C;
   /** Returns the configuration keys that changed in a reload but take effect only after a restart. */
   readonly needsRestart: () => readonly string[];
   /** The state that `Feature.prepareRestart` returned in the previous process. Undefined after an ordinary start. */
@@ -40,8 +45,10 @@ export interface StartupHost {
 }
 
 /** The services that the agent provides to features while the node is running. */
-export interface FeatureHost extends StartupHost {
+export interface FeatureHost<C = AgentConfig> extends StartupHost<C> {
   readonly cluster: Cluster;
+  /** Exchanges messages and requests with other reeve agents. */
+  readonly topics: Topics;
   /** Exchanges messages and requests with other reeve agents. */
   readonly direct: DirectChannel;
   /** The service instances of all members. */

@@ -19,13 +19,14 @@ const HISTORY_NAME = 'handler-runs.jsonl';
 
 export function handlersFeature(host: FeatureHost, runner: HandlerRunner, renderers: Renderers) {
   const operations = new HandlerOperations({ ...host, runner, renderers });
-  const { cluster, log, restartState } = host;
+  const { cluster, log, stores } = host;
   const restart = new HandlerRestart({
     runner,
     self: cluster.localMember().name,
     warn: (text) => log.write('WARN', 'agent', text),
   });
-  if (restartState !== undefined) restart.resume(restartState['handlers'], cluster.members());
+  const held = stores.carry('handlers', () => restart.save());
+  if (stores.isRestarted) restart.resume(held, cluster.members());
   const wakeEarly = (): void => {
     restart.wakeEarly();
     renderers.wakeEarly();
@@ -44,8 +45,7 @@ export function handlersFeature(host: FeatureHost, runner: HandlerRunner, render
       },
     },
     onEvent: (event) => restart.dispatch(event),
-    prepareRestart: () => restart.drain().then(() => ({})),
-    finalRestartState: () => ({ handlers: restart.save() }),
+    prepareRestart: () => restart.drain(),
     cancelRestart: () => restart.cancel(),
     reload: (config) => runner.replace(config.handlers, config.supervised),
     problems: () => handlerProblems(operations.list()),

@@ -24,8 +24,8 @@ import { JoinFailures, type ReachReport } from './network/join-failures.ts';
 import { joinError, nameTaken, resolveJoinEntries } from './network/resolve.ts';
 import { type QueryReplies, SerfNode } from './node.ts';
 import { checkOptions } from './option-checks.ts';
+import { type Platform, systemPlatform } from './platform.ts';
 import type { SettingsHooks } from './settings-hooks.ts';
-import { systemClock, systemRandom } from './system.ts';
 
 /**
  * The number of events that are buffered for a reader of `events()`. If the buffer is full, the oldest events are
@@ -70,9 +70,14 @@ export class Cluster {
    * Binds the address and announces this node. Rejects with ERR_BIND if binding fails, and with other codes for invalid
    * settings. A failed start leaves nothing open.
    */
-  static async start(options: ClusterOptions): Promise<Cluster> {
+  static start(options: ClusterOptions): Promise<Cluster> {
+    return Cluster.startOn(systemPlatform(), options);
+  }
+
+  /** @internal Starts a node as `start` does, on a real or a simulated host. */
+  static async startOn(platform: Platform, options: ClusterOptions): Promise<Cluster> {
     checkOptions(options);
-    const node = new SerfNode(options);
+    const node = new SerfNode(options, platform);
     await node.start();
     return new Cluster(node);
   }
@@ -171,7 +176,7 @@ export class Cluster {
       const places = new Set(live.map(({ addr, port }) => hostPort({ ip: ipText(addr) ?? '', port })));
       const absent = known.filter(({ address }) => !places.has(hostPort(address)));
       missing.push(...absent.map(({ label }) => label));
-      shuffle(absent, systemRandom());
+      shuffle(absent, this.#node.platform.random);
       const targets = absent.slice(0, MAX_CONCURRENT_REACHES);
       if (targets.length === 0) return;
       const outcome = await this.#node.operate((now, machine, operation) =>
@@ -376,7 +381,7 @@ export class Cluster {
    * method after `shutdown`.
    */
   resumeState(): { readonly node: ResumeState; readonly keys: readonly Uint8Array[] } {
-    return this.#node.serf.resumeState(systemClock());
+    return this.#node.serf.resumeState(this.#node.platform.clock.now());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -11,7 +11,7 @@ export interface NodeDirectHost extends DirectHost {
 }
 
 /**
- * The direct channel of a node that uses real sockets. This class wraps the state machine's callback API in promises
+ * The direct channel of a running node. This class wraps the state machine's callback API in promises
  * and supports abort signals.
  */
 export class NodeDirect implements DirectChannel {
@@ -91,9 +91,12 @@ export class NodeDirect implements DirectChannel {
     this.#pending.clear();
   }
 
-  /** Runs a handler outside the state machine. Errors are caught, so that a peer's payload cannot crash the agent. */
+  /**
+   * Runs a handler after the code that is running now has returned, because that code may be sending the message to this
+   * node. Errors are caught, so that a peer's payload cannot crash the agent.
+   */
   #runHandler(handler: () => unknown): void {
-    const run = async (): Promise<unknown> => handler();
+    const run = (): Promise<unknown> => Promise.resolve().then(handler);
     this.#host.defer(() => void run().catch((error: unknown) => this.#host.handlerFailed(error)));
   }
 }

@@ -11,15 +11,15 @@ import type { Outcome, QueryAnswer, QueryTally, SerfEffects } from '../serf/effe
 import { Serf } from '../serf/serf.ts';
 import { bindAddressOf, type ClusterOptions, serfConfigOf } from './cluster-options.ts';
 import { NodeDirect } from './direct.ts';
-import { NetTransport } from './network/net-transport.ts';
 import type { Lookup } from './network/resolve.ts';
+import type { Transport } from './network/transport.ts';
 import { isolateObservers } from './observers.ts';
 import { Operations } from './operations.ts';
+import type { Platform } from './platform.ts';
 import { Pump } from './pump.ts';
 import { NodeServices } from './services.ts';
 import type { SettingsHooks } from './settings-hooks.ts';
 import { SnapshotFile } from './snapshot/file.ts';
-import { systemClock, systemRandom } from './system.ts';
 
 /** Yields a query's replies as they arrive. Afterwards, `tally` reports which members replied. */
 export type QueryReplies = AsyncIterableIterator<QueryReply> & {
@@ -44,11 +44,12 @@ export class SerfNode {
     isClosing: () => this.#isClosing,
     handlerFailed: (error) => this.#directListenerFailed(error),
   });
-  readonly services: NodeServices = new NodeServices(this, (callback) => this.#outbox.push(callback));
+  readonly services: NodeServices;
+  readonly platform: Platform;
   settings: SettingsHooks | undefined;
   readonly #options: ClusterOptions;
   readonly #bind: Address;
-  readonly #transport: NetTransport;
+  readonly #transport: Transport;
   readonly #pump: Pump<Serf>;
   readonly #operations = new Operations();
   readonly #observerCounters = new Counters();
@@ -71,16 +72,19 @@ export class SerfNode {
   #isClosing = false;
 
   /** The constructor has no side effects. It throws a CodedError if the bind address is not an IP address. */
-  constructor(options: ClusterOptions) {
+  constructor(options: ClusterOptions, platform: Platform) {
+    this.platform = platform;
+    this.services = new NodeServices(this, (callback) => this.#outbox.push(callback));
     this.#options = options;
     this.#bind = bindAddressOf(options);
     this.#closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    this.#transport = new NetTransport(this.#bind);
+    this.#transport = platform.transport(this.#bind);
     this.#pump = new Pump({
       transport: this.#transport,
-      clock: systemClock,
+      clock: () => platform.clock.now(),
+      scheduler: platform.scheduler,
       onFatal: (error, input) => this.#failed(error, input),
       afterInput: () => this.#flush(),
     });
@@ -138,13 +142,16 @@ export class SerfNode {
    */
   async start(): Promise<void> {
     const { signal, trace, metrics, onFinding, snapshot } = this.#options;
-    const observers = isolateObservers({ trace, metrics, onFinding }, this.#observerCounters, systemClock);
+    const { clock, random } = this.platform;
+    const observers = isolateObservers({ trace, metrics, onFinding }, this.#observerCounters, () =>
+      clock.now(),
+    );
     signal?.throwIfAborted();
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     const make = (port: number): Serf =>
       new Serf({
         config: serfConfigOf(this.#options, port, this.#snapshot?.startSettings),
-        random: systemRandom(),
+        random,
         effects: this.#effects(),
         ...observers,
       });
@@ -159,7 +166,7 @@ export class SerfNode {
       await this.#closed;
       throw signal?.aborted === true ? signal.reason : error;
     }
-    setImmediate(() => this.#release());
+    clock.soon(() => this.#release());
   }
 
   /** Runs a command on the state machine. */

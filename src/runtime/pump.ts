@@ -36,7 +36,7 @@ export interface Scheduler {
   afterPoll(action: () => void): void;
 }
 
-const NODE_SCHEDULER: Scheduler = {
+export const NODE_SCHEDULER: Scheduler = {
   setTimer: (action, delayMs) => startTimer(action, delayMs),
   clearTimer: (timer) => clearTimeout(timer as Timer | undefined),
   afterPoll: (action) => setImmediate(action),

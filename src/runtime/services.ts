@@ -1,30 +1,31 @@
 import { bytesOfText } from '../base/bytes.ts';
 import type { CodedError } from '../base/errors.ts';
 import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../catalog/replica.ts';
+import { Driver } from '../platform/driver.ts';
 import type { Serf } from '../serf/serf.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
-import { startTimer, type Timer } from '../system/timers.ts';
-import { systemClock, systemRandom } from './system.ts';
+import type { Platform } from './platform.ts';
 
 export interface NodeServicesHost {
   readonly direct: DirectChannel;
   readonly serf: Serf;
+  readonly platform: Platform;
   readonly isClosing: boolean;
 }
 
-/** Connects the service catalog of a node to a real timer and to the direct channel. */
+/** Connects the service catalog of a node to its clock and to the direct channel. */
 export class NodeServices {
   readonly replica: ServiceReplica;
   readonly #node: NodeServicesHost;
   readonly #defer: (callback: () => void) => void;
   readonly #changed = new Set<string>();
-  #timer: Timer | undefined;
+  readonly #driver: Driver;
 
   /** @param defer runs a callback after the node's state machine has handled its current input */
   constructor(node: NodeServicesHost, defer: (callback: () => void) => void) {
     this.#node = node;
     this.#defer = defer;
-    const random = systemRandom();
+    const { clock, random } = node.platform;
     this.replica = new ServiceReplica({
       random,
       member: (name) => node.serf.directory.member(name),
@@ -37,6 +38,7 @@ export class NodeServices {
           .catch((error: CodedError) => error)
           .then((reply) => this.#run((now) => settled(now, reply))),
     });
+    this.#driver = new Driver(clock, this.replica);
   }
 
   /** Starts answering other members' requests for service documents. */
@@ -45,7 +47,7 @@ export class NodeServices {
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    this.#driver.stop();
   }
 
   /**
@@ -63,20 +65,11 @@ export class NodeServices {
     this.#run((now) => this.replica.membersChanged(now, names));
   }
 
-  #run(input?: (now: number) => void): void {
+  #run(input: (now: number) => void): void {
     if (this.#node.isClosing) return;
-    try {
-      input?.(systemClock());
-    } finally {
-      this.#schedule();
-    }
-  }
-
-  #schedule(): void {
-    clearTimeout(this.#timer);
-    if (this.#node.isClosing) return;
-    this.replica.tick(systemClock());
-    const waitMs = this.replica.nextDeadline() - systemClock();
-    if (Number.isFinite(waitMs)) this.#timer = startTimer(() => this.#run(), Math.max(waitMs, 1)).unref();
+    this.#driver.run((now) => {
+      input(now);
+      this.replica.tick(now);
+    });
   }
 }

@@ -122,7 +122,7 @@ export class StateFile {
   }
 }
 
-function withoutVersion(json: unknown): unknown {
+export function withoutVersion(json: unknown): unknown {
   if (typeof json !== 'object' || json === null || !('version' in json)) return json;
   const { version: _version, ...content } = json;
   return content;

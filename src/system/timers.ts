@@ -7,6 +7,11 @@
 /** The longest delay that a single Node.js timer supports. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
+/** A timer that fires later than this follows a stall, during which more input arrived than one poll reads. */
+const MAX_ON_TIME_MS = 50;
+/** The time for reading that input. */
+const CATCH_UP_MS = 10;
+
 /**
  * A timer that `clearTimeout` can cancel. Restarting a short timer with `refresh` is three times cheaper than creating
  * a new timer.
@@ -32,6 +37,34 @@ export function startTimer(action: () => void, ms: number): Timer {
     Math.ceil(whole / parts),
   );
   return timer;
+}
+
+/**
+ * Calls `action` once, after `ms`, but only when the input that arrived in the meantime has been read. After a stall,
+ * Node.js runs timers before it polls, so a plain timer would expire although the awaited event has happened.
+ *
+ * @returns a function that cancels the call
+ */
+export function startTimeout(action: () => void, ms: number, keepsAlive = false): () => void {
+  const dueAt = performance.now() + Math.max(0, ms);
+  let timer: Timer | undefined;
+  let poll: NodeJS.Immediate | undefined;
+  let hasCaughtUp = false;
+  const wait = (delayMs: number): void => {
+    timer = startTimer(fired, delayMs);
+    if (!keepsAlive) timer.unref();
+  };
+  const fired = (): void => {
+    if (!hasCaughtUp && performance.now() - dueAt > MAX_ON_TIME_MS) {
+      hasCaughtUp = true;
+      wait(CATCH_UP_MS);
+    } else poll = setImmediate(action);
+  };
+  wait(Math.max(0, ms));
+  return () => {
+    clearTimeout(timer);
+    clearImmediate(poll);
+  };
 }
 
 /** Calls `action` every `ms` until `until` aborts. Never keeps the process alive. */
@@ -76,14 +109,7 @@ export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Pr
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = startTimer(() => resolve(undefined), ms);
-    const over = (settle: () => void): void => {
-      clearTimeout(timer);
-      settle();
-    };
-    work.then(
-      (value) => over(() => resolve(value)),
-      (error: unknown) => over(() => reject(error)),
-    );
+    work.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }
 

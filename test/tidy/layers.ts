@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { modulesOf, placeOf, type Source } from './source.ts';
 
-const COMMON = ['base', 'system', 'events', 'api'] as const;
+const COMMON = ['base', 'system', 'events', 'api', 'platform'] as const;
 const PROTOCOL = ['wire', 'coordinates', 'swim', 'serf'] as const;
 
 /** Each feature's rules and configuration keys: all of its folder except the files that `WIRING` matches. */
@@ -50,6 +50,7 @@ export const ALLOWED = {
   'jobs/core': ['base', 'wire', 'events', 'api'],
   'settings/core': ['base', 'wire', 'events', 'api'],
   system: ['base'],
+  platform: ['base', 'system', 'api'],
   process: [...COMMON, 'handlers'],
   runtime: [...COMMON, ...PROTOCOL, 'services/core'],
   ...FEATURES,

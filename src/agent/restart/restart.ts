@@ -2,7 +2,7 @@ import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { AgentConfig } from '../../config/settings.ts';
 import type { Feature } from '../../feature/feature.ts';
-import type { FeatureHost, RestartState } from '../../feature/host.ts';
+import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import { within } from '../../system/timers.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
@@ -13,7 +13,6 @@ const MAX_STEP_MS = 30_000;
 
 /** A restart that can proceed, because the new process and all features are ready. */
 export interface PreparedRestart {
-  readonly state: RestartState;
   readonly needsReload: boolean;
   /** Makes the restart final. Call it immediately before the agent stops. */
   commit(): void;
@@ -136,13 +135,12 @@ export class Restart implements Feature {
         Promise.reject(refusal(`the connection to the new process was lost: ${messageOf(error)}`)),
     );
     lost.catch(() => undefined);
-    const state: Record<string, unknown> = {};
     for (const feature of features()) {
       cancelled.throwIfAborted();
-      Object.assign(state, await Promise.race([lost, feature.prepareRestart?.()]));
+      await Promise.race([lost, feature.prepareRestart?.()]);
     }
     cancelled.throwIfAborted();
-    return { state, needsReload: config() !== before, binding };
+    return { needsReload: config() !== before, binding };
   }
 
   async #finish(
@@ -166,7 +164,7 @@ export class Restart implements Feature {
   }
 }
 
-type Preparation = Pick<PreparedRestart, 'state' | 'needsReload'> & { readonly binding: Promise<unknown> };
+type Preparation = Pick<PreparedRestart, 'needsReload'> & { readonly binding: Promise<unknown> };
 
 function refuseNewIdentity(config: AgentConfig, identity: string): void {
   if (identity === identityOf(config)) return;

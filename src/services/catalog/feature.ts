@@ -1,11 +1,10 @@
 import { serviceRecords } from '../../api/services.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
-import { systemClock } from '../../runtime/system.ts';
 import { catalogProblems } from './problems.ts';
 
 /** Serves the service catalog through the API, and reports the members whose services are missing from the catalog. */
-export function catalogFeature({ cluster, services }: FeatureHost) {
+export function catalogFeature({ clock, cluster, services }: FeatureHost) {
   return {
     operations: {
       services: ({ name }) => ({
@@ -13,6 +12,6 @@ export function catalogFeature({ cluster, services }: FeatureHost) {
         services: serviceRecords(services, name),
       }),
     },
-    problems: () => catalogProblems(systemClock(), cluster.serviceReplica),
+    problems: () => catalogProblems(clock.now(), cluster.serviceReplica),
   } satisfies Feature;
 }

@@ -1,0 +1,68 @@
+import type { Millis } from '../base/machine.ts';
+
+/** Cancels a timer. Calling it again, or after the timer has fired, has no effect. */
+export type Cancel = () => void;
+
+/** The only source of time and timers for a feature. Every implementation must pass test/contract/platform.ts. */
+export interface Clock {
+  /** The monotonic time. It has a different origin in each process, and stops while the host is suspended. */
+  now(): Millis;
+  /** The wall clock, in milliseconds since 1970. It can jump in both directions. */
+  wall(): number;
+  /** The monotonic time of the host, which is the same in all of its processes and stops during a suspend. */
+  hostNow(): Millis;
+  /** The time since the host booted, including suspends. Precise to about 10 ms, and slower to read than `now`. */
+  uptime(): Millis;
+  /**
+   * Calls `action` once, after `ms` (or up to 1 ms earlier), and never during this call. Input that arrived in the
+   * meantime is delivered first, even if the process was stalled.
+   *
+   * @param keepsAlive true if the timer must keep the process running
+   */
+  after(ms: Millis, action: () => void, keepsAlive?: boolean): Cancel;
+  /** Calls `action` in the next turn of the event loop. Actions run in the order of the calls. */
+  soon(action: () => void): void;
+}
+
+type Timers = Pick<Clock, 'after'>;
+
+/** Resolves after `ms`, or as soon as `signal` aborts. */
+export function sleep(clock: Timers, ms: Millis, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted === true) return Promise.resolve();
+  return new Promise((resolve) => {
+    const done = (): void => {
+      cancel();
+      signal?.removeEventListener('abort', done);
+      resolve();
+    };
+    const cancel = clock.after(ms, done);
+    signal?.addEventListener('abort', done, { once: true });
+  });
+}
+
+/** Settles as `work` does, or resolves to undefined after `ms`. */
+export function within<T>(clock: Timers, ms: Millis, work: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const cancel = clock.after(ms, () => resolve(undefined), true);
+    work.finally(cancel).then(resolve, reject);
+  });
+}
+
+/** Calls `action` every `ms` until `until` aborts. */
+export function repeat(clock: Timers, ms: Millis, action: () => void, until: AbortSignal): void {
+  let cancel: Cancel | undefined;
+  const next = (): void => {
+    cancel = clock.after(ms, () => {
+      next();
+      action();
+    });
+  };
+  if (until.aborted) return;
+  next();
+  until.addEventListener('abort', () => cancel?.(), { once: true });
+}
+
+/** Returns the wall clock as a `Date`. */
+export function dateOf(clock: Pick<Clock, 'wall'>): Date {
+  return new Date(clock.wall());
+}

@@ -1,0 +1,21 @@
+/**
+ * The files in a state directory. A name is a path relative to that directory. Reads are synchronous, and writes never
+ * are. Every implementation must pass test/contract/platform.ts.
+ */
+export interface Disk {
+  /** The path of the state directory. */
+  readonly path: string;
+  /** Returns undefined if the file does not exist. Throws if the file cannot be read. */
+  read(name: string): Uint8Array | undefined;
+  /** Returns the entries of a directory, or an empty list if it does not exist. Throws if it cannot be read. */
+  list(directory: string): readonly string[];
+  /**
+   * Replaces a file atomically and durably, and creates missing directories. After `signal` has aborted, the file is no
+   * longer replaced, because another process may have taken over the directory.
+   */
+  write(name: string, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
+  /** Removes a file durably. Succeeds if the file does not exist. */
+  remove(name: string): Promise<void>;
+  /** Renames a file or a directory, and creates the missing directories of `to`. */
+  move(name: string, to: string): Promise<void>;
+}

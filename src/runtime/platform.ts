@@ -1,0 +1,91 @@
+import { readdirSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { dirname, join } from 'node:path';
+import type { Address } from '../base/machine.ts';
+import type { Random } from '../base/random.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Disk } from '../platform/disk.ts';
+import { codeOf, systemText } from '../system/errors.ts';
+import { makePrivateDirectory, readFile, removeFile, replaceFile } from '../system/files.ts';
+import { refuseUntrustedPath } from '../system/safe-path.ts';
+import { MAX_STATE_FILE_BYTES } from '../system/state-file.ts';
+import { startTimeout } from '../system/timers.ts';
+import { NetTransport } from './network/net-transport.ts';
+import type { Transport } from './network/transport.ts';
+import { NODE_SCHEDULER, type Scheduler } from './pump.ts';
+import { systemClock, systemRandom } from './system.ts';
+
+/** Only the agent's user may read state files, because they can contain the output of scripts. */
+const STATE_FILE_MODE = 0o600;
+
+/**
+ * Everything that an agent needs from its host to keep time, to communicate and to store state. The node, the stores and
+ * the topics are built on this interface, so the simulator (test/sim/platform) runs the same code as a real host.
+ */
+export interface Platform {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** The timers of the gossip protocol, which handles stalls itself. */
+  readonly scheduler: Scheduler;
+  transport(bind: Address): Transport;
+  disk(stateDirectory: string): Disk;
+}
+
+export const SYSTEM_CLOCK: Clock = {
+  now: systemClock,
+  wall: () => Date.now(),
+  hostNow: () => Number(process.hrtime.bigint() / 1_000n) / 1_000,
+  uptime: () => uptime() * 1_000,
+  after: (ms, action, keepsAlive) => startTimeout(action, ms, keepsAlive),
+  soon: (action) => void setImmediate(action),
+};
+
+export function systemPlatform(): Platform {
+  return {
+    clock: SYSTEM_CLOCK,
+    random: systemRandom(),
+    scheduler: NODE_SCHEDULER,
+    transport: (bind) => new NetTransport(bind),
+    disk: systemDisk,
+  };
+}
+
+function systemDisk(path: string): Disk {
+  const prepare = async (name: string): Promise<string> => {
+    const file = join(path, name);
+    try {
+      refuseUntrustedPath(dirname(file));
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') throw error;
+      await makePrivateDirectory(dirname(file));
+      refuseUntrustedPath(dirname(file));
+    }
+    return file;
+  };
+  return {
+    path,
+    read: (name) => readFile(join(path, name), MAX_STATE_FILE_BYTES)?.bytes,
+    list(directory) {
+      try {
+        return readdirSync(join(path, directory));
+      } catch (error) {
+        return codeOf(error) === 'ENOENT' ? [] : failPlainly(error);
+      }
+    },
+    write: (name, bytes, signal) =>
+      prepare(name)
+        .then((file) => replaceFile(file, bytes, STATE_FILE_MODE, signal))
+        .catch(failPlainly),
+    remove: (name) => removeFile(join(path, name)).catch(failPlainly),
+    move: (name, to) =>
+      prepare(to)
+        .then((file) => rename(join(path, name), file))
+        .catch(failPlainly),
+  };
+}
+
+/** Rethrows a system error without its call and path, because that path names a descriptor or a temporary file. */
+function failPlainly(error: unknown): never {
+  throw new Error(systemText(error), { cause: error });
+}
