@@ -1,4 +1,5 @@
 import type { HistoryEntry, HistoryType } from '../api/history.ts';
+import type { Millis } from '../base/machine.ts';
 import { keepNewest } from '../base/newest.ts';
 import { type BufferOptions, Subscription } from '../events/subscription.ts';
 import type { RecordStore } from '../system/record-file.ts';
@@ -71,6 +72,12 @@ const STATUS_TYPES: readonly HistoryType[] = ['join', 'leave', 'failed'];
  */
 const MAX_STATUSES = 10_000;
 
+/**
+ * An expired entry is hidden at once, but is deleted only after it has been expired for this long on the monotonic clock.
+ * The entries therefore reappear when a wall clock that was in the future is corrected.
+ */
+const MIN_EXPIRED_MS = 24 * 60 * 60_000;
+
 const byId = (a: HistoryEntry, b: HistoryEntry): number => a.id - b.id;
 
 /** The history of one agent. The history is held in memory and, if there is a store, persisted across restarts. */
@@ -82,10 +89,19 @@ export class Journal implements History {
   readonly #parts = new Map<Part, Map<number, HistoryEntry>>();
   readonly #statuses = new Map<string, HistoryEntry>();
   readonly #readers = new Set<Subscription<HistoryEntry>>();
+  readonly #monotonic: () => Millis;
   #last = 0;
+  /** The earliest reading of the wall clock since the monotonic time `from`. */
+  #earliest: { readonly wall: number; readonly from: Millis } | undefined;
 
   /** @param store persists entries across restarts. Without a store, entries are kept in memory only. */
-  constructor(limits: JournalLimits, store?: RecordStore<HistoryEntry>, now: () => Date = () => new Date()) {
+  constructor(
+    limits: JournalLimits,
+    store?: RecordStore<HistoryEntry>,
+    now: () => Date = () => new Date(),
+    monotonic: () => Millis = () => performance.now(),
+  ) {
+    this.#monotonic = monotonic;
     this.#limits = limits;
     this.#store = store;
     this.#now = now;
@@ -100,11 +116,13 @@ export class Journal implements History {
   get first(): number {
     const full: number[] = [];
     const oldest: number[] = [];
+    const limit = this.#ageLimit(this.#now().getTime());
     for (const [part, entries] of this.#parts) {
-      const first = entries.keys().next();
-      if (first.done === true) continue;
-      oldest.push(first.value);
-      if (entries.size >= this.#capacity(part)) full.push(first.value);
+      const current = [...entries.values()].filter(({ at }) => at >= limit);
+      const [first] = current;
+      if (first === undefined) continue;
+      oldest.push(first.id);
+      if (current.length >= this.#capacity(part)) full.push(first.id);
     }
     if (full.length > 0) return Math.max(...full);
     return oldest.length === 0 ? 0 : Math.min(...oldest);
@@ -117,7 +135,7 @@ export class Journal implements History {
     const id = Math.max(this.#last + 1, now.getTime());
     const entry = { id, at: now.toISOString(), ...fact };
     this.#keep(entry);
-    this.#forget(now);
+    this.#deleteExpired(now.getTime());
     void this.#store?.save(entry, () => this.#all());
     for (const reader of this.#readers) reader.offer(entry);
     return entry;
@@ -125,8 +143,10 @@ export class Journal implements History {
 
   entries(filter: HistoryFilter = {}): readonly HistoryEntry[] {
     const { limit } = filter;
-    this.#forget(this.#now());
-    const found = this.#all().filter((entry) => passes(entry, filter));
+    const oldest = this.#ageLimit(this.#now().getTime());
+    const isCurrent = (entry: HistoryEntry): boolean =>
+      entry.at >= oldest || this.#statuses.get(entry.node ?? '') === entry;
+    const found = this.#all().filter((entry) => isCurrent(entry) && passes(entry, filter));
     return limit === undefined ? found : found.slice(Math.max(0, found.length - limit));
   }
 
@@ -159,13 +179,23 @@ export class Journal implements History {
     if (STATUS_TYPES.includes(type)) keepNewest(this.#statuses, node, entry, MAX_STATUSES);
   }
 
-  #forget(now: Date): void {
-    const oldest = new Date(Math.max(0, now.getTime() - this.#limits.ageMs)).toISOString();
+  /** The time of the oldest entry that has not expired at `wall`. */
+  #ageLimit(wall: number): string {
+    return new Date(Math.max(0, wall - this.#limits.ageMs)).toISOString();
+  }
+
+  #deleteExpired(wall: number): void {
+    const now = this.#monotonic();
+    const earliest = {
+      wall: Math.min(wall, this.#earliest?.wall ?? wall),
+      from: this.#earliest?.from ?? now,
+    };
+    this.#earliest = earliest;
+    if (now - earliest.from < MIN_EXPIRED_MS) return;
+    this.#earliest = { wall, from: now };
+    const oldest = this.#ageLimit(earliest.wall);
     for (const entries of this.#parts.values()) {
-      for (const [id, { at }] of entries) {
-        if (at >= oldest) break;
-        entries.delete(id);
-      }
+      for (const [id, { at }] of entries) if (at < oldest) entries.delete(id);
     }
   }
 

@@ -20,6 +20,12 @@ export interface HistoryFilter {
   readonly limit?: number | undefined;
 }
 
+/** Selects the last `ms`. Excludes the entries that were recorded while the wall clock was far ahead. */
+export function recent(now: Date, ms: number): Pick<HistoryFilter, 'since' | 'until'> {
+  const timeAt = (offset: number): string => new Date(now.getTime() + offset).toISOString();
+  return { since: timeAt(-ms), until: timeAt(ms) };
+}
+
 /** True if the entry matches the filter. `limit` is ignored, because a limit applies only to lists. */
 export function passes(entry: HistoryEntry, filter: HistoryFilter): boolean {
   const { after = 0, since = '', until, node, types } = filter;

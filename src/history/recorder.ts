@@ -48,6 +48,7 @@ export class HistoryRecorder {
   readonly #self: string;
   readonly #now: () => Date;
   readonly #startedAt: number;
+  readonly #startId: number;
   readonly #rateLimiter = new HistoryRateLimiter();
   readonly #held = new Set<string>();
   #hasLeft = false;
@@ -64,6 +65,7 @@ export class HistoryRecorder {
     this.#startedAt = now().getTime();
     const text = lastEnd(this.journal.entries(), now());
     this.#add({ type: 'start', ...(text === undefined ? {} : { text }) });
+    this.#startId = this.journal.last;
   }
 
   async stop(): Promise<void> {
@@ -255,13 +257,13 @@ export class HistoryRecorder {
   #isFoundAgain(node: string, address: string): boolean {
     const known = this.journal.statusOf(node);
     if (known?.type !== 'join' || known.address !== address) return false;
-    return Date.parse(known.at) < this.#startedAt && this.#now().getTime() - this.#startedAt < RETURN_MS;
+    return known.id < this.#startId && Math.abs(this.#now().getTime() - this.#startedAt) < RETURN_MS;
   }
 
   #conflict({ node, address, rival }: Extract<Finding, { readonly type: 'conflict' }>): void {
     const key = `${node} ${hostPort(rival)}`;
     const now = this.#now().getTime();
-    if (now - (this.#conflicts.get(key) ?? 0) < CONFLICT_REPEAT_MS) return;
+    if (Math.abs(now - (this.#conflicts.get(key) ?? 0)) < CONFLICT_REPEAT_MS) return;
     if (this.#conflicts.size > 100) this.#conflicts.clear();
     this.#conflicts.set(key, now);
     const text = `both ${hostPort(address)} and ${hostPort(rival)} use this name`;

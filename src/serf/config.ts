@@ -2,7 +2,7 @@ import { ipText } from '../base/address.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import type { LamportTime } from '../base/lamport-time.ts';
-import type { Address } from '../base/machine.ts';
+import type { Address, Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { SwimConfig } from '../swim/config.ts';
 import { isAllowed, MAX_NAME_LENGTH } from '../swim/members/admission.ts';
@@ -145,6 +145,17 @@ export interface SerfConfig {
   readonly reconnectTimeoutOverride: ((member: MemberInfo, timeoutMs: number) => number) | undefined;
   /** Called after a key query changed the keyring. Returns an error message if the keyring file could not be written. */
   readonly persistKeyring: ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
+  /**
+   * Replaces `persistKeyring` for a host that writes in the background. The query is answered when the host calls
+   * `saved`, as a separate input and within `timeoutMs`. `problem` is the reason if the keys are not on disk.
+   */
+  readonly saveKeyring?:
+    | ((
+        keys: readonly Uint8Array[],
+        timeoutMs: Millis,
+        saved: (now: Millis, problem: string | undefined) => void,
+      ) => void)
+    | undefined;
 }
 
 /** The defaults of the Serf library. The agent overrides some of these defaults (serf.md 19.1). */

@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../api/history.ts';
 import { capital, listed, span } from '../base/format.ts';
 import { plural, shellWord } from '../base/text.ts';
+import { recent } from '../history/reader.ts';
 import { clock } from '../system/local-time.ts';
 import {
   hostOf,
@@ -101,8 +102,7 @@ function explainIsolation({ node, self, members }: WhyContext): PartialExplanati
 
 /** Reports recent stalls of this agent's process. */
 function stalls({ node, self, history, now }: WhyContext): PartialExplanation {
-  const since = new Date(now.getTime() - RECENT_MS).toISOString();
-  const found = node === self ? history.entries({ types: ['stalled'], since }) : [];
+  const found = node === self ? history.entries({ types: ['stalled'], ...recent(now, RECENT_MS) }) : [];
   const last = found.at(-1);
   if (last === undefined) return NOTHING;
   const longest = Math.max(...found.map(({ tookMs = 0 }) => tookMs));
@@ -200,13 +200,12 @@ function explainRefutations(facts: WhyContext): PartialExplanation {
 }
 
 function refutedSuspicions({ history, now }: WhyContext): readonly HistoryEntry[] {
-  const since = new Date(now.getTime() - RECENT_MS).toISOString();
   const found: HistoryEntry[] = [];
   /** Suspicions that have not been refuted yet, by suspected member. */
   const open = new Map<string, HistoryEntry[]>();
   let joinedAt = Number.NEGATIVE_INFINITY;
   for (const entry of history.entries({
-    since,
+    ...recent(now, RECENT_MS),
     types: ['join', 'suspect', 'confirm', 'refute', 'accused', 'failed'],
   })) {
     const { type, node = '' } = entry;

@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../api/history.ts';
 import { capital } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
+import { recent } from '../history/reader.ts';
 import { clock } from '../system/local-time.ts';
 import { explainLiving } from './alive.ts';
 import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
@@ -57,8 +58,11 @@ export function lastConflictOf(
   history: WhyFacts['history'],
   now: Date,
 ): HistoryEntry | undefined {
-  const since = new Date(now.getTime() - CONFLICT_MS).toISOString();
-  const found = history.entries({ since, types: ['conflict'], node: (name) => name === node });
+  const found = history.entries({
+    ...recent(now, CONFLICT_MS),
+    types: ['conflict'],
+    node: (name) => name === node,
+  });
   return found.at(-1);
 }
 

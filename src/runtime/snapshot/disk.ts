@@ -33,6 +33,8 @@ export interface LineStore {
   replace(bytes: Uint8Array): Promise<void>;
   sync(): Promise<void>;
   close(): Promise<void>;
+  /** Keeps a stalled `replace` from changing the file, which another process may use from now on. */
+  abandon?(): void;
 }
 
 /**
@@ -86,6 +88,7 @@ export class SnapshotDisk implements LineStore {
   #handle: FileHandle | undefined;
   #size = 0;
   #openError: string | undefined;
+  readonly #abandoned = new AbortController();
 
   /**
    * Opens or creates the file. If the disk is read-only or not mounted yet, opens the file for reading only, if that is
@@ -199,6 +202,10 @@ export class SnapshotDisk implements LineStore {
     await this.#withErrorContext('close', async () => this.#handle?.close());
   }
 
+  abandon(): void {
+    this.#abandoned.abort();
+  }
+
   #opened(): FileHandle {
     if (this.#handle === undefined || this.#openError !== undefined)
       throw new Error('the snapshot file is not open for writing');
@@ -211,15 +218,17 @@ export class SnapshotDisk implements LineStore {
    */
   async #replaceViaTemp(place: PinnedPath, bytes: Uint8Array): Promise<void> {
     const beside = compactPath(place);
+    this.#abandoned.signal.throwIfAborted();
     await removeIfThere(beside);
     const fresh = await open(beside, FLAGS | constants.O_EXCL, this.#mode);
     try {
       await fresh.appendFile(bytes);
       await fresh.sync();
+      this.#abandoned.signal.throwIfAborted();
       await rename(beside, place.at());
     } catch (error) {
       await fresh.close();
-      await removeIfThere(beside);
+      if (!this.#abandoned.signal.aborted) await removeIfThere(beside);
       throw error;
     }
     const old = this.#handle;

@@ -103,6 +103,7 @@ export class SnapshotWriter {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     await within(MAX_CLOSE_MS, this.#finish());
+    this.#parts.store.abandon?.();
   }
 
   async #finish(): Promise<void> {

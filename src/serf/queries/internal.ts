@@ -22,6 +22,10 @@ import { INTERNAL_PREFIX, InternalQuery, LISTABLE_KEYS } from './params.ts';
  */
 const MIN_ENCODED_KEY_BYTES = 25;
 
+/** The share of a key query's timeout for saving the keyring. The rest is for the query and the response to travel. */
+const SAVE_SHARE = 0.6;
+const MAX_SAVE_MS: Millis = 30_000;
+
 /** A keyring change and Serf's log messages for that change. */
 interface KeyChange {
   readonly received: string;
@@ -88,7 +92,7 @@ export class InternalQueries {
       return;
     }
     const response = this.#changeKeys(query, change);
-    this.#respond(now, query, keyResponseCodec.encode(response), 'key');
+    if (response !== undefined) this.#respond(now, query, keyResponseCodec.encode(response), 'key');
   }
 
   /**
@@ -109,7 +113,8 @@ export class InternalQueries {
     this.#respond(now, query, conflictCodec.encode(answer), 'conflict');
   }
 
-  #changeKeys(query: QueryEvent, change: KeyChange): KeyResponseMessage {
+  /** Returns undefined if the query is answered later, when the keys have been saved. */
+  #changeKeys(query: QueryEvent, change: KeyChange): KeyResponseMessage | undefined {
     let key: Uint8Array;
     try {
       if (query.payload === null || query.payload.length === 0)
@@ -136,7 +141,21 @@ export class InternalQueries {
       this.#context.log('ERR', change.failed, `${change.failed}: ${error.message}`);
       return { ...NO_KEYS, message: error.message };
     }
-    const problem = config.persistKeyring?.(keyring.list());
+    if (config.saveKeyring === undefined)
+      return this.#changed(query, key, keyring, config.persistKeyring?.(keyring.list()));
+    config.saveKeyring(keyring.list(), Math.min(query.timeoutMs * SAVE_SHARE, MAX_SAVE_MS), (now, problem) =>
+      this.#respond(now, query, keyResponseCodec.encode(this.#changed(query, key, keyring, problem)), 'key'),
+    );
+    return undefined;
+  }
+
+  /** @param problem the reason why the changed keyring is not on disk */
+  #changed(
+    query: QueryEvent,
+    key: Uint8Array,
+    keyring: Keyring,
+    problem: string | undefined,
+  ): KeyResponseMessage {
     if (problem === undefined) {
       const message = this.#sizeWarning(query, keyring) || this.#memoryWarning(query, key);
       return { ...NO_KEYS, result: true, message };
@@ -162,11 +181,9 @@ export class InternalQueries {
    */
   #memoryWarning({ name }: QueryEvent, key: Uint8Array): string {
     const isConfigured = this.#configured.has(base64(key));
-    if (
-      this.#context.config.persistKeyring !== undefined ||
-      isConfigured !== (name === InternalQuery.removeKey)
-    )
-      return '';
+    const { saveKeyring, persistKeyring } = this.#context.config;
+    const hasFile = (saveKeyring ?? persistKeyring) !== undefined;
+    if (hasFile || isConfigured !== (name === InternalQuery.removeKey)) return '';
     const text =
       'keeps its keys in memory only and will be locked out after a restart; set keyring_file, or change the key in its configuration';
     this.#context.log('WARN', 'keys are kept in memory only', `this node ${text}`);

@@ -9,11 +9,20 @@ const DAY = 86_400_000;
 /** A journal whose clock stands still until it is moved. */
 function journal({ entries = 100, ageMs = 30 * DAY, store }: Partial<Options> = {}) {
   let now = START;
-  const kept = new Journal({ entries, ageMs }, store, () => new Date(now));
+  let offset = 0;
+  const kept = new Journal(
+    { entries, ageMs },
+    store,
+    () => new Date(now + offset),
+    () => now,
+  );
   return {
     kept,
     pass: (ms: number) => {
       now += ms;
+    },
+    setOffset: (ms: number) => {
+      offset = ms;
     },
     nodes: () => kept.entries().map(({ type, node }) => `${type} ${node ?? ''}`.trim()),
   };
@@ -26,6 +35,18 @@ interface Options {
 }
 
 const joined = (node: string): Fact => ({ type: 'join', node });
+
+/** A store that rewrites its whole content for every entry. */
+function compactingStore(): RecordStore<HistoryEntry> {
+  let saved: readonly HistoryEntry[] = [];
+  return {
+    load: () => saved,
+    save: async (_entry, all) => {
+      saved = all();
+    },
+    close: async () => {},
+  };
+}
 
 describe('the journal', () => {
   it('numbers what it keeps and filters it', () => {
@@ -86,6 +107,36 @@ describe('the journal', () => {
     kept.add({ type: 'reap', node: 'db1' });
     expect(kept.statusOf('db1')).toBeUndefined();
     expect(nodes()).toEqual(['reap db1']);
+  });
+
+  it('lists its entries again after a wall clock in the future is corrected, also after a compaction', () => {
+    const store = compactingStore();
+    const before = journal({ store });
+    before.kept.add({ type: 'event', node: 'before' });
+    before.pass(DAY - 1_000);
+    before.setOffset(365 * DAY);
+    before.pass(60_000);
+    before.kept.add({ type: 'event', node: 'meanwhile' });
+    expect(before.nodes()).toEqual(['event meanwhile']);
+    const restarted = journal({ store });
+    restarted.setOffset(365 * DAY);
+    restarted.kept.add({ type: 'start' });
+    for (const { setOffset } of [before, restarted]) setOffset(0);
+    expect(before.nodes()).toEqual(['event before', 'event meanwhile']);
+    expect(restarted.nodes()).toEqual(['event before', 'event meanwhile', 'start']);
+  });
+
+  it('deletes entries that have been expired for a day, even behind an entry from the future', () => {
+    const store = compactingStore();
+    const { kept, pass, setOffset } = journal({ store, ageMs: DAY });
+    setOffset(365 * DAY);
+    kept.add({ type: 'event', node: 'future' });
+    setOffset(0);
+    for (const node of ['0', '1', '2', '3']) {
+      kept.add({ type: 'event', node });
+      pass(DAY);
+    }
+    expect(store.load().map(({ node }) => node)).toEqual(['future', '1', '2', '3']);
   });
 
   it('reports the point from which it is complete', () => {
