@@ -22,7 +22,7 @@ const KEYS = ['1', '2'].map((digit) => Buffer.from(digit.repeat(32)).toString('b
 
 afterEach(stopAll);
 
-/** Starts web1 with the handlers, renderer, check and duty that test/releases/freeze.sh configures. */
+/** Starts web1 with the handlers, renderer, check, duty and job that test/releases/freeze.sh configures. */
 function startOn(state: string, ip: string, flags: readonly string[] = []): Promise<Daemon> {
   const [template, target, file] = ['hosts.liquid', 'hosts', 'agent.json'].map((name) =>
     join(dirname(state), name),
@@ -38,6 +38,7 @@ function startOn(state: string, ip: string, flags: readonly string[] = []): Prom
     renderers: { hosts: { template, target, guards: { require_quorum: '50%' } } },
     checks: { service: { run: 'true', passes: 1 } },
     duties: { nightly: { run: 'true', grace: '2s' } },
+    jobs: { report: { run: 'cat' } },
   };
   writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
   return startReeve({ name: 'web1', ip, args: [`-config-file=${file}`, `-state-dir=${state}`, ...flags] });

@@ -10,10 +10,12 @@ ip link set lo up
 hostname web1
 mount -t tmpfs -o mode=755 tmpfs /mnt
 cd /mnt
+echo 00000000-0000-4000-8000-000000000001 >boot-id
+mount --bind boot-id /proc/sys/kernel/random/boot_id
 trap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT
 export HOME=/mnt XDG_RUNTIME_DIR=/mnt
 
-reeve() { node "$program" "$1" -rpc-addr=unix:/mnt/state/rpc.sock "${@:2}"; }
+reeve() { SERF_RPC_ADDR=unix:/mnt/state/rpc.sock node "$program" "$@"; }
 has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
@@ -43,6 +45,22 @@ JSON
 if has_key duties; then
   echo '{ "checks": { "service": { "run": "true", "passes": 1 } }, "duties": { "nightly": { "run": "touch /mnt/owned", "grace": "2s" } } }' >conf/more.json
 fi
+if has_key jobs; then
+  cat >conf/more.json <<'JSON'
+{
+  "checks": { "service": { "run": "true", "passes": 1 } },
+  "duties": {
+    "nightly": { "run": "touch /mnt/owned", "grace": "2s" },
+    "vip": { "run": "[ $SERF_EVENT = duty-lost ] || touch /mnt/leased", "lease": "10s", "voters": ["web1"] }
+  },
+  "services": { "web": { "port": 8080 } },
+  "jobs": {
+    "report": { "run": "cat; seq 1000" },
+    "upgrade": { "run": "echo broken; exit 3", "drain": true, "drain_wait": "100ms" }
+  }
+}
+JSON
+fi
 
 node "$program" run -node=web1 -bind=127.0.0.1 -profile=local -config-dir=conf -state-dir=/mnt/state \
   -keyring-file=state/keyring -tags-file=state/tags >web1.log 2>&1 &
@@ -58,12 +76,24 @@ reeve tags -set city=Zürich
 reeve event -coalesce=false deploy v42
 await test -e deployed
 await grep web3 state/guards/handler-view.json
+if has_key jobs; then
+  await test -e leased
+  reeve setting set color green
+  reeve setting set old value
+  reeve setting delete old
+  reeve services register -name=api -id=api-2 -port=9002 -tag=blue -weight=5
+  reeve maint on -service=api migration
+  echo 'some input' | reeve job run -stdin report weekly
+  # The failed run keeps the host drained, which gives the duties away.
+  cp state/duties.json duties.json
+  reeve job run -stdin=false -batch=1 -min-healthy=0 upgrade v43 || true
+fi
 kill -9 $web3
 await grep 'not-alive: web3' state/serf.snapshot
 if has_key duties; then
   await test -e owned
   # Maintenance gives the duty away, so the file is saved while it still names one.
-  cp state/duties.json duties.json
+  [ -e duties.json ] || cp state/duties.json duties.json
   reeve maint on new disk
 fi
 kill -TERM $web1

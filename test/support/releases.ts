@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { folderOfTest } from './folder.ts';
 
 /** The commits of earlier releases. Each has a frozen state directory and a frozen program in test/releases. */
-export const RELEASES = ['8a06eae', '316f3049'] as const;
+export const RELEASES = ['8a06eae', '316f3049', 'e3e6a95d'] as const;
 
 export function frozenPath(release: string, name: string): string {
   return join(import.meta.dirname, '../releases', release, name);
@@ -18,9 +18,12 @@ export function frozenState(release: string): string {
   return directory;
 }
 
-/** The records in a JSON Lines file, sorted by id. Of several lines with one id, the last one counts. */
+/** The records in a JSON Lines file, sorted by id and without the format version. Of several lines with one id, the last one counts. */
 export function recordsIn<T extends { readonly id: number }>(path: string): T[] {
   const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
-  const records = lines.map((line) => JSON.parse(line) as T);
+  const records = lines.map((line) => {
+    const { version: _, ...record } = JSON.parse(line);
+    return record as T;
+  });
   return [...new Map(records.map((record) => [record.id, record])).values()].sort((a, b) => a.id - b.id);
 }

@@ -18,7 +18,7 @@ function rig(release: string) {
   const config = { nodeName: 'web1', values };
   /** The content of a JSON file, and an agent's context at the time when it was written. */
   const open = (name: string) => {
-    const { at, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
+    const { at, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
     const now = (): Date => new Date(at);
     const log = { write: (_level: string, _source: string, text: string) => warn(text) };
     return { content, now, context: { now, log, config: () => config } as never };
