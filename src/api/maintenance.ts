@@ -46,3 +46,12 @@ export function sanitizeReason(text: string): string {
     .slice(0, MAX_TEXT_CHARS)
     .replace(/\p{Cs}$/u, '');
 }
+
+/** The notes of a maintenance record whose last change is not on disk, for the reason `unsaved`. */
+export function unsavedMaintNotes(on: boolean, hasStateDir: boolean, unsaved: string | undefined): string[] {
+  if (!hasStateDir)
+    return on ? ["maintenance mode will not survive an agent restart: there is no 'state_dir'"] : [];
+  if (unsaved === undefined) return [];
+  const consequence = on ? 'end maintenance mode' : 'turn maintenance mode on again';
+  return [`the change is not saved yet, so a crash would ${consequence}: ${unsaved}; the agent keeps trying`];
+}

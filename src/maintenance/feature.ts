@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
 import {
   MAINT_QUERY,
@@ -17,8 +16,9 @@ import type { StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { Maintenance } from './maintenance.ts';
 
-/** The file in the state directory that stores the maintenance state. */
-const FILE = 'maintenance.json';
+export interface MaintenanceConfig {
+  readonly values: { readonly remote_maint: boolean };
+}
 
 const TAG_OWNER = "by this node's maintenance mode: see 'reeve maint'";
 
@@ -26,15 +26,12 @@ const TAG_OWNER = "by this node's maintenance mode: see 'reeve maint'";
  * Creates the maintenance feature. Call this before the node starts, so that the node's first announcement includes the
  * maintenance tag.
  */
-export function maintenanceFeature(host: StartupHost) {
-  const { now, log, history, tags } = host;
-  const { nodeName, values } = host.config();
-  const { state_dir: directory } = values;
+export function maintenanceFeature(host: StartupHost<MaintenanceConfig>) {
+  const { nodeName, clock, stores, log, history, tags } = host;
   const maintenance = new Maintenance({
     node: nodeName,
-    path: directory === '' ? '' : join(directory, FILE),
-    inherited: host.restartState?.['maintenance'],
-    now,
+    clock,
+    stores,
     tags: {
       get current() {
         return tags.current;
@@ -52,12 +49,13 @@ export function maintenanceFeature(host: StartupHost) {
     operations: { maint: () => maintenance.record, 'maint-set': (request) => maintenance.set(request) },
     queries: {
       [MAINT_QUERY]: (query) =>
-        answerMaintQuery(host, query, MAINT_REQUEST, (request) => maintenance.set(request)),
+        answerMaintQuery(host, query, MAINT_REQUEST, (request, diskWaitMs) =>
+          maintenance.set(request, diskWaitMs),
+        ),
     },
     problems: () => maintenanceProblems(maintenance.record),
-    finalRestartState: () => ({ maintenance: maintenance.saved }),
     stop: () => maintenance.close(),
-  } satisfies Feature;
+  } satisfies Feature<MaintenanceConfig>;
   return { ...feature, mode: maintenance };
 }
 
@@ -70,10 +68,10 @@ export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly H
 
 /** Handles another member's maintenance request, if `remote_maint` allows it. Never rejects. */
 export async function answerMaintQuery<R extends MaintRequest>(
-  { config, log }: StartupHost,
-  { payload, sourceNode }: QueryEvent,
+  { config, log }: StartupHost<MaintenanceConfig>,
+  { payload, sourceNode, timeoutMs }: QueryEvent,
   schema: Schema<R>,
-  set: (request: R) => MaintRecord | Promise<MaintRecord>,
+  set: (request: R, diskWaitMs: number) => MaintRecord | Promise<MaintRecord>,
 ): Promise<MaintAnswer> {
   const execute = async (): Promise<MaintAnswer> => {
     if (!config().values.remote_maint) {
@@ -84,7 +82,8 @@ export async function answerMaintQuery<R extends MaintRequest>(
     }
     const request = parse(schema, jsonIn(textOfBytes(payload ?? new Uint8Array())));
     if (request === undefined) return { error: 'that member cannot parse the request' };
-    return { record: await set({ ...request, by: `${request.by} at ${sourceNode}` }) };
+    // The query has already spent an unknown part of its timeout on the way here, and the answer must travel back.
+    return { record: await set({ ...request, by: `${request.by} at ${sourceNode}` }, timeoutMs / 3) };
   };
   const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
   const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';

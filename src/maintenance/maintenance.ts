@@ -1,11 +1,16 @@
-import { type MaintRecord, type MaintRequest, sanitizeReason } from '../api/maintenance.ts';
+import {
+  type MaintRecord,
+  type MaintRequest,
+  sanitizeReason,
+  unsavedMaintNotes,
+} from '../api/maintenance.ts';
 import { MAINT_TAG } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
-import { StateFile } from '../system/state-file.ts';
-import { startTimer, type Timer } from '../system/timers.ts';
+import { type Cancel, type Clock, dateOf } from '../platform/clock.ts';
+import { Expiry, MAX_EXPIRY_WAIT_MS } from '../platform/expiry.ts';
+import type { Store, Stores } from '../platform/stores.ts';
+import type { Unsaved } from '../platform/writer.ts';
 
-/** How often to check whether maintenance has expired. A single timer would miss changes of the wall clock. */
-const POLL_INTERVAL_MS = 30_000;
 /** Maximum size of the maintenance tag. All tags share a size limit, and every member stores the tags. */
 const TAG_BYTES = 64;
 /** Maximum size of the requester's name in the maintenance tag. The limit leaves space for the reason. */
@@ -16,11 +21,8 @@ const BY_JOB = 'reeve job';
 
 export interface MaintenanceParts {
   readonly node: string;
-  /** The path of the state file. Empty if the maintenance state is not persisted. */
-  readonly path: string;
-  /** The value that `saved` had in the previous process. Set after a planned restart. */
-  readonly inherited?: unknown;
-  readonly now: () => Date;
+  readonly clock: Clock;
+  readonly stores: Stores;
   readonly tags: {
     readonly current: ReadonlyMap<string, string>;
     /** Sets the maintenance tag. Throws if the tags would exceed their size limit. */
@@ -53,17 +55,29 @@ interface Kept {
  */
 export class Maintenance {
   readonly #parts: MaintenanceParts;
+  readonly #store: Store<Kept>;
   #kept: Kept | undefined;
-  #lastError = '';
-  #timer: Timer | undefined;
+  #expiry: Expiry | undefined;
+  #cancelTimer: Cancel | undefined;
 
   /** Resumes maintenance mode if the mode was active before the restart. The node does not have to be running yet. */
   constructor(parts: MaintenanceParts) {
     this.#parts = parts;
-    this.#kept = isKept(parts.inherited) ? parts.inherited : this.#read();
-    if (this.#kept === undefined) return;
-    if (this.#isOver()) {
-      const { job, since } = this.#kept;
+    this.#store = parts.stores.open({
+      file: 'maintenance.json',
+      restartKey: 'maintenance',
+      what: 'state',
+      subject: 'the maintenance state',
+      consequence: 'a crash would undo the last change of maintenance mode',
+      ifUnreadable: 'This node starts with maintenance mode off.',
+      parse: (json) => (isKept(json) ? json : undefined),
+      current: () => this.#kept && { ...this.#kept, until: this.#expiry?.time },
+    });
+    const kept = this.#store.initial;
+    if (kept === undefined) return;
+    this.#kept = kept;
+    if (kept.until !== undefined && Date.parse(kept.until) <= parts.clock.wall()) {
+      const { job, since } = kept;
       if (job === undefined) {
         this.#forget();
         parts.notify('expired while the agent was not running');
@@ -78,13 +92,7 @@ export class Maintenance {
         `This node is in maintenance mode, but cannot notify the other members: ${messageOf(error)}`,
       );
     }
-    if (this.#kept === parts.inherited) this.#save();
-    this.#watch();
-  }
-
-  /** The current maintenance state as JSON. Undefined if the node is not in maintenance mode. */
-  get saved(): object | undefined {
-    return this.#kept;
+    this.#startExpiry();
   }
 
   /** True while a job needs this host to stay in maintenance mode, even if an operator has also requested the mode. */
@@ -93,86 +101,89 @@ export class Maintenance {
   }
 
   get record(): MaintRecord {
-    const { node, path, tags } = this.#parts;
-    if (this.#kept === undefined) {
-      const isLeft = (tags.current.get(MAINT_TAG) ?? '') !== '';
-      const left = `the tag '${MAINT_TAG}' is set manually, so other members assume that this node is in maintenance mode: run 'reeve tags -delete ${MAINT_TAG}', or remove the tag from the configuration`;
-      return { node, on: false, notes: isLeft ? [left] : [] };
-    }
-    const notes = [
-      ...(path === '' ? ["maintenance mode will not survive an agent restart: there is no 'state_dir'"] : []),
-      ...(this.#lastError === ''
-        ? []
-        : [`maintenance mode will not survive an agent restart: ${this.#lastError}`]),
-      ...(this.#kept.until !== undefined && this.#kept.job !== undefined
-        ? [`maintenance mode continues after its expiry for as long as ${this.#kept.job} needs it`]
-        : []),
-    ];
-    const { reason, by, since, until } = this.#kept;
-    return { node, on: true, reason, by, since, ...(until !== undefined && { until }), notes };
+    return this.#recordWith(this.#store.failure);
   }
 
   /**
-   * Starts or ends maintenance, and resolves when the change has been broadcast. If maintenance is already active, a
+   * Starts or ends maintenance, and resolves when the change has been broadcast and, unless the disk is slow or broken,
+   * saved. If maintenance is already active, a
    * new start request replaces the reason and the expiry. If a job started the maintenance, a start request makes the
    * operator the owner, so that the job does not end the maintenance. An end request also ends maintenance that a job
    * started.
+   * @param diskWaitMs shortens the wait for the disk
    * @throws CodedError `ERR_TAGS_SIZE` if the maintenance tag would exceed the size limit of the tags, in which case
    * nothing changes
    */
-  async set(request: MaintRequest): Promise<MaintRecord> {
+  async set(request: MaintRequest, diskWaitMs?: number): Promise<MaintRecord> {
     const by = sanitizeReason(request.by) || 'somebody';
     if (request.on) this.#begin(sanitizeReason(request.reason), by, request.forMs);
     else if (this.#kept !== undefined) {
       this.#forget();
       this.#parts.notify(`ends, by ${by}`, by);
     }
-    try {
-      await this.#parts.tags.flush();
-    } catch (error) {
-      const note = `other members may learn of the change late: ${messageOf(error)}`;
-      return { ...this.record, notes: [...this.record.notes, note] };
-    }
-    return this.record;
+    const [unsaved, lateNotes] = await Promise.all([
+      this.#store.whyUnsaved(diskWaitMs),
+      this.#parts.tags.flush().then(
+        () => [],
+        (error: unknown) => [`other members may learn of the change late: ${messageOf(error)}`],
+      ),
+    ]);
+    const record = this.#recordWith(unsaved);
+    return { ...record, notes: [...record.notes, ...lateNotes] };
   }
 
   /**
    * Keeps this host in maintenance mode until `endForJob`. If an operator has already started maintenance, the existing
-   * reason and expiry stay unchanged.
+   * reason and expiry stay unchanged. The change takes effect during the call; the result is that of `Store.save`.
    * @throws CodedError `ERR_TAGS_SIZE` as `set` does
    */
-  beginForJob(reason: string): void {
+  beginForJob(reason: string): Promise<Unsaved> {
     const kept = this.#kept;
-    if (kept?.job === reason) return;
+    if (kept?.job === reason) return this.#store.saved();
     if (kept !== undefined && kept.isOnlyForJob !== true) {
       this.#kept = { ...kept, job: reason };
-      this.#save();
-      return;
+      return this.#store.save();
     }
-    this.#apply(keptForJob(reason, kept?.since ?? this.#parts.now().toISOString()));
+    this.#apply(keptForJob(reason, kept?.since ?? dateOf(this.#parts.clock).toISOString()));
     this.#broadcast();
+    return this.#store.saved();
   }
 
-  /** Ends maintenance that only a job has requested. An operator's maintenance continues. */
-  endForJob(): void {
-    if (this.#kept?.job === undefined) return;
+  /** Ends maintenance that only a job has requested. An operator's maintenance continues. Resolves as `beginForJob` does. */
+  endForJob(): Promise<Unsaved> {
+    if (this.#kept?.job === undefined) return this.#store.saved();
     if (this.#kept.isOnlyForJob !== true) {
       this.#kept = { ...this.#kept, job: undefined };
-      this.#save();
-      return;
+      return this.#store.save();
     }
     this.#forget();
     this.#parts.notify(`ends, by ${BY_JOB}`, BY_JOB);
     this.#broadcast();
+    return this.#store.saved();
   }
 
   /** Stops without deleting the saved state, so that maintenance resumes after a restart. */
   close(): void {
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
+  }
+
+  #recordWith(unsaved: Unsaved): MaintRecord {
+    const { node, stores, tags } = this.#parts;
+    const kept = this.#kept;
+    const notes = unsavedMaintNotes(kept !== undefined, stores.hasDirectory, unsaved);
+    if (kept === undefined) {
+      const isLeft = (tags.current.get(MAINT_TAG) ?? '') !== '';
+      const left = `the tag '${MAINT_TAG}' is set manually, so other members assume that this node is in maintenance mode: run 'reeve tags -delete ${MAINT_TAG}', or remove the tag from the configuration`;
+      return { node, on: false, notes: isLeft ? [...notes, left] : notes };
+    }
+    const { reason, by, since, until, job } = kept;
+    if (until !== undefined && job !== undefined)
+      notes.push(`maintenance mode continues after its expiry for as long as ${job} needs it`);
+    return { node, on: true, reason, by, since, ...(until !== undefined && { until }), notes };
   }
 
   #begin(reason: string, by: string, forMs: number): void {
-    const now = this.#parts.now();
+    const now = dateOf(this.#parts.clock);
     const until = forMs > 0 ? new Date(now.getTime() + forMs).toISOString() : undefined;
     this.#apply({ reason, by, since: this.#kept?.since ?? now.toISOString(), until, job: this.#kept?.job });
   }
@@ -191,11 +202,10 @@ export class Maintenance {
     const { reason, by } = kept;
     this.#announce(kept);
     this.#kept = kept;
-    // Save before announcing, so that a crash cannot undo a change that other members have seen.
-    this.#save();
+    void this.#store.save();
     const why = reason === '' ? '' : `: ${reason}`;
     this.#parts.notify(`begins, by ${by}${why}${endOf(kept)}`, by);
-    this.#watch();
+    this.#startExpiry();
   }
 
   #announce(kept: Kept): void {
@@ -209,23 +219,24 @@ export class Maintenance {
     }
   }
 
-  #isOver(): boolean {
+  #startExpiry(): void {
     const until = this.#kept?.until;
-    return until !== undefined && this.#parts.now().getTime() >= Date.parse(until);
+    this.#expiry = until === undefined ? undefined : new Expiry(this.#parts.clock, Date.parse(until));
+    this.#watch();
   }
 
   #watch(): void {
-    clearTimeout(this.#timer);
-    const until = this.#kept?.until;
-    if (until === undefined) return;
-    const leftMs = Date.parse(until) - this.#parts.now().getTime();
-    this.#timer = startTimer(
-      () => {
-        if (this.#isOver()) this.#expire();
-        else this.#watch();
-      },
-      Math.max(0, Math.min(leftMs, POLL_INTERVAL_MS)),
-    ).unref();
+    this.#cancelTimer?.();
+    const expiry = this.#expiry;
+    if (expiry === undefined) return;
+    this.#cancelTimer = this.#parts.clock.after(Math.min(expiry.leftMs, MAX_EXPIRY_WAIT_MS), () => {
+      if (expiry.leftMs <= 0) return this.#expire();
+      if (this.#kept !== undefined && this.#kept.until !== expiry.time) {
+        this.#kept = { ...this.#kept, until: expiry.time };
+        void this.#store.save();
+      }
+      this.#watch();
+    });
   }
 
   /** Ends an operator's timed maintenance. If a job still needs maintenance mode, the job takes the maintenance over. */
@@ -239,42 +250,10 @@ export class Maintenance {
   }
 
   #forget(): void {
-    clearTimeout(this.#timer);
     this.#kept = undefined;
+    this.#startExpiry();
     this.#parts.tags.keep(new Map());
-    this.#save();
-  }
-
-  #save(): void {
-    const { path, warn } = this.#parts;
-    if (path === '') return;
-    try {
-      const file = new StateFile(path, warn);
-      const kept = this.#kept;
-      this.#lastError = '';
-      if (kept === undefined) file.remove();
-      else if (file.write(() => [kept]) === undefined) this.#lastError = `a newer release wrote '${path}'`;
-    } catch (error) {
-      this.#lastError = messageOf(error);
-      warn(
-        `Cannot save the maintenance state, so maintenance mode will not survive a restart: ${this.#lastError}`,
-      );
-    }
-  }
-
-  #read(): Kept | undefined {
-    const { path, warn } = this.#parts;
-    if (path === '') return undefined;
-    try {
-      const found = new StateFile(path, warn).read();
-      if (found === undefined) return undefined;
-      const [kept] = found.values;
-      if (isKept(kept)) return kept;
-      throw new Error('the file is not a valid maintenance record');
-    } catch (error) {
-      warn(`${path}: ${messageOf(error)}; this node starts with maintenance mode off`);
-      return undefined;
-    }
+    void this.#store.save();
   }
 }
 

@@ -35,12 +35,14 @@ export interface StoreSpec<T> extends WriteReport {
 export interface Store<T> {
   /** The value from `reeve restart`, otherwise from the file. Undefined if neither has a valid value. */
   readonly initial: T | undefined;
+  /** Why the value cannot be saved at present. Undefined while writes succeed in time. */
+  readonly failure: Unsaved;
   /** Saves the current value. Resolves as `Writer.write` does; without a state directory, every save succeeds. */
   save(): Promise<Unsaved>;
   /** Resolves as the latest `save` does, and retries it now if it has failed. */
   saved(): Promise<Unsaved>;
   /** Waits briefly for the latest `save`, and resolves to the reason if the value would not survive a crash. */
-  whyUnsaved(): Promise<Unsaved>;
+  whyUnsaved(limitMs?: Millis): Promise<Unsaved>;
 }
 
 export interface StoresParts {
@@ -108,9 +110,13 @@ export class Stores {
     if (isInherited) clock.soon(() => void save());
     return {
       initial: isInherited ? value : this.#read(spec),
+      get failure() {
+        return writer.failure;
+      },
       save,
       saved: () => writer.flush(),
-      whyUnsaved: async () => (disk === undefined ? "there is no 'state_dir'" : writer.whyUnsaved()),
+      whyUnsaved: async (limitMs) =>
+        disk === undefined ? "there is no 'state_dir'" : writer.whyUnsaved(limitMs),
     };
   }
 

@@ -115,9 +115,10 @@ export class Writer {
   }
 
   /** Waits briefly for the latest write. For commands, which must say so if their change is not on disk. */
-  async whyUnsaved(): Promise<Unsaved> {
+  async whyUnsaved(limitMs = MAX_COMMAND_WAIT_MS): Promise<Unsaved> {
     const ended = this.flush().then((reason) => ({ reason }));
-    const { reason } = (await within(this.#parts.clock, MAX_COMMAND_WAIT_MS, ended)) ?? { reason: SLOW_DISK };
+    const waitMs = Math.min(limitMs, MAX_COMMAND_WAIT_MS);
+    const { reason } = (await within(this.#parts.clock, waitMs, ended)) ?? { reason: SLOW_DISK };
     return reason;
   }
 

@@ -3,6 +3,7 @@ import { HEALTH_TAG, MAINT_TAG } from '../../../../src/api/service.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import { encodeJobsTag } from '../../../../src/jobs/core/tag.ts';
 import { Maintenance } from '../../../../src/maintenance/maintenance.ts';
+import { Stores } from '../../../../src/platform/stores.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { Agent } from './agent.ts';
 import { Disk } from './disk.ts';
@@ -39,6 +40,7 @@ export class Host {
   readonly #fixedTags: Readonly<Record<string, string>>;
   readonly #clockErrorMs: Millis;
   #maintenance: Maintenance | undefined;
+  #stores: Stores | undefined;
   #maintenanceTag = '';
   /** Counts the exits of the agent, so that the timers of an earlier process do not fire. */
   #exits = 0;
@@ -206,11 +208,13 @@ export class Host {
       this.stage.balancer.update(this);
       this.#publish();
     };
+    const clock = { wall: () => this.wallClock, soon: ignore } as never;
+    const inherited = this.#stores?.restartState();
+    this.#stores = new Stores({ clock, disk: undefined, inherited, warn: ignore });
     return new Maintenance({
       node: this.name,
-      path: '',
-      inherited: this.#maintenance?.saved,
-      now: () => new Date(this.wallClock),
+      clock,
+      stores: this.#stores,
       // A simulation never yields to the event loop, so the callbacks of a settled promise would only pile up.
       tags: { current: new Map(), keep, flush: () => new Promise(ignore) },
       notify: ignore,
