@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { configSchema } from '../src/config/show/schema.ts';
+import { CONFIG_TABLE } from '../src/agent/config/table/table.ts';
+import { configSchema } from '../src/config/schema.ts';
 import { withReference } from './lib/cli-reference.ts';
 import { configReference } from './lib/config-reference.ts';
 import { writeSite } from './site/site.ts';
@@ -10,7 +11,7 @@ const page = (name: string): URL => new URL(`../docs/${name}`, import.meta.url);
 
 writeFileSync(page('cli.md'), await withReference(readFileSync(page('cli.md'), 'utf8')));
 writeFileSync(page('configuration.md'), configReference());
-writeFileSync(page('configuration.schema.json'), `${JSON.stringify(configSchema(), null, 2)}\n`);
+writeFileSync(page('configuration.schema.json'), `${JSON.stringify(configSchema(CONFIG_TABLE), null, 2)}\n`);
 
 const site = fileURLToPath(new URL('../release/docs', import.meta.url));
 writeSite(site);

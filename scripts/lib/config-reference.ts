@@ -1,3 +1,4 @@
+import { CONFIG_KEYS, type ConfigKey, specOf } from '../../src/agent/config/table/table.ts';
 import type {
   BlockField,
   BlockFields,
@@ -7,7 +8,6 @@ import type {
   ValueType,
 } from '../../src/base/config-spec.ts';
 import { formatDuration } from '../../src/base/duration.ts';
-import { CONFIG_KEYS, type ConfigKey, specOf } from '../../src/config/table/table.ts';
 
 /** The configuration reference page, generated from the configuration table. */
 

@@ -1,13 +1,13 @@
 import { CodedError, messageOf } from '../base/errors.ts';
-import { loadConfig } from '../config/load.ts';
 import type { GivenFlag } from '../config/read/flags.ts';
-import type { AgentConfig, CheckedConfig } from '../config/settings.ts';
 import { joinAddresses, startDiscovery } from '../discovery/discovery.ts';
 import { AgentLog } from '../log/logging.ts';
 import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/output.ts';
 import { Syslog } from '../log/syslog.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
 import { startMetrics } from '../statsd/start.ts';
+import type { AgentConfig, CheckedConfig } from './config/config.ts';
+import { loadConfig } from './config/load.ts';
 import { currentProcess, type ProcessHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import type { PreparedRestart } from './restart/restart.ts';

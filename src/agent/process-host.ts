@@ -1,4 +1,3 @@
-import { type ConfigHost, systemHost } from '../config/host.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { isJournal } from '../log/journal.ts';
 import { type LineWriter, processWriter, writerAfter } from '../log/output.ts';
@@ -6,6 +5,7 @@ import { collectWhenQuiet } from '../system/idle-gc.ts';
 import type { Environment } from '../system/programs.ts';
 import { ServiceManager } from '../system/service-manager.ts';
 import { sleep } from '../system/timers.ts';
+import { type ConfigHost, systemHost } from './config/host.ts';
 import type { AgentProcesses, RestartProcesses } from './restart/processes.ts';
 import { processSignals, type SignalSource } from './signals.ts';
 

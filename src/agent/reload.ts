@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../base/errors.ts';
-import type { AgentConfig, CheckedConfig } from '../config/settings.ts';
-import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { Announcer } from '../log/output.ts';
 import { runInSlices, type Steps, yieldToEventLoop } from '../system/time-slices.ts';
+import type { AgentConfig, CheckedConfig } from './config/config.ts';
+import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from './config/table/table.ts';
 import type { RunningAgent } from './running.ts';
 
 export interface ReloadPlan {

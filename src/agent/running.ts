@@ -1,6 +1,5 @@
 import { messageOf } from '../base/errors.ts';
 import { listed } from '../base/format.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import { type Mdns, startMdns } from '../discovery/mdns/mdns.ts';
 import { AgentTags } from '../feature/agent-tags.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
@@ -18,6 +17,7 @@ import type { Cluster } from '../runtime/cluster.ts';
 import { type Platform, systemPlatform } from '../runtime/platform.ts';
 import { yieldToEventLoop } from '../system/time-slices.ts';
 import { within } from '../system/timers.ts';
+import type { AgentConfig } from './config/config.ts';
 import { type Features, startFeatures } from './features.ts';
 import type { AgentContext } from './process-host.ts';
 import { handoverOf, inheritedState } from './restart/handover.ts';

@@ -1,5 +1,4 @@
 import { hostPort } from '../base/address.ts';
-import type { HttpConfig } from '../config/settings.ts';
 import type { HttpBackend } from '../http/backend.ts';
 import type { HttpServer } from '../http/server.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
@@ -8,6 +7,7 @@ import { peerUser } from '../system/clients/socket-owner.ts';
 import { codeOf, systemText } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
+import type { HttpConfig } from './config/config.ts';
 import type { AgentContext } from './process-host.ts';
 
 const RETRY_MS = 10_000;

@@ -1,7 +1,6 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import { readTagsFile } from '../config/tags-file.ts';
 import { virtualIpsOf } from '../duties/virtual-ips.ts';
 import { requireStateDirectory } from '../jobs/config.ts';
@@ -14,6 +13,7 @@ import { encodeTags } from '../serf/members/tags.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
 import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
+import type { AgentConfig } from './config/config.ts';
 
 /** Starts a node from validated settings, reporting failures with Serf's messages (agent.md 9.3). */
 

@@ -2,7 +2,6 @@ import { hostPort } from '../base/address.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import { NO_PORT } from '../config/address.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { RpcAddress } from '../rpc/protocol.ts';
 import { RpcServer } from '../rpc/server/server.ts';
@@ -15,6 +14,7 @@ import {
 import { makePrivateDirectory } from '../system/files.ts';
 import { ownerOfPort, userOfPort } from '../system/processes.ts';
 import { sleep } from '../system/timers.ts';
+import { NO_PORT } from './config/validate/address.ts';
 import type { AgentContext } from './process-host.ts';
 
 /** Interval between attempts to open the unix socket. */

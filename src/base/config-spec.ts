@@ -151,3 +151,9 @@ export const BLOCKS = {
 } as const;
 
 export type KeySpec = { [T in ConfigType]: KeyFacts<T> }[ConfigType];
+
+/** Configuration keys by name. Names are lowercase, and a dot denotes a nested object. */
+export type KeyTable = Readonly<Record<string, KeySpec>>;
+
+/** The decoded value of each key in the table `T`. */
+export type ValuesOf<T extends KeyTable> = { readonly [K in keyof T]: ConfigTypes[T[K]['type']] };

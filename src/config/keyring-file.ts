@@ -5,7 +5,7 @@ import { type FileState, readFile, replaceFileSync } from '../system/files.ts';
 import { validateKey } from '../wire/keyring.ts';
 import { fileErrorText } from './read/file.ts';
 import { type JsonNode, parseWholeJson } from './read/json.ts';
-import { openToAll } from './validate/secrets.ts';
+import { openToAll } from './secrets.ts';
 
 /**
  * Reads a keyring file, primary key first (serf.md 12.1). The file must exist, contain at least one key, and be

@@ -1,4 +1,3 @@
-import type { AgentConfig } from '../config/settings.ts';
 import type { AgentLog } from '../log/logging.ts';
 import { SECRET_VARIABLES } from '../process/environment.ts';
 import type { Cluster } from '../runtime/cluster.ts';
@@ -23,9 +22,21 @@ import { expandSources, isSource } from './sources.ts';
 
 const chance = systemRandom();
 
+export interface DiscoveryConfig {
+  readonly values: {
+    readonly start_join: readonly string[];
+    readonly retry_join: readonly string[];
+    readonly retry_interval: number;
+    readonly retry_max_attempts: number;
+    readonly replay_on_join: boolean;
+    readonly anchors: readonly string[];
+    readonly discover: string;
+  };
+}
+
 interface JoiningAgent {
   readonly cluster: Cluster;
-  readonly config: AgentConfig;
+  readonly config: DiscoveryConfig;
   /** True if this process replaced a previous agent process in a planned restart. */
   readonly isRestarted?: boolean;
   join(addresses: readonly string[], replay: boolean): Promise<number>;

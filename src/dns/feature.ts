@@ -1,5 +1,5 @@
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { OwnerReport } from '../api/duties.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import { hasNoJoinTargets, maxSilenceMs } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';

@@ -1,9 +1,9 @@
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { CheckRecord } from '../api/checks.ts';
 import { DUTY_QUERY, type DutyList, type DutyPhase, type OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import type { QueryEvent } from '../events/event.ts';
 import { clusterFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';

@@ -1,4 +1,4 @@
-import type { AgentConfig } from '../config/settings.ts';
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ClusterFacts } from '../policy/governor-types.ts';
 import type { Cluster } from '../runtime/cluster.ts';

@@ -1,6 +1,6 @@
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 import type { RestartState } from './host.ts';
 

@@ -1,7 +1,7 @@
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
 import type { Random } from '../base/random.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { Clock } from '../platform/clock.ts';

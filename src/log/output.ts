@@ -1,6 +1,6 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { hostPort } from '../base/address.ts';
-import type { AgentConfig } from '../config/settings.ts';
+import type { Address } from '../base/machine.ts';
 import type { JsonLine } from './json-lines.ts';
 
 /** Writers for the agent's standard output and standard error. The writers tolerate a slow or missing reader. */
@@ -139,11 +139,24 @@ export function jsonAnnouncer(out: LineWriter, err: LineWriter, json: JsonLine):
   return { ...announcer(out, err), heading, detail: (text) => heading(text.trim()) };
 }
 
+export interface BannerConfig {
+  readonly nodeName: string;
+  readonly bind: Address;
+  readonly advertise: Address | undefined;
+  readonly profile: string;
+  readonly snapshotPath: string;
+  readonly values: {
+    readonly rpc_addr: string;
+    readonly enable_compression: boolean;
+    readonly discover: string;
+  };
+}
+
 /**
  * The banner lines that follow `Serf agent running!`. They match Serf's output exactly, including the one line that
  * Serf misaligns (agent.md 10.1).
  */
-export function bannerLines(config: AgentConfig, isEncrypted: boolean): readonly string[] {
+export function bannerLines(config: BannerConfig, isEncrypted: boolean): readonly string[] {
   const { nodeName, bind, advertise, profile, snapshotPath } = config;
   const { rpc_addr: rpcAddress, enable_compression: isCompressed, discover } = config.values;
   return [

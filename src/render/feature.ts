@@ -1,10 +1,10 @@
 import { join } from 'node:path';
+import type { AgentConfig } from '../agent/config/config.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import { steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';

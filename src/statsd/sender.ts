@@ -1,8 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { messageOf } from '../base/errors.ts';
-import type { Lookup } from '../config/address.ts';
-import type { MetricsTarget } from '../config/settings.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 import type { MetricsSink } from './hub.ts';
 
@@ -17,9 +15,16 @@ const CLOSE_MS = 1_000;
 /** The size of a statsd packet. Serf uses the same size, which fits common MTUs. */
 const PACKET_BYTES = 1_400;
 
+/** A host name or IP address, and a port. */
+export interface MetricsTarget {
+  readonly host: string;
+  readonly port: number;
+}
+
 export interface SenderOptions {
   readonly target: MetricsTarget;
-  readonly lookup: Lookup;
+  /** Resolves a host name to one IP address. */
+  readonly lookup: (host: string) => Promise<string>;
   /** Called when sending starts to fail, and when sending recovers. */
   readonly onError: (text: string) => void;
   /** The initial delay before reconnecting. The delay doubles, up to a maximum of one minute. */

@@ -1,14 +1,20 @@
 import { PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics } from '../base/metrics.ts';
-import type { ConfigHost } from '../config/host.ts';
-import type { AgentConfig } from '../config/settings.ts';
 import { repeat } from '../system/timers.ts';
 import { MetricsHub } from './hub.ts';
+import type { MetricsTarget, SenderOptions } from './sender.ts';
 import { MetricsSender } from './sender.ts';
 
 /** The interval between reports of the runtime metrics. Serf uses the same interval. */
 const RUNTIME_EVERY_MS = 1_000;
 const NANOS_PER_MILLI = 1e6;
+
+export interface MetricsConfig {
+  readonly statsd: MetricsTarget | undefined;
+  readonly statsite: MetricsTarget | undefined;
+  /** Defined if the HTTP server, which serves the metrics to Prometheus, is enabled. */
+  readonly http: object | undefined;
+}
 
 /**
  * Starts the agent's metrics. Returns undefined if statsd, statsite and the HTTP server are all disabled.
@@ -16,8 +22,8 @@ const NANOS_PER_MILLI = 1e6;
  * @param until a signal that stops the runtime metrics
  */
 export function startMetrics(
-  config: Pick<AgentConfig, 'statsd' | 'statsite' | 'http'>,
-  { hostName, lookup }: Pick<ConfigHost, 'hostName' | 'lookup'>,
+  config: MetricsConfig,
+  { hostName, lookup }: Pick<SenderOptions, 'lookup'> & { readonly hostName: () => string },
   onError: (text: string) => void,
   until: AbortSignal,
 ): MetricsHub | undefined {

@@ -1,9 +1,10 @@
+import { CONFIG_TABLE } from '../../src/agent/config/table/table.ts';
 import { readConfig } from '../../src/config/read/decode.ts';
 import type { ConfigLayer } from '../../src/config/read/merge.ts';
 
 /** The layer a configuration file states; throws what an agent would say of a wrong one. */
 export function decodeConfig(path: string, text: string): ConfigLayer {
-  const read = readConfig(path, text);
+  const read = readConfig(CONFIG_TABLE, path, text);
   if ('layer' in read) return read.layer;
   throw read.error;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CONFIG_KEYS } from '../../src/config/table/table.ts';
+import { CONFIG_KEYS } from '../../src/agent/config/table/table.ts';
 import { documentedIn, errorCodesIn } from './documented.ts';
 import { productSources, sourceOf, textOf } from './source.ts';
 

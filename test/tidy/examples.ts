@@ -1,8 +1,8 @@
+import { CONFIG_TABLE } from '../../src/agent/config/table/table.ts';
 import { parseFlags, splitLine, yargsArgs } from '../../src/cli/argv.ts';
 import { loadCommand, nameOf } from '../../src/cli/commands/index.ts';
 import { readConfig } from '../../src/config/read/decode.ts';
 import { syntaxOf } from '../../src/config/read/syntax.ts';
-import { findKey } from '../../src/config/table/table.ts';
 import type { Text } from './citations.ts';
 
 /** A piece of a page that somebody may copy. */
@@ -58,7 +58,7 @@ export async function configMistake({ language, text }: Example): Promise<string
   if (!/^(?:jsonc?|yaml)$/.test(language) || !/^[\s{]*["\w]/.test(text)) return undefined;
   const path = language === 'yaml' ? 'c.yaml' : 'c.json';
   const [, first = ''] = /(\w+)"?:/.exec(text) ?? [];
-  if (findKey(first) === undefined) return undefined;
-  const read = readConfig(path, text, await syntaxOf(path));
+  if (!Object.hasOwn(CONFIG_TABLE, first.toLowerCase())) return undefined;
+  const read = readConfig(CONFIG_TABLE, path, text, await syntaxOf(path));
   return 'error' in read ? read.error.message : undefined;
 }

@@ -1,18 +1,19 @@
 import { messageOf } from '../../base/errors.ts';
-import type { ConfigHost } from '../../config/host.ts';
-import { type ReadConfiguration, readConfiguration } from '../../config/load.ts';
 import { type Diagnostic, inOrder } from '../../config/read/diagnostic.ts';
 import type { SourceFile } from '../../config/read/file.ts';
 import type { GivenFlag } from '../../config/read/flags.ts';
 import { ignoredInputIn, lineFinder } from '../../config/read/json.ts';
 import { overrideNotes } from '../../config/read/overrides.ts';
 import { isYaml } from '../../config/read/syntax.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import { jobWarnings } from '../../jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../render/runner.ts';
 import type { RendererSpec } from '../../render/spec.ts';
 import type { Environment } from '../../system/programs.ts';
+import type { AgentConfig } from '../config/config.ts';
+import type { ConfigHost } from '../config/host.ts';
+import { type ReadConfiguration, readConfiguration } from '../config/load.ts';
+import { CONFIG_TABLE } from '../config/table/table.ts';
 import { startErrors } from './start-errors.ts';
 
 /** The result of inspecting a configuration. Errors are sorted by file and line. */
@@ -35,7 +36,10 @@ export async function inspectSources(
     ...read.notes,
     ...(found.some(isSuppliedByUnit) ? [UNIT_STATE_DIR_NOTE] : []),
     ...files.flatMap(ignoredInputNotes),
-    ...overrideNotes(files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer))),
+    ...overrideNotes(
+      CONFIG_TABLE,
+      files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer)),
+    ),
     ...(await templateNotes(config?.renderers ?? [])),
     ...oldRedisRecipeProblems(config?.renderers ?? []).map(({ text, next }) => `${text}; ${next}`),
     ...(config?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),

@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
-import type { AgentConfig } from '../../config/settings.ts';
-import type { ConfigKey } from '../../config/table/table.ts';
 import { checkSocketPath } from '../../rpc/server/listener.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
+import type { AgentConfig } from '../config/config.ts';
+import type { ConfigKey } from '../config/table/table.ts';
 import { nodeConfigErrors, readStartState, type StartState } from '../start-node.ts';
 import { rpcPort } from '../start-rpc.ts';
 

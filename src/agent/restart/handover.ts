@@ -1,8 +1,8 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import { reconfiguredTags } from '../../feature/agent-tags.ts';
 import type { FeatureHost, RestartState } from '../../feature/host.ts';
+import type { AgentConfig } from '../config/config.ts';
 import type { StartState } from '../start-node.ts';
 import type { Handover } from './messages.ts';
 

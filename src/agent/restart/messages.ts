@@ -1,8 +1,8 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import type { RestartState } from '../../feature/host.ts';
 import type { ResumeState } from '../../serf/config.ts';
+import type { AgentConfig } from '../config/config.ts';
 
 /**
  * The messages between the old and the new process, in this order: `validated`, `start`, `binding`, `released` and

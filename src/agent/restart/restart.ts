@@ -1,10 +1,10 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import { within } from '../../system/timers.ts';
+import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { RestartProcesses, Successor } from './processes.ts';
 

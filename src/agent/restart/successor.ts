@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import { within } from '../../system/timers.ts';
+import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { Partner } from './processes.ts';
 

@@ -1,7 +1,7 @@
+import type { KeySpec, KeyTable } from '../../base/config-spec.ts';
 import { CodedError } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { mapSteps, runAtOnce, type Steps } from '../../system/time-slices.ts';
-import { CONFIG_KEYS, type ConfigKey, findKey, valueTypeOf } from '../table/table.ts';
 import {
   type Diagnostic,
   excerpt,
@@ -21,6 +21,7 @@ import {
   goKind,
   isAbsent,
   MAX_ERRORS,
+  valueTypeOf,
 } from './value.ts';
 
 /** Hints that describe the most common cause of each syntax error. */
@@ -43,11 +44,6 @@ const NO_BREAK_SPACE_HINT =
 /** The key that tells text editors where to find the file's JSON Schema. The agent ignores this key. */
 const SCHEMA_KEY = '$schema';
 
-/** The names of nested objects in a configuration file, such as `mdns` for the key `mdns.interface`. */
-const GROUPS = new Set(
-  CONFIG_KEYS.filter((key) => key.includes('.')).map((key) => key.slice(0, key.indexOf('.'))),
-);
-
 export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
 
 /**
@@ -55,23 +51,34 @@ export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
  * as absent, and types are strict. An error (`ERR_CONFIG_DECODE`) has Serf's message and the position in the file. For
  * an unknown key, the error also suggests the most similar known key.
  */
-export function readConfig(path: string, text: string, syntax: Syntax = JSON_SYNTAX): ReadConfig {
-  return runAtOnce(readConfigSteps(path, text, syntax));
+export function readConfig(
+  table: KeyTable,
+  path: string,
+  text: string,
+  syntax: Syntax = JSON_SYNTAX,
+): ReadConfig {
+  return runAtOnce(readConfigSteps(table, path, text, syntax));
 }
 
-export function* readConfigSteps(path: string, text: string, syntax: Syntax): Steps<ReadConfig> {
-  const file = new FileReader(path, text, syntax);
+export function* readConfigSteps(
+  table: KeyTable,
+  path: string,
+  text: string,
+  syntax: Syntax,
+): Steps<ReadConfig> {
+  const file = new FileReader(table, path, text, syntax);
   const root = yield* file.root();
   if ('error' in root) return root;
-  const entries = new Map<ConfigKey, { readonly value: ConfigValue; readonly at: number }>();
+  const entries = new Map<string, { readonly value: ConfigValue; readonly at: number }>();
   for (const found of file.entries(root.entries)) {
     yield;
-    const key = findKey(found.key);
-    if (key === undefined) {
+    const key = found.key.toLowerCase();
+    const spec = Object.hasOwn(table, key) ? table[key] : undefined;
+    if (spec === undefined) {
       if (found.key !== SCHEMA_KEY) file.unknown(found);
       continue;
     }
-    const value = yield* file.value(key, found.value);
+    const value = yield* file.value(key, spec, found.value);
     // If a key appears twice in one file, the later value wins, as in Go.
     if (value !== undefined) entries.set(key, { value, at: found.at });
   }
@@ -88,6 +95,7 @@ interface Line {
 
 /** Reads one file and collects its errors, so that a single run reports every error in the file. */
 class FileReader {
+  readonly #keys: readonly string[];
   readonly #path: string;
   readonly #text: string;
   readonly #syntax: Syntax;
@@ -101,7 +109,8 @@ class FileReader {
   readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
   readonly #diagnostics: Diagnostic[] = [];
 
-  constructor(path: string, text: string, syntax: Syntax) {
+  constructor(table: KeyTable, path: string, text: string, syntax: Syntax) {
+    this.#keys = Object.keys(table);
     this.#path = path;
     this.#text = text;
     this.#syntax = syntax;
@@ -125,11 +134,12 @@ class FileReader {
     });
   }
 
-  /** Flattens nested objects (see `GROUPS`) into entries with dotted names, such as `mdns.interface`. */
+  /** Flattens nested objects into entries with dotted names, such as `mdns.interface`. */
   entries(entries: readonly JsonEntry[]): readonly JsonEntry[] {
+    const groups = new Set(this.#keys.filter((key) => key.includes('.')).map((key) => key.split('.')[0]));
     return entries.flatMap((entry) => {
       const group = entry.key.toLowerCase();
-      if (!GROUPS.has(group)) return [entry];
+      if (!groups.has(group)) return [entry];
       if (entry.value.kind === 'null') return [];
       const errors: DecodeError[] = [];
       const inner = entriesOf(group, 'an object', entry.value, errors) ?? [];
@@ -139,8 +149,8 @@ class FileReader {
   }
 
   /** Decodes the value of `key`. Returns undefined if the value is absent or invalid. */
-  *value(key: ConfigKey, node: JsonNode): Steps<ConfigValue | undefined> {
-    const spec = valueTypeOf(key);
+  *value(key: string, keySpec: KeySpec, node: JsonNode): Steps<ConfigValue | undefined> {
+    const spec = valueTypeOf(keySpec);
     if (isAbsent(spec, node)) return undefined;
     const errors: DecodeError[] = [];
     const value =
@@ -159,7 +169,7 @@ class FileReader {
 
   unknown(entry: JsonEntry): void {
     if (!this.#hasCapacity()) return;
-    const guess = nearest(entry.key.toLowerCase(), CONFIG_KEYS);
+    const guess = nearest(entry.key.toLowerCase(), this.#keys);
     const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
     const place = this.#position(entry.at);
     const text = `unknown key '${entry.key}'`;

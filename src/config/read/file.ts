@@ -1,5 +1,6 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import type { KeyTable } from '../../base/config-spec.ts';
 import { CodedError } from '../../base/errors.ts';
 import { EncodingError } from '../../system/decode-text.ts';
 import { systemText } from '../../system/errors.ts';
@@ -25,13 +26,13 @@ export interface SourceFile {
  * extension, sorted by name. Subdirectories, pipes and devices in the directory are skipped. An explicitly named file
  * is read regardless of its extension. If a file cannot be read or decoded, that file's entry contains the error.
  */
-export async function readSources(paths: readonly string[]): Promise<readonly SourceFile[]> {
+export async function readSources(table: KeyTable, paths: readonly string[]): Promise<readonly SourceFile[]> {
   const sources: SourceFile[] = [];
   for (const path of paths) {
     try {
       for (const file of filesOf(path)) {
         await yieldToEventLoop();
-        sources.push(await readSource(file));
+        sources.push(await readSource(table, file));
       }
     } catch (error) {
       sources.push({ path, text: '', read: refused(error) });
@@ -40,10 +41,10 @@ export async function readSources(paths: readonly string[]): Promise<readonly So
   return sources;
 }
 
-async function readSource(path: string): Promise<SourceFile> {
+async function readSource(table: KeyTable, path: string): Promise<SourceFile> {
   try {
     const text = await readConfigText(path);
-    return { path, text, read: await runInSlices(readConfigSteps(path, text, await syntaxOf(path))) };
+    return { path, text, read: await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path))) };
   } catch (error) {
     return { path, text: '', read: refused(error) };
   }

@@ -1,11 +1,10 @@
-import type { ConfigType } from '../../base/config-spec.ts';
+import type { ConfigType, KeySpec, KeyTable } from '../../base/config-spec.ts';
 import { CodedError } from '../../base/errors.ts';
 import { parseBool, parseInteger } from '../../base/go-values.ts';
 import type { Environment } from '../../system/programs.ts';
-import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
 import type { JsonNode } from './json.ts';
 import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
-import { type DecodeError, decodeValue, isAbsent } from './value.ts';
+import { type DecodeError, decodeValue, isAbsent, valueTypeOf } from './value.ts';
 
 /** Reads configuration values from the command line and environment of `reeve run`. */
 
@@ -40,10 +39,10 @@ export function flagsForPaths(paths: readonly string[]): readonly GivenFlag[] {
  * booleans, then tags, then durations.
  * @throws CodedError `ERR_FLAG` with Go's text, `ERR_TAG` or `ERR_DURATION` with Serf's text (agent.md 9.3)
  */
-export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
+export function layerFromFlags(table: KeyTable, flags: readonly GivenFlag[]): ConfigLayer {
   const given = new Map<string, string[]>();
   for (const { name, value } of flags) given.set(name, [...(given.get(name) ?? []), value]);
-  const known = new Set([...Object.keys(FILE_FLAGS), ...CONFIG_KEYS.map((key) => specOf(key).flag)]);
+  const known = new Set([...Object.keys(FILE_FLAGS), ...Object.values(table).map(({ flag }) => flag)]);
   for (const name of given.keys()) {
     if (!known.has(name)) throw new CodedError('ERR_FLAG', `flag provided but not defined: -${name}`);
   }
@@ -53,11 +52,11 @@ export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
     ['string', 'strings', 'duration'],
   ];
   return ranks.flatMap((types) =>
-    CONFIG_KEYS.flatMap((key) => {
-      const { flag, type, inverted } = specOf(key);
+    Object.entries(table).flatMap(([key, spec]) => {
+      const { flag, type, inverted } = spec;
       const texts = flag === undefined || !types.includes(type) ? undefined : given.get(flag);
       if (texts === undefined) return [];
-      const entries = entryFromText(key, texts, { source: 'flag', at: `-${flag}` });
+      const entries = entryFromText(key, spec, texts, { source: 'flag', at: `-${flag}` });
       return inverted === true
         ? entries.map((entry) => ({ ...entry, value: entry.value !== true }))
         : entries;
@@ -65,12 +64,12 @@ export function layerFromFlags(flags: readonly GivenFlag[]): ConfigLayer {
   );
 }
 
-export function layerFromEnvironment(env: Environment): ConfigLayer {
-  return CONFIG_KEYS.flatMap((key) => {
-    const name = specOf(key).env;
+export function layerFromEnvironment(table: KeyTable, env: Environment): ConfigLayer {
+  return Object.entries(table).flatMap(([key, spec]) => {
+    const name = spec.env;
     const text = name === undefined ? undefined : env[name];
     if (name === undefined || text === undefined) return [];
-    return entryFromText(key, [text], { source: 'environment', at: name });
+    return entryFromText(key, spec, [text], { source: 'environment', at: name });
   });
 }
 
@@ -78,8 +77,13 @@ export function layerFromEnvironment(env: Environment): ConfigLayer {
  * Converts string values to a configuration entry for `key`. No entry is created if the value counts as absent. If the
  * key takes a single value, the last string is used, as in Go.
  */
-function entryFromText(key: ConfigKey, texts: readonly string[], origin: Origin): readonly LayerEntry[] {
-  const spec = valueTypeOf(key);
+function entryFromText(
+  key: string,
+  keySpec: KeySpec,
+  texts: readonly string[],
+  origin: Origin,
+): readonly LayerEntry[] {
+  const spec = valueTypeOf(keySpec);
   const node = nodeFromText(spec.type, texts, origin.at);
   if (isAbsent(spec, node)) return [];
   const errors: DecodeError[] = [];

@@ -1,27 +1,31 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import type { BlockValue, MergeRule } from '../../base/config-spec.ts';
+import type { BlockValue, KeyTable, MergeRule, ValuesOf } from '../../base/config-spec.ts';
 import type { CodedError } from '../../base/errors.ts';
-import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../table/table.ts';
 import type { Diagnostic, SourcePosition } from './diagnostic.ts';
 
-export interface MergedConfig {
-  readonly values: ConfigValues;
+export interface MergedConfig<V> {
+  readonly values: V;
   /** For each key, the source of its effective value. For a list or map, all contributing sources are recorded. */
-  readonly origins: ReadonlyMap<ConfigKey, readonly Origin[]>;
+  readonly origins: ReadonlyMap<string, readonly Origin[]>;
 }
 
 const DEFAULT_ORIGIN: Origin = { source: 'default', at: '' };
 
-export function defaultValues(): ConfigValues {
-  return Object.fromEntries(CONFIG_KEYS.map((key) => [key, specOf(key).default])) as unknown as ConfigValues;
-}
-
 /** Merges the layers over the defaults, lowest precedence first, using each key's merge rule (agent.md 9.2). */
-export function mergeLayers(layers: readonly ConfigLayer[]): MergedConfig {
-  const values: Record<string, ConfigValue> = { ...defaultValues() };
-  const origins = new Map<ConfigKey, readonly Origin[]>(CONFIG_KEYS.map((key) => [key, [DEFAULT_ORIGIN]]));
-  for (const [key, entries] of entriesByKey(layers)) {
-    const { merge, default: preset } = specOf(key);
+export function mergeLayers<T extends KeyTable>(
+  table: T,
+  layers: readonly ConfigLayer[],
+): MergedConfig<ValuesOf<T>> {
+  const values: Record<string, ConfigValue> = {};
+  const origins = new Map<string, readonly Origin[]>();
+  const byKey = entriesByKey(table, layers);
+  for (const [key, { merge, default: preset }] of Object.entries(table)) {
+    const entries = byKey.get(key);
+    if (entries === undefined) {
+      values[key] = preset;
+      origins.set(key, [DEFAULT_ORIGIN]);
+      continue;
+    }
     const collects = merge === 'append' || merge === 'merge';
     const used = collects ? entries : entries.slice(-1);
     const stated = used.map(({ value }) => value);
@@ -31,14 +35,18 @@ export function mergeLayers(layers: readonly ConfigLayer[]): MergedConfig {
       used.map(({ origin }) => origin),
     );
   }
-  return { values: values as unknown as ConfigValues, origins };
+  return { values: values as ValuesOf<T>, origins };
 }
 
 /** Returns, for each key, the entries that contribute to its value, lowest precedence first. */
-export function entriesByKey(layers: readonly ConfigLayer[]): ReadonlyMap<ConfigKey, readonly LayerEntry[]> {
-  const byKey = new Map<ConfigKey, LayerEntry[]>();
+export function entriesByKey(
+  table: KeyTable,
+  layers: readonly ConfigLayer[],
+): ReadonlyMap<string, readonly LayerEntry[]> {
+  const byKey = new Map<string, LayerEntry[]>();
   for (const entry of layers.flat()) {
-    if (!counts(specOf(entry.key).merge, entry.value)) continue;
+    const spec = table[entry.key];
+    if (spec === undefined || !counts(spec.merge, entry.value)) continue;
     const entries = byKey.get(entry.key) ?? [];
     entries.push(entry);
     byKey.set(entry.key, entries);
@@ -90,7 +98,7 @@ export interface Origin {
 export type ConfigValue = BlockValue;
 
 export interface LayerEntry {
-  readonly key: ConfigKey;
+  readonly key: string;
   readonly value: ConfigValue;
   readonly origin: Origin;
 }

@@ -1,4 +1,5 @@
-import { unreachable } from '../../base/assert.ts';
+import { assert, unreachable } from '../../base/assert.ts';
+import type { KeySpec } from '../../base/config-spec.ts';
 import {
   type Block,
   type BlockFields,
@@ -12,7 +13,6 @@ import { messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { NAME } from '../../base/text.ts';
 import { runAtOnce, type Steps } from '../../system/time-slices.ts';
-import { findKey, specOf } from '../table/table.ts';
 import type { JsonEntry, JsonNode } from './json.ts';
 
 /** Decodes configuration values from files, flags and the environment. */
@@ -37,6 +37,17 @@ function decodeError(at: number, text: string): DecodeError {
 
 const AMOUNT = /^\d+(?:\.\d+)?%?$/;
 
+/** Without `masked`, an error message masks the value if its name suggests a secret. */
+type DecodedType = ValueType & { readonly masked?: boolean };
+
+/** The type of a key. Ranges and choices are validated later, in Serf's order and with Serf's messages. */
+export function valueTypeOf({ type, blocks, masked }: KeySpec): DecodedType {
+  if (type === 'duration') return { type, min: -Infinity };
+  if (type !== 'blocks') return { type, masked: masked === true };
+  assert(blocks !== undefined, 'a key of type blocks must define its blocks');
+  return { type, blocks };
+}
+
 /** True if the value counts as not set. Both `null` and an empty duration count as not set. */
 export function isAbsent({ type }: Pick<ValueType, 'type'>, node: JsonNode): boolean {
   return node.kind === 'null' || (type === 'duration' && node.kind === 'string' && node.value === '');
@@ -48,7 +59,7 @@ export function isAbsent({ type }: Pick<ValueType, 'type'>, node: JsonNode): boo
  */
 export function decodeValue(
   where: string,
-  spec: ValueType,
+  spec: DecodedType,
   node: JsonNode,
   errors: DecodeError[],
 ): BlockValue | undefined {
@@ -56,7 +67,7 @@ export function decodeValue(
     errors.push(decodeError(node.at, `'${where}' ${text}`));
   };
   const mistyped = (goType: string, wanted: string): undefined => {
-    errors.push(wrongType(where, goType, wanted, node));
+    errors.push(wrongType(where, goType, wanted, node, spec.masked));
   };
   switch (spec.type) {
     case 'string':
@@ -235,8 +246,14 @@ const KIND_LABELS: Readonly<Record<JsonNode['kind'], string>> = {
   null: 'null',
 };
 
-function wrongType(where: string, goType: string, wanted: string, node: JsonNode): DecodeError {
-  const value = goValue(where, node);
+function wrongType(
+  where: string,
+  goType: string,
+  wanted: string,
+  node: JsonNode,
+  isMasked?: boolean,
+): DecodeError {
+  const value = goValue(where, node, isMasked);
   const got = node.kind === 'number' ? `the number ${value}` : KIND_LABELS[node.kind];
   return {
     code: 'ERR_CONFIG_DECODE',
@@ -270,8 +287,8 @@ function goTypeOf(node: JsonNode): string {
 }
 
 /** Formats the value as Go prints it. Secrets are masked even if they have the wrong type. */
-function goValue(where: string, node: JsonNode): string {
-  if (isSecret(where)) return '***';
+function goValue(where: string, node: JsonNode, isMasked = NAMES_A_SECRET.test(where)): string {
+  if (isMasked) return '***';
   switch (node.kind) {
     case 'object':
       return `map[${node.entries.map(({ key, value }) => `${key}:${goValue(key, value)}`).join(' ')}]`;
@@ -282,9 +299,4 @@ function goValue(where: string, node: JsonNode): string {
     default:
       return String(node.value);
   }
-}
-
-function isSecret(where: string): boolean {
-  const key = findKey(where);
-  return key === undefined ? NAMES_A_SECRET.test(where) : specOf(key).masked === true;
 }

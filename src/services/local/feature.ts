@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { AgentConfig } from '../../agent/config/config.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import {
   type LocalServiceRecord,
@@ -14,7 +15,6 @@ import type { LocalService } from '../../api/services.ts';
 import { messageOf } from '../../base/errors.ts';
 import { AgentChecks } from '../../checks/feature.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
-import type { AgentConfig } from '../../config/settings.ts';
 import type { QueryEvent } from '../../events/event.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { RestartState, StartupHost } from '../../feature/host.ts';

@@ -2,6 +2,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
 import { decodeBase64, encodeBase64 } from '../../../src/base/base64.ts';
 import { formatDuration, parseDuration } from '../../../src/base/duration.ts';
 import { parseFlags, splitLine, yargsArgs } from '../../../src/cli/argv.ts';
@@ -67,12 +68,13 @@ export const TEXT_TARGETS: readonly Target[] = [
   {
     name: 'config',
     seeds: () => bytes(CONFIG, '{}', '[1,2,{"a":null}]'),
-    run: (input) => void readConfig('fuzz.json', text(input)),
+    run: (input) => void readConfig(CONFIG_TABLE, 'fuzz.json', text(input)),
   },
   {
     name: 'yaml',
     seeds: () => bytes(CONFIG, 'a: &x [1, *x]\n? b\n: |\n  c\n', "- 'a'\n- {b: !c d}\n---\n#"),
-    run: (input) => void readConfig('fuzz.yaml', text(input), { ...JSON_SYNTAX, parse: parseYaml }),
+    run: (input) =>
+      void readConfig(CONFIG_TABLE, 'fuzz.yaml', text(input), { ...JSON_SYNTAX, parse: parseYaml }),
   },
   {
     name: 'json',

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
+import type { AgentConfig } from '../../../src/agent/config/config.ts';
+import { systemHost } from '../../../src/agent/config/host.ts';
+import { loadConfig } from '../../../src/agent/config/load.ts';
+import { CONFIG_KEYS, CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
 import { planReload, reload } from '../../../src/agent/reload.ts';
-import { systemHost } from '../../../src/config/host.ts';
-import { loadConfig } from '../../../src/config/load.ts';
-import { defaultValues } from '../../../src/config/read/merge.ts';
-import type { AgentConfig } from '../../../src/config/settings.ts';
-import { CONFIG_KEYS } from '../../../src/config/table/table.ts';
+import { mergeLayers } from '../../../src/config/read/merge.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';
@@ -75,7 +75,7 @@ describe('a reload', () => {
   const load = (...words: string[]) => loadConfig(givenFlags(words), {}, systemHost);
 
   it('reports which changes were applied and which need a restart', async () => {
-    const before = defaultValues();
+    const before = mergeLayers(CONFIG_TABLE, []).values;
     const after = {
       ...before,
       log_level: 'DEBUG',
@@ -91,7 +91,7 @@ describe('a reload', () => {
   });
 
   it('reports changes that still need a restart at every later reload', async () => {
-    const started = defaultValues();
+    const started = mergeLayers(CONFIG_TABLE, []).values;
     const changed = { ...started, log_level: 'DEBUG', bind: '127.0.0.1' };
     expect(await planReload(started, changed, changed)).toMatchObject({
       applied: [],

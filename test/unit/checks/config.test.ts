@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { shownValue } from '../../../src/agent/config/shown.ts';
 import { checkSpecs, checkTheirTags } from '../../../src/checks/config.ts';
 import { excerpt } from '../../../src/config/read/diagnostic.ts';
-import { shownValue } from '../../../src/config/show/shown.ts';
 import { decodeConfig } from '../../support/decode-config.ts';
 
 const SOURCES = { host: { user: () => undefined }, timeoutMs: 300_000 };

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { AgentConfig } from '../../../src/config/settings.ts';
+import type { AgentConfig } from '../../../src/agent/config/config.ts';
 import { DutyManager } from '../../../src/duties/feature.ts';
 import type { DutyRunner } from '../../../src/duties/programs.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { systemHost } from '../../../src/agent/config/host.ts';
 import { inspectSources } from '../../../src/agent/inspect/inspect.ts';
-import { systemHost } from '../../../src/config/host.ts';
 import { flagsForPaths } from '../../../src/config/read/flags.ts';
 import { folderOfTest } from '../../support/folder.ts';
 

@@ -1,7 +1,7 @@
 import { PassThrough, Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import type { AgentConfig } from '../../../src/agent/config/config.ts';
 import type { Address } from '../../../src/base/machine.ts';
-import type { AgentConfig } from '../../../src/config/settings.ts';
 import { announcer, bannerLines, fileWriter, lineWriter, writerAfter } from '../../../src/log/output.ts';
 import { inodesOf } from '../../../src/system/processes.ts';
 import { memoryWriter } from '../agent/fakes.ts';

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
 import { mergeLayers } from '../../../src/config/read/merge.ts';
 import { rendererSpecs } from '../../../src/render/config.ts';
 import { decodeConfig } from '../../support/decode-config.ts';
@@ -8,7 +9,7 @@ function specsOf(blocks: Record<string, object | undefined>) {
     Object.entries(blocks).map(([name, block]) => [name, { template: '/t', target: '/hosts', block }]),
   );
   const layer = decodeConfig('a.json', JSON.stringify({ renderers }));
-  return rendererSpecs(mergeLayers([layer]).values.renderers);
+  return rendererSpecs(mergeLayers(CONFIG_TABLE, [layer]).values.renderers);
 }
 
 describe('renderers that share a target', () => {

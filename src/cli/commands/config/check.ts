@@ -1,6 +1,7 @@
+import { systemHost } from '../../../agent/config/host.ts';
+import type { ConfigValues } from '../../../agent/config/table/table.ts';
 import { type Inspection, inspectSources, UNIT_STATE_DIR_NOTE } from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
-import { systemHost } from '../../../config/host.ts';
 import type { MergedConfig } from '../../../config/read/merge.ts';
 import { type JobsDropIn, jobsDropIn } from '../../../jobs/inspect/drop-in.ts';
 import { installedDirectives } from '../../../system/unit-sandbox.ts';
@@ -76,7 +77,7 @@ function show(inspection: Inspection, context: CommandContext): void {
   out.error(`${plural(diagnostics.length, 'error')}: an agent would not start with this configuration.`);
 }
 
-function sourcesText({ origins }: MergedConfig, files: number): string {
+function sourcesText({ origins }: MergedConfig<ConfigValues>, files: number): string {
   const winners = [...origins.values()].map((list) => list.at(-1)?.source);
   const count = (source: string): number => winners.filter((winner) => winner === source).length;
   const parts = [

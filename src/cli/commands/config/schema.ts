@@ -1,4 +1,5 @@
-import { configSchema } from '../../../config/show/schema.ts';
+import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
+import { configSchema } from '../../../config/schema.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 
 export const command = defineCommand({
@@ -8,7 +9,7 @@ export const command = defineCommand({
     'Prints the JSON Schema for configuration files. Editors use the schema to complete keys and highlight errors. To link a configuration file to the schema, set the $schema key in that file. The agent ignores that key.',
   builder: {},
   handler: async (_input, { out }) => {
-    out.line(JSON.stringify(configSchema(), null, 2));
+    out.line(JSON.stringify(configSchema(CONFIG_TABLE), null, 2));
     return EXIT.ok;
   },
 });

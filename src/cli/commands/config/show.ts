@@ -1,8 +1,8 @@
+import { systemHost } from '../../../agent/config/host.ts';
+import { type ShownValue, shownValue } from '../../../agent/config/shown.ts';
+import { CONFIG_KEYS, type ConfigKey } from '../../../agent/config/table/table.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
-import { systemHost } from '../../../config/host.ts';
 import type { Origin } from '../../../config/read/merge.ts';
-import { type ShownValue, shownValue } from '../../../config/show/shown.ts';
-import { CONFIG_KEYS, type ConfigKey } from '../../../config/table/table.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
 import { characters } from '../../format.ts';

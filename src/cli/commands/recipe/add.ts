@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { systemHost } from '../../../config/host.ts';
+import { systemHost } from '../../../agent/config/host.ts';
 import { findProgram } from '../../../recipes/checker.ts';
 import { dropInOf } from '../../../recipes/drop-in.ts';
 import { findRecipe, isFolder } from '../../../recipes/find.ts';

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
+import { systemHost } from '../../../agent/config/host.ts';
+import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
 import { inspectSources } from '../../../agent/inspect/inspect.ts';
 import type { Block } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { systemHost } from '../../../config/host.ts';
 import { readConfig } from '../../../config/read/decode.ts';
 import { filesOf } from '../../../config/read/file.ts';
 import { flagsForPaths } from '../../../config/read/flags.ts';
@@ -45,7 +46,7 @@ function blocksOf(
   name: string,
   key: (typeof KEYS)[number],
 ): ReadonlyMap<string, Block> {
-  const read = readConfig(`${name}.json`, JSON.stringify(fragment));
+  const read = readConfig(CONFIG_TABLE, `${name}.json`, JSON.stringify(fragment));
   if ('error' in read) throw read.error;
   const value = read.layer.find((entry) => entry.key === key)?.value;
   return value instanceof Map ? (value as ReadonlyMap<string, Block>) : new Map();

@@ -1,8 +1,8 @@
+import { systemHost } from '../../../agent/config/host.ts';
+import { loadConfig } from '../../../agent/config/load.ts';
 import type { PreviewRecord } from '../../../api/renderers.ts';
 import type { SettingValues } from '../../../api/settings.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { systemHost } from '../../../config/host.ts';
-import { loadConfig } from '../../../config/load.ts';
 import { flagsForPaths } from '../../../config/read/flags.ts';
 import type { Environment } from '../../../system/programs.ts';
 

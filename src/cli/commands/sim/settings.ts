@@ -1,7 +1,7 @@
+import { systemHost } from '../../../agent/config/host.ts';
+import { loadConfig } from '../../../agent/config/load.ts';
 import { protocolOptions, readStartState } from '../../../agent/start-node.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { systemHost } from '../../../config/host.ts';
-import { loadConfig } from '../../../config/load.ts';
 import { flagsForPaths } from '../../../config/read/flags.ts';
 import { parseWholeJson } from '../../../config/read/json.ts';
 import type { Environment } from '../../../system/programs.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CONFIG_KEYS, specOf } from '../../../../src/config/table/table.ts';
+import { CONFIG_KEYS, specOf } from '../../../../src/agent/config/table/table.ts';
 import { decodeConfig } from '../../../support/decode-config.ts';
 
 const decode = (text: string) => decodeConfig('c.json', text);

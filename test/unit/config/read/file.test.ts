@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { CONFIG_TABLE } from '../../../../src/agent/config/table/table.ts';
 import { readConfigSteps } from '../../../../src/config/read/decode.ts';
 import { readSources } from '../../../../src/config/read/file.ts';
 import { syntaxOf } from '../../../../src/config/read/syntax.ts';
@@ -25,7 +26,7 @@ describe('a configuration directory', () => {
     mkdirSync(join(folder, '60-more.yaml'));
     // An editor has this one open.
     symlinkSync('somebody@host.42:1', join(folder, '.#10-node.json'));
-    const sources = await readSources([folder]);
+    const sources = await readSources(CONFIG_TABLE, [folder]);
     const found = sources.map(({ path, read }) => [basename(path), 'layer' in read && read.layer[0]?.key]);
     expect(found).toEqual([
       ['10-node.yaml', 'node_name'],
@@ -42,7 +43,7 @@ describe('a configuration file', () => {
   async function read(name: string, content: string | Buffer) {
     const path = join(folderOfTest(), name);
     writeFileSync(path, content);
-    return (await readSources([path]))[0]?.read;
+    return (await readSources(CONFIG_TABLE, [path]))[0]?.read;
   }
 
   it.each(['', ' \r\n', '\ufeff', '// nothing yet\n/* {} */'])('sets nothing if it is %j', async (text) => {
@@ -56,7 +57,7 @@ describe('a configuration file', () => {
   it('is rejected if it is an empty pipe, so that a reload keeps the running configuration', async () => {
     const path = join(folderOfTest(), 'pipe');
     execFileSync('mkfifo', ['-m', '600', path]);
-    const [source] = await readSources([path]);
+    const [source] = await readSources(CONFIG_TABLE, [path]);
     expect(source?.read).toMatchObject({ faults: [{ text: expect.stringContaining('the pipe is empty') }] });
   });
 
@@ -75,6 +76,8 @@ describe('a configuration file', () => {
     ['c.json', `{"handlers":{${Array.from({ length: 3_000 }, (_, i) => `"h${i}":{"run":"true"}`)}}}`],
     ['c.yaml', `retry_join:\n${'- 10.0.0.1\n'.repeat(3_000)}`],
   ])('is read in many interruptible steps if it is a large %s', async (name, text) => {
-    expect([...readConfigSteps(name, text, await syntaxOf(name))].length).toBeGreaterThan(3_000);
+    expect([...readConfigSteps(CONFIG_TABLE, name, text, await syntaxOf(name))].length).toBeGreaterThan(
+      3_000,
+    );
   });
 });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { CONFIG_KEYS, CONFIG_TABLE, specOf } from '../../../../src/agent/config/table/table.ts';
 import { runFlags } from '../../../../src/cli/commands/run.ts';
 import { configPaths, layerFromEnvironment, layerFromFlags } from '../../../../src/config/read/flags.ts';
-import { CONFIG_KEYS, specOf } from '../../../../src/config/table/table.ts';
 import { givenFlags } from '../../../support/given-flags.ts';
 
-const layerOf = (...words: string[]) => layerFromFlags(givenFlags(words));
+const layerOf = (...words: string[]) => layerFromFlags(CONFIG_TABLE, givenFlags(words));
 
 function valuesOf(...words: string[]): Record<string, unknown> {
   return Object.fromEntries(layerOf(...words).map(({ key, value }) => [key, value]));
@@ -90,7 +90,7 @@ describe('flags', () => {
 
 describe('the environment', () => {
   it('sets the keys that have an environment variable', () => {
-    expect(layerFromEnvironment({ REEVE_RPC_AUTH: 'k', REEVE_OTHER: 'x' })).toEqual([
+    expect(layerFromEnvironment(CONFIG_TABLE, { REEVE_RPC_AUTH: 'k', REEVE_OTHER: 'x' })).toEqual([
       { key: 'rpc_auth', value: 'k', origin: { source: 'environment', at: 'REEVE_RPC_AUTH' } },
     ]);
   });

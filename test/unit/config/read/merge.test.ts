@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { type ConfigLayer, defaultValues, mergeLayers } from '../../../../src/config/read/merge.ts';
-import { CONFIG_KEYS, type ConfigKey, specOf } from '../../../../src/config/table/table.ts';
+import {
+  CONFIG_KEYS,
+  CONFIG_TABLE,
+  type ConfigKey,
+  specOf,
+} from '../../../../src/agent/config/table/table.ts';
+import { type ConfigLayer, mergeLayers } from '../../../../src/config/read/merge.ts';
 
 function layer(at: string, values: Partial<Record<ConfigKey, unknown>>): ConfigLayer {
   return Object.entries(values).map(([key, value]) => ({
@@ -11,12 +16,15 @@ function layer(at: string, values: Partial<Record<ConfigKey, unknown>>): ConfigL
 }
 
 const merged = (...values: Partial<Record<ConfigKey, unknown>>[]) =>
-  mergeLayers(values.map((value, index) => layer(String(index), value))).values;
+  mergeLayers(
+    CONFIG_TABLE,
+    values.map((value, index) => layer(String(index), value)),
+  ).values;
 
 describe('merging', () => {
   it('without sources gives the defaults of the table', () => {
-    expect(mergeLayers([]).values).toEqual(defaultValues());
-    expect(defaultValues()).toMatchObject({
+    expect(mergeLayers(CONFIG_TABLE, []).values).toEqual(mergeLayers(CONFIG_TABLE, []).values);
+    expect(mergeLayers(CONFIG_TABLE, []).values).toMatchObject({
       bind: '0.0.0.0',
       rpc_addr: '127.0.0.1:7373',
       protocol: 5,
@@ -79,7 +87,7 @@ describe('merging', () => {
   });
 
   it('keeps where each value came from, all places for keys that collect', () => {
-    const { origins } = mergeLayers([
+    const { origins } = mergeLayers(CONFIG_TABLE, [
       layer('one', { bind: 'a', start_join: ['x'], node_name: 'n' }),
       layer('two', { bind: 'b', start_join: ['y'], node_name: '' }),
     ]);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { CONFIG_TABLE } from '../../../../src/agent/config/table/table.ts';
 import { readConfig } from '../../../../src/config/read/decode.ts';
 import { excerpt, positionAt } from '../../../../src/config/read/diagnostic.ts';
 import { syntaxOf } from '../../../../src/config/read/syntax.ts';
@@ -8,7 +9,7 @@ const YAML = await syntaxOf('c.yaml');
 const TOO_MANY_ALIASES = 'aliases expand to more than 100000 values or 4 MiB of text; use fewer aliases';
 
 function read(text: string) {
-  const found = readConfig('c.yaml', text, YAML);
+  const found = readConfig(CONFIG_TABLE, 'c.yaml', text, YAML);
   return 'layer' in found ? found : { ...found, error: found.error.message };
 }
 
@@ -41,6 +42,7 @@ handlers:
 `,
     );
     const json = readConfig(
+      CONFIG_TABLE,
       'c.json',
       `{"node_name": "web-1", "bind": "10.0.0.5", "tags": {"role": "web", "8": "9"}, "start_join": ["10.0.0.1"],
         "leave_on_terminate": true, "retry_interval": "1m30s",

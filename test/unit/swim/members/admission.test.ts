@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { parseCidr } from '../../../../src/agent/config/validate/address.ts';
 import { ipBytes } from '../../../../src/base/address.ts';
-import { parseCidr } from '../../../../src/config/address.ts';
 import { isAllowed } from '../../../../src/swim/members/admission.ts';
 import {
   agentText,

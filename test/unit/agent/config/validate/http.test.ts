@@ -1,9 +1,9 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { CONFIG_KEYS, type ConfigValues, specOf } from '../../../../src/config/table/table.ts';
-import { httpConfig } from '../../../../src/config/validate/http.ts';
-import { folderOfFile } from '../../../support/folder.ts';
+import { CONFIG_KEYS, type ConfigValues, specOf } from '../../../../../src/agent/config/table/table.ts';
+import { httpConfig } from '../../../../../src/agent/config/validate/http.ts';
+import { folderOfFile } from '../../../../support/folder.ts';
 
 const folder = folderOfFile();
 const DEFAULTS = Object.fromEntries(

@@ -1,10 +1,10 @@
 import { type Stats, statSync } from 'node:fs';
-import { CodedError } from '../../base/errors.ts';
-import { EncodingError } from '../../system/decode-text.ts';
-import { readTextAsync } from '../../system/read-text.ts';
-import { fileErrorText } from '../read/file.ts';
-import type { MergedConfig } from '../read/merge.ts';
-import { CONFIG_KEYS, specOf } from '../table/table.ts';
+import type { KeyTable } from '../base/config-spec.ts';
+import { CodedError } from '../base/errors.ts';
+import { EncodingError } from '../system/decode-text.ts';
+import { readTextAsync } from '../system/read-text.ts';
+import { fileErrorText } from './read/file.ts';
+import type { MergedConfig } from './read/merge.ts';
 
 /** Maximum size of a secret file. A secret is one line, so a larger file was probably passed by accident. */
 const MAX_SECRET_BYTES = 4096;
@@ -52,10 +52,10 @@ export function openToAll(path: string, { mode }: Pick<Stats, 'mode'>): string |
  * Returns warnings about secrets in a world-readable configuration file. Such a file is not rejected, because Serf
  * accepts it.
  */
-export function sharedSecretNotes({ origins }: Pick<MergedConfig, 'origins'>): readonly string[] {
-  return CONFIG_KEYS.flatMap((key) => {
+export function sharedSecretNotes(table: KeyTable, { origins }: MergedConfig<unknown>): readonly string[] {
+  return Object.entries(table).flatMap(([key, { masked }]) => {
     const path = origins.get(key)?.at(-1)?.place?.path;
-    if (specOf(key).masked !== true || path === undefined || !isOpenToAll(path)) return [];
+    if (masked !== true || path === undefined || !isOpenToAll(path)) return [];
     return [
       `Warning: '${path}' contains the secret '${key}' and is readable by every user. Run chmod 600 on the file, or use '${key}_file'`,
     ];

@@ -1,4 +1,4 @@
-import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, SWITCHED_ON, TEXT } from '../../base/config-spec.ts';
+import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, SWITCHED_ON, TEXT } from '../../../base/config-spec.ts';
 
 /** Configuration keys for this node's identity and for the gossip protocol. */
 

@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { readConfig } from '../../../../src/config/read/decode.ts';
-import { configSchema } from '../../../../src/config/show/schema.ts';
-import { shownValue } from '../../../../src/config/show/shown.ts';
-import { CONFIG_KEYS, specOf } from '../../../../src/config/table/table.ts';
+import { shownValue } from '../../../src/agent/config/shown.ts';
+import { CONFIG_KEYS, CONFIG_TABLE, specOf } from '../../../src/agent/config/table/table.ts';
+import { readConfig } from '../../../src/config/read/decode.ts';
+import { configSchema } from '../../../src/config/schema.ts';
 
-const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
+const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 
-const validate = new Ajv2020({ strict: true, allowUnionTypes: true }).compile(configSchema());
+const validate = new Ajv2020({ strict: true, allowUnionTypes: true }).compile(configSchema(CONFIG_TABLE));
 
 /** Configurations and whether they are right; types and names only, as a schema cannot know more. */
 const CASES: readonly (readonly [text: string, right: boolean])[] = [
@@ -36,12 +36,14 @@ const CASES: readonly (readonly [text: string, right: boolean])[] = [
 
 describe('the JSON Schema', () => {
   it('in docs/ matches what npm run docs generates from the table', () => {
-    expect(read('docs/configuration.schema.json')).toBe(`${JSON.stringify(configSchema(), null, 2)}\n`);
+    expect(read('docs/configuration.schema.json')).toBe(
+      `${JSON.stringify(configSchema(CONFIG_TABLE), null, 2)}\n`,
+    );
   });
 
   it.each(CASES)('and the agent agree about %s', (text, right) => {
     expect(validate(JSON.parse(text))).toBe(right);
-    expect('layer' in readConfig('c.json', text)).toBe(right);
+    expect('layer' in readConfig(CONFIG_TABLE, 'c.json', text)).toBe(right);
   });
 
   it('takes the example of the reference page', () => {

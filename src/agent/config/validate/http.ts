@@ -1,9 +1,9 @@
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { readPort, splitHostPort } from '../../base/host-port.ts';
-import { NO_PORT } from '../address.ts';
-import type { HttpConfig } from '../settings.ts';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { readPort, splitHostPort } from '../../../base/host-port.ts';
+import { readSecretFile } from '../../../config/secrets.ts';
+import type { HttpConfig } from '../config.ts';
 import type { ConfigValues } from '../table/table.ts';
-import { readSecretFile } from './secrets.ts';
+import { NO_PORT } from './address.ts';
 
 /** True for a host that only this machine can reach. */
 export function isLoopback(host: string): boolean {

@@ -1,10 +1,10 @@
 import { chmodSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { ConfigHost } from '../../../../src/config/host.ts';
-import { loadConfig } from '../../../../src/config/load.ts';
-import { folderOfFile } from '../../../support/folder.ts';
-import { givenFlags } from '../../../support/given-flags.ts';
+import type { ConfigHost } from '../../../../../src/agent/config/host.ts';
+import { loadConfig } from '../../../../../src/agent/config/load.ts';
+import { folderOfFile } from '../../../../support/folder.ts';
+import { givenFlags } from '../../../../support/given-flags.ts';
 
 const directory = folderOfFile();
 

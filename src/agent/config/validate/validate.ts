@@ -1,29 +1,29 @@
-import { CodedError } from '../../base/errors.ts';
-import type { Address } from '../../base/machine.ts';
-import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../checks/config.ts';
-import { dnsConfig } from '../../dns/config.ts';
-import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../duties/config.ts';
-import { virtualIpsOf } from '../../duties/virtual-ips.ts';
-import { supervisedSpecs } from '../../handlers/config.ts';
-import { parseHandlerSpec } from '../../handlers/spec.ts';
-import { jobSpecs, withJobsTag } from '../../jobs/config.ts';
-import type { SpecSources } from '../../process/config.ts';
-import { rendererSpecSteps } from '../../render/config.ts';
-import { serviceSpecs, withServicesTag } from '../../services/config.ts';
-import { assignCheck } from '../../services/local/spec.ts';
-import { PROFILES, type ProfileName } from '../../swim/config.ts';
-import { mapSteps, runInSlices } from '../../system/time-slices.ts';
-import { parseCidr } from '../address.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { Address } from '../../../base/machine.ts';
+import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../../checks/config.ts';
+import type { Diagnostic } from '../../../config/read/diagnostic.ts';
+import type { MergedConfig, Refusal } from '../../../config/read/merge.ts';
+import { sharedSecretNotes } from '../../../config/secrets.ts';
+import { dnsConfig } from '../../../dns/config.ts';
+import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../../duties/config.ts';
+import { virtualIpsOf } from '../../../duties/virtual-ips.ts';
+import { supervisedSpecs } from '../../../handlers/config.ts';
+import { parseHandlerSpec } from '../../../handlers/spec.ts';
+import { jobSpecs, withJobsTag } from '../../../jobs/config.ts';
+import type { SpecSources } from '../../../process/config.ts';
+import { rendererSpecSteps } from '../../../render/config.ts';
+import { serviceSpecs, withServicesTag } from '../../../services/config.ts';
+import { assignCheck } from '../../../services/local/spec.ts';
+import { PROFILES, type ProfileName } from '../../../swim/config.ts';
+import { mapSteps, runInSlices } from '../../../system/time-slices.ts';
+import type { AgentConfig, CheckedConfig } from '../config.ts';
 import type { ConfigHost } from '../host.ts';
-import type { Diagnostic } from '../read/diagnostic.ts';
-import type { MergedConfig, Refusal } from '../read/merge.ts';
-import { programNotes } from '../read/permissions.ts';
-import type { AgentConfig, CheckedConfig } from '../settings.ts';
-import { CONFIG_KEYS, type ConfigKey, type ConfigValues } from '../table/table.ts';
+import { CONFIG_KEYS, CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
+import { parseCidr } from './address.ts';
 import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
 import { checkJoinEntries } from './join-entries.ts';
-import { sharedSecretNotes } from './secrets.ts';
+import { programNotes } from './programs.ts';
 import {
   advertisedAddress,
   badNumber,
@@ -53,7 +53,10 @@ const UNBOUND: Address = { ip: '0.0.0.0', port: 0 };
  * Validates a merged configuration in Serf's order (agent.md 9.3) and parses its values. Reports every error with its
  * source.
  */
-export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promise<CheckResult> {
+export async function checkConfig(
+  merged: MergedConfig<ConfigValues>,
+  host: ConfigHost,
+): Promise<CheckResult> {
   const notes: string[] = [];
   const checks = new Checks(merged);
   for (const key of CONFIG_KEYS) checks.run([key], undefined, () => badNumber(key, merged));
@@ -114,7 +117,7 @@ export async function checkConfig(merged: MergedConfig, host: ConfigHost): Promi
     ),
   };
   notes.push(
-    ...sharedSecretNotes(merged),
+    ...sharedSecretNotes(CONFIG_TABLE, merged),
     ...openPortNotes(values, config.rpcAuth),
     ...openGossipNotes(config),
   );
@@ -175,11 +178,11 @@ function checkedDuties(
 
 /** Runs validation steps in sequence and collects their errors. */
 class Checks {
-  readonly #merged: MergedConfig;
+  readonly #merged: MergedConfig<ConfigValues>;
   readonly #diagnostics: Diagnostic[] = [];
   #first: CodedError | undefined;
 
-  constructor(merged: MergedConfig) {
+  constructor(merged: MergedConfig<ConfigValues>) {
     this.#merged = merged;
   }
 

@@ -1,6 +1,6 @@
-import type { BlockFields, KeySpec, ValueType } from '../../base/config-spec.ts';
-import { NAME } from '../../base/text.ts';
-import { CONFIG_KEYS, type ConfigKey, specOf, valueTypeOf } from '../table/table.ts';
+import type { BlockFields, KeySpec, KeyTable, ValueType } from '../base/config-spec.ts';
+import { NAME } from '../base/text.ts';
+import { valueTypeOf } from './read/value.ts';
 
 /** Generates the JSON Schema for configuration files from the key table. */
 
@@ -15,20 +15,20 @@ const DURATION = {
 const AMOUNT = { type: ['string', 'integer', 'number'], pattern: '^\\d+(\\.\\d+)?%?$', minimum: 0 } as const;
 
 /** The schema (draft 2020-12). Keys are lowercase, as in the reference, although the agent accepts any case. */
-export function configSchema(): Schema {
+export function configSchema(table: KeyTable): Schema {
   const properties: Record<string, unknown> = {
     $schema: { type: 'string', description: 'Location of the schema for this file, used by editors.' },
   };
   const groups = new Map<string, Record<string, Schema>>();
-  for (const key of CONFIG_KEYS) {
+  for (const [key, spec] of Object.entries(table)) {
     const dot = key.indexOf('.');
     if (dot < 0) {
-      properties[key] = keySchema(key);
+      properties[key] = keySchema(spec);
       continue;
     }
     const name = key.slice(0, dot);
     const group = groups.get(name) ?? {};
-    group[key.slice(dot + 1)] = keySchema(key);
+    group[key.slice(dot + 1)] = keySchema(spec);
     groups.set(name, group);
     properties[name] = { type: 'object', properties: group, additionalProperties: false };
   }
@@ -42,10 +42,9 @@ export function configSchema(): Schema {
   };
 }
 
-function keySchema(key: ConfigKey): Schema {
-  const spec = specOf(key);
+function keySchema(spec: KeySpec): Schema {
   const { choices, anyCase = false } = spec;
-  const type = choices === undefined ? valueSchema(valueTypeOf(key)) : choiceSchema(choices, anyCase);
+  const type = choices === undefined ? valueSchema(valueTypeOf(spec)) : choiceSchema(choices, anyCase);
   return { description: spec.doc, ...type, ...defaultOf(spec) };
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { shownValue } from '../../../../src/config/show/shown.ts';
+import { shownValue } from '../../../../src/agent/config/shown.ts';
 import { decodeConfig } from '../../../support/decode-config.ts';
 
 const shown = (object: unknown) =>

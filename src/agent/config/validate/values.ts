@@ -1,21 +1,22 @@
 import { join } from 'node:path';
-import { strayDutyTags } from '../../api/duties.ts';
-import { decodeBase64 } from '../../base/base64.ts';
-import { bytesOfText } from '../../base/bytes.ts';
-import { CodedError, messageOf } from '../../base/errors.ts';
-import { readPort, splitHostPort } from '../../base/host-port.ts';
-import type { Address } from '../../base/machine.ts';
-import { TRACE_LEVELS, type TraceLevel } from '../../base/trace.ts';
-import { OTHERS_MAY, type OthersMay } from '../../rpc/protocol.ts';
-import { PROFILES, type ProfileName } from '../../swim/config.ts';
-import { NO_PORT, resolveAddress } from '../address.ts';
+import { strayDutyTags } from '../../../api/duties.ts';
+import { decodeBase64 } from '../../../base/base64.ts';
+import { bytesOfText } from '../../../base/bytes.ts';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { readPort, splitHostPort } from '../../../base/host-port.ts';
+import type { Address } from '../../../base/machine.ts';
+import { TRACE_LEVELS, type TraceLevel } from '../../../base/trace.ts';
+import type { MergedConfig } from '../../../config/read/merge.ts';
+import { readSecretFile } from '../../../config/secrets.ts';
+import { OTHERS_MAY, type OthersMay } from '../../../rpc/protocol.ts';
+import type { MetricsTarget } from '../../../statsd/sender.ts';
+import { PROFILES, type ProfileName } from '../../../swim/config.ts';
+import type { AgentConfig, LogFormat } from '../config.ts';
 import type { ConfigHost } from '../host.ts';
-import type { MergedConfig } from '../read/merge.ts';
-import type { AgentConfig, LogFormat, MetricsTarget } from '../settings.ts';
 import type { ConfigKey, ConfigValues } from '../table/table.ts';
+import { NO_PORT, resolveAddress } from './address.ts';
 import { isLoopback } from './http.ts';
 import { interfaceAddress } from './interface.ts';
-import { readSecretFile } from './secrets.ts';
 
 /** Parsers for individual configuration values. The parsers reject invalid input with Serf's messages. */
 
@@ -69,7 +70,7 @@ const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size:
  *
  * @throws CodedError `ERR_CONFIG_RANGE`
  */
-export function badNumber(key: ConfigKey, { values, origins }: MergedConfig): undefined {
+export function badNumber(key: ConfigKey, { values, origins }: MergedConfig<ConfigValues>): undefined {
   const value = values[key];
   const lowest = POSITIVE.includes(key) ? Number.MIN_VALUE : NOT_NEGATIVE.includes(key) ? 0 : -Infinity;
   const highest = MAX_VALUES[key] ?? Number.POSITIVE_INFINITY;

@@ -1,16 +1,17 @@
-import type { Address } from '../base/machine.ts';
-import type { TraceLevel } from '../base/trace.ts';
-import type { CheckConfig } from '../checks/config.ts';
-import type { DnsConfig } from '../dns/config.ts';
-import type { DutySpec } from '../duties/config.ts';
-import type { HandlerSpec } from '../handlers/spec.ts';
-import type { SupervisedSpec } from '../handlers/supervised.ts';
-import type { JobSpec } from '../jobs/config.ts';
-import type { RendererSpec } from '../render/spec.ts';
-import type { OthersMay } from '../rpc/protocol.ts';
-import type { ServiceSpec } from '../services/local/spec.ts';
-import type { Cidr, ProfileName } from '../swim/config.ts';
-import type { MergedConfig } from './read/merge.ts';
+import type { Address } from '../../base/machine.ts';
+import type { TraceLevel } from '../../base/trace.ts';
+import type { CheckConfig } from '../../checks/config.ts';
+import type { MergedConfig } from '../../config/read/merge.ts';
+import type { DnsConfig } from '../../dns/config.ts';
+import type { DutySpec } from '../../duties/config.ts';
+import type { HandlerSpec } from '../../handlers/spec.ts';
+import type { SupervisedSpec } from '../../handlers/supervised.ts';
+import type { JobSpec } from '../../jobs/config.ts';
+import type { RendererSpec } from '../../render/spec.ts';
+import type { OthersMay } from '../../rpc/protocol.ts';
+import type { ServiceSpec } from '../../services/local/spec.ts';
+import type { MetricsTarget } from '../../statsd/sender.ts';
+import type { Cidr, ProfileName } from '../../swim/config.ts';
 import type { ConfigValues } from './table/table.ts';
 
 /** A validated configuration, with its values parsed into the types that the agent uses. */
@@ -18,7 +19,7 @@ export interface AgentConfig {
   /** The value of every key. Any interval that was too short has been raised to its minimum. */
   readonly values: ConfigValues;
   /** `values` together with the origin of each value. */
-  readonly merged: MergedConfig;
+  readonly merged: MergedConfig<ConfigValues>;
   readonly nodeName: string;
   readonly bind: Address;
   /** If undefined, the bind address is advertised. */
@@ -69,12 +70,6 @@ export interface HttpConfig {
   readonly hosts: readonly string[];
   /** The token that clients must present. Empty if no token is required. */
   readonly token: string;
-}
-
-/** A host name or IP address, and a port. */
-export interface MetricsTarget {
-  readonly host: string;
-  readonly port: number;
 }
 
 export type LogFormat = 'text' | 'json';

@@ -1,8 +1,8 @@
-import { ipBytes, ipText } from '../base/address.ts';
-import { CodedError } from '../base/errors.ts';
-import { readPort, splitHostPort } from '../base/host-port.ts';
-import type { Address } from '../base/machine.ts';
-import type { Cidr } from '../swim/config.ts';
+import { ipBytes, ipText } from '../../../base/address.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { readPort, splitHostPort } from '../../../base/host-port.ts';
+import type { Address } from '../../../base/machine.ts';
+import type { Cidr } from '../../../swim/config.ts';
 
 const DEFAULT_BIND_PORT = 7946;
 

@@ -1,5 +1,5 @@
-import { ipBytes } from '../../base/address.ts';
-import { CodedError } from '../../base/errors.ts';
+import { ipBytes } from '../../../base/address.ts';
+import { CodedError } from '../../../base/errors.ts';
 import type { ConfigHost } from '../host.ts';
 import type { ConfigValues } from '../table/table.ts';
 

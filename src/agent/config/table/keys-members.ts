@@ -1,4 +1,4 @@
-import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, TEXT } from '../../base/config-spec.ts';
+import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, TEXT } from '../../../base/config-spec.ts';
 
 /** Configuration keys for joining a cluster, and for handling members that fail or leave. */
 

@@ -1,14 +1,13 @@
-import { assert } from '../../base/assert.ts';
-import type { ConfigTypes, KeySpec, ValueType } from '../../base/config-spec.ts';
-import { CHECK_KEYS } from '../../checks/config.ts';
-import { DNS_KEYS } from '../../dns/config.ts';
-import { DUTY_KEYS } from '../../duties/config.ts';
-import { HANDLER_KEYS } from '../../handlers/config.ts';
-import { HISTORY_KEYS } from '../../history/config.ts';
-import { JOB_KEYS } from '../../jobs/config.ts';
-import { MAINTENANCE_KEYS } from '../../maintenance/config.ts';
-import { RENDERER_KEYS } from '../../render/config.ts';
-import { SERVICE_KEYS } from '../../services/config.ts';
+import type { KeySpec, KeyTable, ValuesOf } from '../../../base/config-spec.ts';
+import { CHECK_KEYS } from '../../../checks/config.ts';
+import { DNS_KEYS } from '../../../dns/config.ts';
+import { DUTY_KEYS } from '../../../duties/config.ts';
+import { HANDLER_KEYS } from '../../../handlers/config.ts';
+import { HISTORY_KEYS } from '../../../history/config.ts';
+import { JOB_KEYS } from '../../../jobs/config.ts';
+import { MAINTENANCE_KEYS } from '../../../maintenance/config.ts';
+import { RENDERER_KEYS } from '../../../render/config.ts';
+import { SERVICE_KEYS } from '../../../services/config.ts';
 import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, METRICS_KEYS, RPC_KEYS } from './keys-agent.ts';
 import { JOIN_KEYS, MEMBER_KEYS } from './keys-members.ts';
 import { ENCRYPTION_KEYS, NETWORK_KEYS, NODE_KEYS } from './keys-node.ts';
@@ -32,7 +31,7 @@ const GROUPS = {
  * Every configuration key (agent.md 9.2). Defaults, flags, the file format, merging, messages and the reference page
  * all derive from this table. Keys are spelled as in JSON files; a dot denotes a nested object.
  */
-const CONFIG_TABLE = {
+export const CONFIG_TABLE = {
   ...GROUPS.Node,
   ...GROUPS.Network,
   ...GROUPS.Encryption,
@@ -44,11 +43,11 @@ const CONFIG_TABLE = {
   ...GROUPS.DNS,
   ...GROUPS['Log and metrics'],
   ...GROUPS['Restart and exit'],
-} as const satisfies Readonly<Record<string, KeySpec>>;
+} as const satisfies KeyTable;
 
 export type ConfigKey = keyof typeof CONFIG_TABLE;
 
-export type ConfigValues = { readonly [K in ConfigKey]: ConfigTypes[(typeof CONFIG_TABLE)[K]['type']] };
+export type ConfigValues = ValuesOf<typeof CONFIG_TABLE>;
 
 /** Every key, in the order of the table. */
 export const CONFIG_KEYS = Object.keys(CONFIG_TABLE) as readonly ConfigKey[];
@@ -58,21 +57,6 @@ export function specOf(key: ConfigKey): KeySpec {
   return CONFIG_TABLE[key];
 }
 
-/** The type of `key`. Ranges and choices are validated later, in Serf's order and with Serf's messages. */
-export function valueTypeOf(key: ConfigKey): ValueType {
-  const { type, blocks } = specOf(key);
-  if (type === 'duration') return { type, min: -Infinity };
-  if (type !== 'blocks') return { type };
-  assert(blocks !== undefined, `the key table must define the blocks of '${key}'`);
-  return { type, blocks };
-}
-
 export function groupOf(key: ConfigKey): string {
   return Object.entries(GROUPS).find(([, keys]) => Object.hasOwn(keys, key))?.[0] ?? '';
-}
-
-/** Finds a configuration key by name. The lookup ignores case, because keys in JSON files are case-insensitive. */
-export function findKey(text: string): ConfigKey | undefined {
-  const lower = text.toLowerCase();
-  return CONFIG_KEYS.find((key) => key === lower);
 }

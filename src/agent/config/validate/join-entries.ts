@@ -1,5 +1,5 @@
-import { CodedError } from '../../base/errors.ts';
-import { cloudAutoJoinError, isCloudAutoJoin } from '../../runtime/network/resolve.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { cloudAutoJoinError, isCloudAutoJoin } from '../../../runtime/network/resolve.ts';
 import type { ConfigValues } from '../table/table.ts';
 
 /**

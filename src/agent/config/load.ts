@@ -1,0 +1,63 @@
+import type { CodedError } from '../../base/errors.ts';
+import { readAllSources } from '../../config/load.ts';
+import type { Diagnostic } from '../../config/read/diagnostic.ts';
+import type { SourceFile } from '../../config/read/file.ts';
+import type { GivenFlag } from '../../config/read/flags.ts';
+import type { MergedConfig } from '../../config/read/merge.ts';
+import type { Environment } from '../../system/programs.ts';
+import type { AgentConfig, CheckedConfig } from './config.ts';
+import type { ConfigHost } from './host.ts';
+import type { ConfigValues } from './table/table.ts';
+import { CONFIG_TABLE } from './table/table.ts';
+import { checkConfig } from './validate/validate.ts';
+
+export interface ReadConfiguration {
+  /**
+   * The configuration files in the order they were read. For a configuration directory, the list contains the
+   * directory's files.
+   */
+  readonly files: readonly SourceFile[];
+  readonly merged: MergedConfig<ConfigValues>;
+  /** Undefined if the values are invalid. */
+  readonly config: AgentConfig | undefined;
+  /** Errors that prevent the agent from starting. */
+  readonly faults: readonly Diagnostic[];
+  /** The first error, with Serf's message. */
+  readonly error: CodedError | undefined;
+  /** Warnings, which do not prevent the agent from starting. */
+  readonly notes: readonly string[];
+}
+
+/** Reads and validates all sources (defaults, files, environment, flags), continuing after errors. */
+export async function readConfiguration(
+  flags: readonly GivenFlag[],
+  env: Environment,
+  host: ConfigHost,
+): Promise<ReadConfiguration> {
+  const { files, merged, ...read } = await readAllSources(CONFIG_TABLE, flags, env);
+  const checked = await checkConfig(merged, host);
+  const refusals = 'error' in checked ? [...read.refusals, checked] : read.refusals;
+  return {
+    files,
+    merged,
+    config: 'error' in checked ? undefined : checked.config,
+    faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
+    error: refusals[0]?.error,
+    notes: [...read.notes, ...checked.notes],
+  };
+}
+
+/**
+ * Loads the agent's configuration.
+ *
+ * @throws CodedError for the first error, with the line to print
+ */
+export async function loadConfig(
+  flags: readonly GivenFlag[],
+  env: Environment,
+  host: ConfigHost,
+): Promise<CheckedConfig> {
+  const { config, notes, error } = await readConfiguration(flags, env, host);
+  if (config === undefined || error !== undefined) throw error;
+  return { config, notes };
+}
