@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer, bytesOfText, textOfBytes } from '../base/bytes.ts';
 
-/** Formats text and JSON so that the output matches Serf's byte for byte (agent.md 15.1, 15.3). */
+/** Formats JSON so that the output matches Serf's byte for byte (agent.md 15.3). */
 
 /** A value to print as JSON. As in Go, objects (structs) keep their field order, and maps are sorted by key. */
 export type Json =
@@ -12,36 +12,6 @@ export type Json =
   | readonly Json[]
   | ReadonlyMap<string, Json>
   | { readonly [key: string]: Json };
-
-const GAP = '  ';
-
-/**
- * Formats rows in Serf's column layout. Cells are trimmed and separated by two spaces. Every cell except the last in a
- * row is padded, based on its character count.
- */
-export function columns(rows: readonly (readonly string[])[]): string {
-  const cells = rows.map((row) => row.map((cell) => cell.trim()));
-  const widths: number[] = [];
-  for (const row of cells) {
-    row.forEach((cell, column) => {
-      widths[column] = Math.max(widths[column] ?? 0, characters(cell));
-    });
-  }
-  return cells
-    .map((row) =>
-      row.map((cell, i) => (i === row.length - 1 ? cell : pad(cell, widths[i] as number))).join(GAP),
-    )
-    .join('\n');
-}
-
-/** Counts characters, not UTF-16 code units. */
-export function characters(text: string): number {
-  return [...text].length;
-}
-
-function pad(text: string, width: number): string {
-  return text + ' '.repeat(width - characters(text));
-}
 
 /** Sorts entries by the bytes of their keys, which is how Go sorts strings. */
 export function sortedByBytes<T>(entries: Iterable<readonly [string, T]>): (readonly [string, T])[] {

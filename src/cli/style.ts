@@ -53,10 +53,10 @@ export function nameText(name: string, { interactive }: { readonly interactive: 
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\u33ff\u3400-\u4dbf\u4e00-\u9fff\ua000-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1f64f}\u{1f680}-\u{1f6ff}\u{1f900}-\u{1f9ff}\u{20000}-\u{3fffd}]/u;
 
-/** The width of printable text in terminal cells. */
+/** The width of printable text in terminal cells. Colour codes have no width. */
 export function cells(text: string): number {
   let count = 0;
-  for (const character of text) count += cellsOf(character);
+  for (const character of text.replace(/\ud9ff\[\d+m/g, '')) count += cellsOf(character);
   return count;
 }
 

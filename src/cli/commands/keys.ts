@@ -9,7 +9,8 @@ import {
   withAgent,
 } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
-import { columns, goJson, type Json, sortedByBytes } from '../format.ts';
+import { goJson, type Json, sortedByBytes } from '../format.ts';
+import { serfTable } from '../layout.ts';
 import { nameText } from '../style.ts';
 
 interface Messages {
@@ -122,7 +123,9 @@ function succeed(
   for (const [message, nodes] of warned) out.error(`warning: ${nodes.join(', ')}: ${message}`);
   if (request.action !== 'list') return;
   out.line('');
-  out.line(columns(sortedByBytes(report.keys).map(([key, count]) => [key, `[${count}/${report.numNodes}]`])));
+  out.line(
+    serfTable(sortedByBytes(report.keys).map(([key, count]) => [key, `[${count}/${report.numNodes}]`])),
+  );
 }
 
 /** Serf's response from a member that has encryption disabled. */
@@ -130,7 +133,7 @@ const NO_KEYRING = 'No keyring to modify';
 
 function reportFailure({ messages }: KeyReport, error: string, { screen }: CommandContext): Error {
   const rows = sortedByBytes(messages).map(([node, text]) => ['failed:', nameText(node, screen), text]);
-  const table = rows.length === 0 ? '' : `${columns(rows)}\n`;
+  const table = rows.length === 0 ? '' : `${serfTable(rows)}\n`;
   // Show the hint only on a terminal, because scripts expect Serf's exact text.
   const isPlain = screen.showsErrors && [...messages.values()].some((text) => text.startsWith(NO_KEYRING));
   const step = isPlain

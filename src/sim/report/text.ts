@@ -1,3 +1,4 @@
+import { wrapWords } from '../../base/wrap.ts';
 import { bytes, conditionsText, perSecond, seconds } from './format.ts';
 import type { Percentiles, Results } from './results.ts';
 
@@ -59,13 +60,7 @@ function conditions(results: Results): string[] {
 
 /** Wraps text to the report's width, allowing for the indent. */
 function wrapped(text: string): string[] {
-  const lines: string[] = [''];
-  for (const word of text.split(' ')) {
-    const line = lines.at(-1) ?? '';
-    if (line.length + word.length + 3 > WIDTH) lines.push(word);
-    else lines[lines.length - 1] = line === '' ? word : `${line} ${word}`;
-  }
-  return lines;
+  return wrapWords(text.split(' '), WIDTH - 2, (word) => word.length);
 }
 
 function stepLines({ steps }: Results, paint: TextPaint): string[] {

@@ -1,54 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../../src/base/bytes.ts';
-import { columns, goJson } from '../../../src/cli/format.ts';
-
-describe('columns', () => {
-  it('pads all cells but the last to the widest, two spaces apart', () => {
-    expect(
-      columns([
-        ['a', '127.0.0.1:7946', 'alive', 'role=web'],
-        ['longer', '10.0.0.1:1', 'failed', ''],
-      ]),
-    ).toBe('a       127.0.0.1:7946  alive   role=web\nlonger  10.0.0.1:1      failed  ');
-  });
-
-  it('counts characters, not bytes or UTF-16 units', () => {
-    expect(
-      columns([
-        ['größe', 'x'],
-        ['😀', 'x'],
-        ['abcdef', 'x'],
-      ]),
-    ).toBe('größe   x\n😀       x\nabcdef  x');
-  });
-
-  it('counts each byte that is not UTF-8 as one character', () => {
-    const name = textOfBytes(Uint8Array.of(0xff, 0xfe));
-    expect(
-      columns([
-        [name, 'x'],
-        ['abc', 'x'],
-      ]),
-    ).toBe(`${name}   x\nabc  x`);
-  });
-
-  it('trims cells', () => {
-    expect(
-      columns([
-        [' a ', ' b '],
-        ['ccc', 'd'],
-      ]),
-    ).toBe('a    b\nccc  d');
-  });
-
-  it('does not pad a cell that ends a shorter row', () => {
-    expect(columns([['a'], ['bbb', 'c']])).toBe('a\nbbb  c');
-  });
-
-  it('are empty for empty input', () => {
-    expect(columns([])).toBe('');
-  });
-});
+import { goJson } from '../../../src/cli/format.ts';
 
 describe('JSON is laid out as Go lays it out', () => {
   it('indents by two, keeps object order and sorts maps by bytes', () => {

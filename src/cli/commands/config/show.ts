@@ -5,7 +5,7 @@ import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.
 import type { Origin } from '../../../config/read/merge.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
-import { characters } from '../../format.ts';
+import { tableLines } from '../../layout.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
 import { configArguments, configFlags, JSON_FLAG, showDiagnostics } from './report.ts';
@@ -79,16 +79,11 @@ function record(rows: readonly Row[], withOrigin: boolean): Readonly<Record<stri
 
 /** Formats the configuration as a table. The value is the last column, because it may be longer than a line. */
 function table(rows: readonly Row[], withOrigin: boolean, paint: Palette): readonly string[] {
-  const cells = rows.map((row) => {
-    const from = row.origins.map(({ source, at }) => (at === '' ? source : at)).join(', ');
-    return { row, key: row.key, from, value: JSON.stringify(row.value) };
-  });
-  const keyWidth = Math.max(0, ...cells.map(({ key }) => characters(key)));
-  const fromWidth = Math.max(0, ...cells.map(({ from }) => characters(from)));
-  return cells.map(({ row, key, from, value }) => {
-    const middle = withOrigin ? `${from}${' '.repeat(fromWidth - characters(from))}  ` : '';
-    const name = key.padEnd(keyWidth);
-    if (!row.stated) return paint.dim(`${name}  ${middle}${value}`);
-    return `${paint.bold(name)}  ${paint.green(middle)}${value}`;
-  });
+  return tableLines(
+    rows.map(({ key, value, origins, stated }) => {
+      const from = withOrigin ? [origins.map(({ source, at }) => (at === '' ? source : at)).join(', ')] : [];
+      const json = JSON.stringify(value);
+      return stated ? [paint.bold(key), ...from.map(paint.green), json] : [key, ...from, json].map(paint.dim);
+    }),
+  );
 }

@@ -1,9 +1,9 @@
 import type { HandlerRecord, HandlerTestRecord, RunRecord } from '../../../api/handlers.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { clock } from '../../../system/local-time.ts';
-import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
+import { GAP, nextColumnAt, tableLines } from '../../layout.ts';
+import { clip, type Paint, type Palette, printable } from '../../style.ts';
 
-const GAP = '  ';
 /**
  * Even on a narrow terminal, a handler's command is never truncated to less than this width. JSON output is never
  * truncated.
@@ -36,26 +36,22 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
     // includes the command.
     handler.name.endsWith(handler.command) ? '' : printable(handler.command),
   ]);
-  const widths = head.map((word, i) => Math.max(...[word, ...rows.map((row) => row[i] ?? '')].map(cells)));
-  const before = widths.slice(0, -1).reduce((sum, one) => sum + one + GAP.length, 0);
-  const available = Math.max(MIN_COMMAND_WIDTH, width - before);
-  const line = (row: readonly string[], paints: readonly (Paint | undefined)[]): string =>
-    row
-      .map((cell, i) => {
-        const last = i === row.length - 1;
-        const text = last ? clip(cell, available) : fill(cell, widths[i] ?? 0);
-        return (paints[i] ?? same)(text);
-      })
-      .join(GAP)
-      .trimEnd();
-  const lines = [
-    line(
-      head,
-      head.map(() => paint.dim),
-    ),
-  ];
+  const available = Math.max(
+    MIN_COMMAND_WIDTH,
+    width - nextColumnAt([head, ...rows].map((row) => row.slice(0, -1))),
+  );
+  const [heading = '', ...body] = tableLines([
+    head,
+    ...handlers.map((handler, at) => {
+      const paints = rowPaints(handler, paint);
+      return (rows[at] ?? []).map((cell, i) =>
+        (paints[i] ?? same)(i === head.length - 1 ? clip(cell, available) : cell),
+      );
+    }),
+  ]);
+  const lines = [paint.dim(heading)];
   handlers.forEach((handler, i) => {
-    lines.push(line(rows[i] ?? [], rowPaints(handler, paint)));
+    lines.push(body[i] ?? '');
     for (const hold of handler.holds) lines.push(paint.yellow(`${GAP}held: ${printable(hold)}`));
   });
   return lines.join('\n');

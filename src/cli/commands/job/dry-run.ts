@@ -1,8 +1,9 @@
 import type { JobCandidate, JobPlan } from '../../../api/jobs.ts';
 import { span } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
+import { titledTable } from '../../layout.ts';
 import { type Palette, printable } from '../../style.ts';
-import { planText, table } from './text.ts';
+import { planText } from './text.ts';
 
 /** Formats the plan that `job run -dry-run` prints. The targets are in the order of execution. */
 export function dryRunText(
@@ -19,7 +20,10 @@ export function dryRunText(
     const checks = [(drain || reboot) && 'wait for passing checks', drain && 'return to service'];
     const expected =
       [...steps, ...checks].filter(Boolean).join(', ') + (target === canary ? ' (canary)' : '');
-    return [printable(node), obstacle ? `${obstacle.state}: ${printable(obstacle.reason)}` : expected];
+    return [
+      printable(node),
+      obstacle ? paint.yellow(`${obstacle.state}: ${printable(obstacle.reason)}`) : expected,
+    ];
   });
   const drainLines = [
     `Healthy instances to keep per service: ${minHealthy ?? '1 if the service has more than one instance'}`,
@@ -31,8 +35,6 @@ export function dryRunText(
     ...(targets.some(({ drain }) => drain) ? drainLines : []),
     `Standard input: ${inputBytes === 0 ? 'none' : plural(inputBytes, 'byte')}`,
     '',
-    table(['NODE', 'PLAN'], rows, paint, (row, column) =>
-      column === 1 && targets[row]?.obstacle ? paint.yellow : undefined,
-    ),
+    titledTable(['NODE', 'PLAN'], rows, paint),
   ].join('\n');
 }

@@ -4,9 +4,10 @@ import { clock } from '../../../system/local-time.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
+import { titledTable } from '../../layout.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
-import { countsText, statePaint, table } from './text.ts';
+import { countsText, statePaint } from './text.ts';
 
 export const command = defineCommand({
   command: 'job list',
@@ -37,16 +38,16 @@ function jobsText({ node, jobs }: JobList, paint: Palette): string {
     timeoutMs > 0 ? span(timeoutMs) : 'none',
     ...[drain, reboot, signed].map((flag) => (flag ? 'yes' : 'no')),
   ]);
-  return table(['JOB', 'TIMEOUT', 'DRAIN', 'REBOOT', 'SIGNED'], rows, paint);
+  return titledTable(['JOB', 'TIMEOUT', 'DRAIN', 'REBOOT', 'SIGNED'], rows, paint);
 }
 
 function runsText({ node, runs }: JobList, paint: Palette): string {
   if (runs.length === 0) return `${printable(node)} has not coordinated or taken part in any run.`;
   const now = new Date();
-  const rows = runs.map((run) =>
-    [run.id, run.job, run.state, clock(run.startedAt, now), run.by, countsText(run)].map(printable),
-  );
-  return table(['RUN', 'JOB', 'STATE', 'STARTED', 'BY', 'TARGETS'], rows, paint, (row, column) =>
-    column === 2 ? statePaint(runs[row]?.state ?? 'running', paint) : undefined,
-  );
+  const rows = runs.map((run) => [
+    ...[run.id, run.job].map(printable),
+    statePaint(run.state, paint)(printable(run.state)),
+    ...[clock(run.startedAt, now), run.by, countsText(run)].map(printable),
+  ]);
+  return titledTable(['RUN', 'JOB', 'STATE', 'STARTED', 'BY', 'TARGETS'], rows, paint);
 }

@@ -11,7 +11,8 @@ import {
 } from '../../../api/jobs.ts';
 import { span } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
-import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
+import { GAP, tableLines, titledTable } from '../../layout.ts';
+import { clip, type Paint, type Palette, printable } from '../../style.ts';
 import { nodeList } from './node-list.ts';
 import { groupBy } from './outputs.ts';
 
@@ -70,54 +71,27 @@ function detailIn(run: RunStatus, target: TargetRecord): string {
 /** Formats one line for each group of targets that have the same state and the same reason. */
 export function groupLines(targets: readonly TargetRecord[], run: RunStatus, paint: Palette): string[] {
   const groups = [...groupBy(targets, (target) => `${target.state} ${detailOf(target)}`).values()];
-  const width = groups.reduce((widest, [{ state }]) => Math.max(widest, state.length), 0);
-  return groups.map((group) => {
+  const rows = groups.map((group) => {
     const [first] = group;
     const detail = detailIn(run, first);
-    const label = statePaint(first.state, paint)(fill(stateLabel(first.state), width));
-    return `  ${label}  ${nodeList(group.map(({ node }) => node))}${detail && `: ${detail}`}`;
+    const label = statePaint(first.state, paint)(stateLabel(first.state));
+    return [label, `${nodeList(group.map(({ node }) => node))}${detail && `: ${detail}`}`];
   });
-}
-
-/**
- * Formats a table whose last column is not padded. `paintOf` returns the colour of each cell, except in the heading
- * row.
- */
-export function table(
-  titles: readonly string[],
-  rows: readonly (readonly string[])[],
-  paint: Palette,
-  paintOf: (row: number, column: number) => Paint | undefined = () => undefined,
-): string {
-  const widths = titles.map((title, column) =>
-    rows.reduce((widest, row) => Math.max(widest, cells(row[column] ?? '')), title.length),
-  );
-  const line = (row: readonly string[], colour: (column: number) => Paint | undefined): string =>
-    row
-      .map(
-        (cell, column) =>
-          (colour(column)?.(cell) ?? cell) + fill(cell, widths[column] ?? 0).slice(cell.length),
-      )
-      .join('  ')
-      .trimEnd();
-  const body = rows.map((row, at) => line(row, (column) => paintOf(at, column)));
-  return [paint.bold(line(titles, () => undefined)), ...body].join('\n');
+  return tableLines(rows).map((line) => GAP + line);
 }
 
 export function targetTable(run: RunStatus, paint: Palette): string {
   const { targets } = run;
   const rows = targets.map((target) => [
     printable(target.node),
-    stateLabel(target.state),
+    statePaint(target.state, paint)(stateLabel(target.state)),
     target.durationMs === undefined ? '' : span(target.durationMs),
     `${target.outputBytes ?? ''}`,
     [detailIn(run, target), target.signer ? `signed by ${printable(target.signer)}` : '']
       .filter(Boolean)
       .join('; '),
   ]);
-  return table(['NODE', 'STATE', 'TIME', 'OUTPUT (BYTES)', 'DETAILS'], rows, paint, (row, column) =>
-    column === 1 ? statePaint(targets[row]?.state ?? 'waiting', paint) : undefined,
-  );
+  return titledTable(['NODE', 'STATE', 'TIME', 'OUTPUT (BYTES)', 'DETAILS'], rows, paint);
 }
 
 /** Describes the run's result, or its progress if the run has not ended. */

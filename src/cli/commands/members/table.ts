@@ -2,15 +2,17 @@ import { outOfService } from '../../../api/service.ts';
 import { isInternalTag } from '../../../api/services.ts';
 import { hostPort, ipText } from '../../../base/address.ts';
 import { plural } from '../../../base/text.ts';
+import { wrapWords } from '../../../base/wrap.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
-import { columns, type Json, sortedByBytes } from '../../format.ts';
+import { type Json, sortedByBytes } from '../../format.ts';
+import { nextColumnAt, serfTable, tableLines } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
 /** Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals. */
 
 /** Formats the members exactly as Serf does. */
 export function membersText(members: readonly MemberInfo[], detailed: boolean): string {
-  return columns(members.map((member) => plainRow(member, detailed))).trim();
+  return serfTable(members.map((member) => plainRow(member, detailed))).trim();
 }
 
 function plainRow(member: MemberInfo, detailed: boolean): string[] {
@@ -18,7 +20,7 @@ function plainRow(member: MemberInfo, detailed: boolean): string[] {
   return detailed ? [...row, ...versionCells(member)] : row;
 }
 
-/** Returns a member's version cells: Serf's two protocol version columns, and the release if the member runs reeve. */
+/** Returns a member's version cells: Serf's two protocol version serfTable, and the release if the member runs reeve. */
 function versionCells({ delegateCur, delegateMin, delegateMax, agent }: MemberInfo): string[] {
   const range = `Available Protocol Range: [${delegateMin}, ${delegateMax}]`;
   return [`Protocol Version: ${delegateCur}`, range, ...(agent === undefined ? [] : [`Agent: ${agent}`])];
@@ -93,7 +95,6 @@ function sinceText(since: string | undefined, now: Date): string {
   return at.toDateString() === now.toDateString() ? time : `${at.toDateString().slice(4, 10)} ${time}`;
 }
 
-const GAP = '  ';
 /** The minimum width of the tags column. If less space is left, tags are printed on separate, indented lines. */
 const MIN_TAGS_WIDTH = 20;
 const BELOW = '    ';
@@ -112,82 +113,37 @@ export function membersTable(members: readonly MemberInfo[], options: TableOptio
     ...(detailed ? ['PROTOCOL', 'AGENT'] : []),
   ];
   const rows = members.map((member) => [
-    printable(member.name),
-    addressText(member),
-    member.status,
-    ...notes.map(({ cell }) => cell(member)),
+    paint.bold(printable(member.name)),
+    paint.dim(addressText(member)),
+    statusPaint(member.status, paint)(member.status),
+    ...notes.map(({ cell }) => paint.dim(cell(member))),
     ...(detailed
-      ? [`${member.delegateCur} [${member.delegateMin}-${member.delegateMax}]`, member.agent ?? '']
+      ? [`${member.delegateCur} [${member.delegateMin}-${member.delegateMax}]`, member.agent ?? ''].map(
+          paint.dim,
+        )
       : []),
   ]);
-  const widths = heading.map((title, i) => Math.max(title.length, ...rows.map((row) => cells(row[i] ?? ''))));
-  const paints: Paint[] = [
-    paint.bold,
-    paint.dim,
-    (text) => text,
-    ...notes.map(() => paint.dim),
-    paint.dim,
-    paint.dim,
-  ];
-  const used = widths.reduce((sum, width) => sum + width + GAP.length, 0);
-  const lines = [
-    paint.dim(
-      clip([...heading.map((title, i) => fill(title, widths[i] ?? 0)), 'TAGS'].join(GAP), options.width),
-    ),
-  ];
-  members.forEach((member, index) => {
-    const painted = (rows[index] ?? []).map((text, i) => {
-      const paintCell = i === 2 ? statusPaint(member.status, paint) : (paints[i] as Paint);
-      return paintCell(fill(text, widths[i] ?? 0));
-    });
-    lines.push(
-      ...withTags(
-        painted.join(GAP),
-        tagWords(member, options.hidesInternalTags).map(printable),
-        used,
-        options,
-      ),
-    );
-  });
-  return lines;
+  const tagsAt = nextColumnAt([heading, ...rows]);
+  const [titles = '', ...starts] = tableLines([[...heading, 'TAGS'], ...rows]);
+  const body = members.flatMap((member, at) =>
+    withTags(starts[at] ?? '', tagWords(member, options.hidesInternalTags).map(printable), tagsAt, options),
+  );
+  return [paint.dim(clip(titles, options.width)), ...body];
 }
 
-/**
- * Appends the tags to a member's row. `used` is the current width of the row, in terminal cells. Tags that do
- * not fit in the row go on the next lines.
- */
-function withTags(start: string, words: readonly string[], used: number, options: TableOptions): string[] {
+/** Appends the tags to a member's row, in the column `tagsAt`. Tags that do not fit in the row go on the next lines. */
+function withTags(start: string, words: readonly string[], tagsAt: number, options: TableOptions): string[] {
   const { paint, width } = options;
-  const available = width - used;
+  const available = width - tagsAt;
   if (options.clip) {
     const shown = clip(words.join(' '), Math.max(available, 0));
-    return [shown === '' ? start : start + GAP + paint.dim(shown)];
+    return [shown === '' ? start : fill(start, tagsAt) + paint.dim(shown)];
   }
   const beside = available >= MIN_TAGS_WIDTH;
-  const lines = wrapWords(words, beside ? available : width - BELOW.length).map((line) =>
-    line.map((word) => paintTag(word, paint)).join(' '),
-  );
-  if (!beside) return [start, ...lines.map((line) => BELOW + line)];
-  const [first, ...more] = lines;
-  return [first === undefined ? start : start + GAP + first, ...more.map((line) => ' '.repeat(used) + line)];
-}
-
-/** Wraps words into lines of at most `width` cells. A word that is wider than `width` gets its own line. */
-export function wrapWords(words: readonly string[], width: number): string[][] {
-  const lines: string[][] = [];
-  let left = 0;
-  for (const word of words) {
-    const size = cells(word) + 1;
-    const line = lines.at(-1);
-    if (line === undefined || size > left) {
-      lines.push([word]);
-      left = width + 1 - size;
-    } else {
-      line.push(word);
-      left -= size;
-    }
-  }
-  return lines;
+  const painted = words.map((word) => paintTag(word, paint));
+  const lines = wrapWords(painted, beside ? available : width - BELOW.length, cells);
+  if (!beside || lines.length === 0) return [start, ...lines.map((line) => BELOW + line)];
+  return lines.map((line, at) => fill(at === 0 ? start : '', tagsAt) + line);
 }
 
 function paintTag(word: string, paint: Palette): string {

@@ -3,6 +3,7 @@ import type { Choice } from '../../../recipes/options.ts';
 import { notesOf } from '../../../recipes/options.ts';
 import { unifiedDiff } from '../../../render/diff.ts';
 import { goJson, type Json } from '../../format.ts';
+import { GAP, tableLines } from '../../layout.ts';
 import type { NextStep } from './agents.ts';
 
 const STATE_LABELS = {
@@ -31,12 +32,12 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   if (written.length === 0) {
     return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
   }
-  const width = Math.max(...written.map(({ path }) => path.length));
-  const rows = written.map(({ path, what, standing }) => {
+  const files = written.map(({ path, what, standing }) => {
     const kept =
       standing === 'edited' || standing === 'foreign' ? `; the previous version is saved as ${path}.old` : '';
-    return `  ${path.padEnd(width)}  ${what}, ${STATE_LABELS[standing]}${kept}`;
+    return [path, `${what}, ${STATE_LABELS[standing]}${kept}`];
   });
+  const rows = tableLines(files).map((line) => GAP + line);
   const lists = recipe.lists.statuses.join(', ');
   const keeps =
     target === ''

@@ -5,7 +5,8 @@ import { editedFiles, installedIn } from '../../../recipes/record.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { outputFormat } from '../../flags.ts';
-import { columns, goJson } from '../../format.ts';
+import { goJson } from '../../format.ts';
+import { tableLines } from '../../layout.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 
 export const command = defineCommand({
@@ -51,7 +52,7 @@ export const command = defineCommand({
       what,
       copies.map(copyText).join(', ') || '-',
     ]);
-    out.line(columns([['NAME', 'DESCRIPTION', 'INSTALLED'], ...cells]));
+    out.line(tableLines([['NAME', 'DESCRIPTION', 'INSTALLED'], ...cells]).join('\n'));
     for (const { name, recipe } of own) out.line(`\nAlso installed: ${name}, from ${recipe}`);
     out.line(
       `\n'${program} recipe show NAME' describes a recipe, '${program} recipe add NAME' installs a recipe.`,

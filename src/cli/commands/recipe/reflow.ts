@@ -1,4 +1,4 @@
-import { cells } from '../../style.ts';
+import { wrap } from '../../layout.ts';
 
 /** Maximum line width, even on a wider terminal, because longer lines are hard to read. */
 const MAX_WIDTH = 100;
@@ -35,15 +35,8 @@ export function reflowed(page: string, columns: number): string {
 }
 
 function wrapped(text: string, indent: string, width: number): string[] {
-  const lines: string[] = [];
-  const [, start = '', rest = ''] = /^(\s*(?:[-*] )?)(.*)$/s.exec(text) ?? [];
-  let line = start;
-  for (const word of rest.split(' ')) {
-    const isFirst = line.trim() === '' || line === start;
-    if (!isFirst && cells(line) + 1 + cells(word) > width) {
-      lines.push(line);
-      line = indent + word;
-    } else line += isFirst ? word : ` ${word}`;
-  }
-  return [...lines, line];
+  const start = text.slice(0, indent.length);
+  return wrap(text.slice(indent.length), width - indent.length).map(
+    (line, at) => (at === 0 ? start : indent) + line,
+  );
 }

@@ -6,7 +6,9 @@ import type { Recipe } from '../../../recipes/recipe.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { FORMAT_FLAGS, outputFormat } from '../../flags.ts';
-import { characters, columns, goJson, type Json } from '../../format.ts';
+import { goJson, type Json } from '../../format.ts';
+import { nextColumnAt, tableLines } from '../../layout.ts';
+import { cells, fill } from '../../style.ts';
 import { reflowed } from './reflow.ts';
 
 const MARGIN = '  ';
@@ -75,16 +77,18 @@ function optionsText({ options }: Recipe, width: number | undefined): string {
     preset: preset === undefined ? '(required)' : preset === '' ? '(none)' : preset,
     what,
   }));
-  const cells = rows.map(({ option, preset, what }) => [option, preset, what]);
-  const table = columns([['OPTION', 'DEFAULT', 'DESCRIPTION'], ...cells]).replace(/^/gm, MARGIN);
-  if (width === undefined || table.split('\n').every((line) => characters(line) <= width)) return table;
-  const column = Math.max(...rows.map(({ option }) => characters(option))) + 2;
+  const table = tableLines([
+    ['OPTION', 'DEFAULT', 'DESCRIPTION'],
+    ...rows.map(({ option, preset, what }) => [option, preset, what]),
+  ]).map((line) => MARGIN + line);
+  if (width === undefined || table.every((line) => cells(line) <= width)) return table.join('\n');
+  const column = nextColumnAt(rows.map(({ option }) => [option]));
   const indent = MARGIN + ' '.repeat(column);
   const beside = (text: string): string =>
     reflowed(text, width - indent.length).replaceAll('\n', `\n${indent}`);
   return rows
     .map(({ option, preset, what }) => {
-      const head = MARGIN + option + ' '.repeat(column - characters(option));
+      const head = MARGIN + fill(option, column);
       const below = /^\((required|none)\)$/.test(preset) ? preset : `Default: ${preset}`;
       return `${head}${beside(what)}\n${indent}${beside(below)}`;
     })

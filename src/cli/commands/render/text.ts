@@ -6,7 +6,7 @@ import type {
 } from '../../../api/renderers.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
-import { columns } from '../../format.ts';
+import { tableLines } from '../../layout.ts';
 
 /**
  * If a renderer's command has failed, the list of renderers shows at most this many lines of the command's output, so
@@ -25,7 +25,7 @@ export function renderersText(renderers: readonly RendererRecord[]): string {
     lastText(renderer),
   ]);
   const details = renderers.flatMap(problems);
-  const table = columns([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]);
+  const table = tableLines([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]).join('\n');
   return details.length === 0 ? table : `${table}\n\n${details.join('\n')}`;
 }
 

@@ -6,7 +6,7 @@ import {
 } from '../../../api/settings.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
-import { columns } from '../../format.ts';
+import { tableLines } from '../../layout.ts';
 import { clip, printable } from '../../style.ts';
 
 /** The text output of `reeve setting`. */
@@ -32,7 +32,7 @@ export function listText({ settings }: SettingList, now: Date): string {
     printable(`${by} at ${node}`),
     clock(at, now),
   ]);
-  return columns([['KEY', 'VALUE', 'SET BY', 'WHEN'], ...rows]);
+  return tableLines([['KEY', 'VALUE', 'SET BY', 'WHEN'], ...rows]).join('\n');
 }
 
 export function changeText({ key, value, members, confirmed, missing }: SettingChange): string {

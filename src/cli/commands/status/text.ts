@@ -1,8 +1,8 @@
 import type { HealthProblem } from '../../../api/health.ts';
 import { ACTIVE_STATES, RESULTS, type RunSummary } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
+import { GAP, wrap } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
-import { wrapWords } from '../members/table.ts';
 import {
   type ClusterStatus,
   type DutyOwners,
@@ -11,7 +11,6 @@ import {
   type ServiceCount,
 } from './collect.ts';
 
-const GAP = '  ';
 const COLUMN_GAP = '    ';
 const MAX_NAME_WIDTH = 28;
 const MAX_OWNERS_WIDTH = 40;
@@ -178,7 +177,7 @@ function grid(entries: readonly Entry[], width: number, rows: number, command: s
   const shown = entries.length <= rows * columns ? entries : entries.slice(0, (rows - 1) * columns);
   const texts = shown.map(
     ({ name, value, paint }) =>
-      `${fill(clip(printable(name), nameWidth), nameWidth)}${GAP}${paint(value)}${' '.repeat(valueWidth - cells(value))}`,
+      `${fill(clip(printable(name), nameWidth), nameWidth)}${GAP}${fill(paint(value), valueWidth)}`,
   );
   const lines = Array.from({ length: Math.ceil(texts.length / columns) }, (_, row) =>
     texts
@@ -199,9 +198,7 @@ function problemLines(
   const colourOf = ({ severity }: HealthProblem): Paint =>
     severity === 'critical' ? paint.red : paint.yellow;
   const wrapped = (text: string): readonly string[] =>
-    wrapWords(printable(text).split(' '), width - GAP.length).map((words) =>
-      clip(words.join(' '), width - GAP.length),
-    );
+    wrap(printable(text), width - GAP.length).map((line) => clip(line, width - GAP.length));
   const complete = problems.flatMap((problem) => [
     ...wrapped(problem.text).map((line, at) => colourOf(problem)((at === 0 ? '- ' : GAP) + line)),
     ...wrapped(problem.next).map((line) => paint.dim(GAP + line)),

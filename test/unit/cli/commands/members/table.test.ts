@@ -66,7 +66,7 @@ describe('the list of members on a terminal', () => {
 
   it('is coloured where that is wanted', async () => {
     const { stdout } = await run(['members'], { client, screen: { ...terminal, colours: true } });
-    expect(stdout).toContain('\u001b[32malive \u001b[39m');
+    expect(stdout).toContain('\u001b[32malive\u001b[39m');
     expect(stdout).toContain('\u001b[31mfailed\u001b[39m');
   });
 
@@ -79,7 +79,7 @@ describe('the list of members on a terminal', () => {
       `${' '.repeat(30)}b=${'2'.repeat(20)} c=3`,
     ]);
     expect(lines(40)).toEqual([
-      'n     127.0.0.1:7946  alive ',
+      'n     127.0.0.1:7946  alive',
       `    a=${'1'.repeat(20)}`,
       `    b=${'2'.repeat(20)} c=3`,
     ]);

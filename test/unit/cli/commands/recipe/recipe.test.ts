@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { shown } from '../../../../../src/cli/commands/recipe/show.ts';
 import { recipeDirectory } from '../../../../../src/cli/entry.ts';
-import { characters } from '../../../../../src/cli/format.ts';
+import { cells } from '../../../../../src/cli/style.ts';
 import { findRecipe, recipeNames } from '../../../../../src/recipes/find.ts';
 import { scratch } from '../../../recipes/samples.ts';
 import { run } from '../../fake-context.ts';
@@ -278,7 +278,7 @@ describe('recipe list, show, test and remove', () => {
     const recipe = findRecipe(recipeDirectory(), name);
     const lines = shown(recipe, `reeve recipe add ${name}`, 80).flatMap((text) => text.split('\n'));
     // Where the package is installed is nobody's choice here.
-    const long = lines.filter((line) => characters(line) > 80 && !line.includes(recipe.folder));
+    const long = lines.filter((line) => cells(line) > 80 && !line.includes(recipe.folder));
     expect(long).toEqual([]);
     for (const { what } of recipe.options.values()) expect(lines.join(' ')).toContain(what.split(' ')[0]);
   });

@@ -1,0 +1,58 @@
+import { wrapWords } from '../base/wrap.ts';
+import type { Palette } from './style.ts';
+import { cells } from './style.ts';
+
+/** Tables and wrapped text. Cells and words may be coloured. */
+
+/** The space between two columns. */
+export const GAP = '  ';
+
+type Rows = readonly (readonly string[])[];
+
+/** Returns one line per row, with the columns aligned and without trailing spaces. */
+export function tableLines(rows: Rows): string[] {
+  return aligned(rows, cells).map((line) => line.trimEnd());
+}
+
+/** Formats a table with a bold heading. */
+export function titledTable(titles: readonly string[], rows: Rows, paint: Palette): string {
+  return tableLines([titles, ...rows])
+    .map((line, at) => (at === 0 ? paint.bold(line) : line))
+    .join('\n');
+}
+
+/**
+ * Formats rows as Serf does, byte for byte (agent.md 15.1). Cells are trimmed, their width is their number of
+ * characters, and a line whose last cell is empty keeps its trailing spaces.
+ */
+export function serfTable(rows: Rows): string {
+  const trimmed = rows.map((row) => row.map((cell) => cell.trim()));
+  return aligned(trimmed, (cell) => [...cell].length).join('\n');
+}
+
+/** The position at which a further column would start after these rows. */
+export function nextColumnAt(rows: Rows): number {
+  return columnWidths(rows, cells).reduce((sum, width) => sum + width + GAP.length, 0);
+}
+
+/** Wraps text at its spaces into lines of at most `width` cells. */
+export function wrap(text: string, width: number): string[] {
+  return wrapWords(text.split(' '), width, cells);
+}
+
+function aligned(rows: Rows, widthOf: (cell: string) => number): string[] {
+  const widths = columnWidths(rows, widthOf);
+  const padded = (cell: string, column: number): string =>
+    cell + ' '.repeat((widths[column] ?? 0) - widthOf(cell));
+  return rows.map((row) =>
+    row.map((cell, at) => (at === row.length - 1 ? cell : padded(cell, at))).join(GAP),
+  );
+}
+
+function columnWidths(rows: Rows, widthOf: (cell: string) => number): readonly number[] {
+  const widths: number[] = [];
+  for (const row of rows) {
+    for (const [column, cell] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, widthOf(cell));
+  }
+  return widths;
+}
