@@ -209,6 +209,14 @@ export class World {
     this.#timeline.runTo(this.now + ms);
   }
 
+  /** Runs the next event, if it is due by the time `until`. Otherwise advances the clock to `until` and returns false. */
+  step(until: Millis): boolean {
+    const isDue = this.#timeline.nextAt <= until;
+    if (isDue) this.#timeline.step();
+    else this.#timeline.runTo(until);
+    return isDue;
+  }
+
   /**
    * Runs until `done` returns true. Returns the elapsed time, or undefined if `limitMs` passed first. By default,
    * `done` is called after every event. If `everyMs` is set, `done` is called only at that interval, which suits
