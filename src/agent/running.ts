@@ -25,8 +25,15 @@ import { holdPort } from './restart/hold-port.ts';
 import type { PreparedRestart } from './restart/restart.ts';
 import type { Takeover } from './restart/successor.ts';
 import { agentBackend } from './rpc-backend.ts';
+import { KEYRING_FILE, savedFile, TAGS_FILE } from './saved-files.ts';
 import { startHttp } from './start-http.ts';
-import { readStartState, refuseConflicts, startCluster } from './start-node.ts';
+import {
+  type ClusterHooks,
+  readStartState,
+  refuseConflicts,
+  type StartState,
+  startCluster,
+} from './start-node.ts';
 import { startRpc } from './start-rpc.ts';
 import { lockStateDirectory } from './state-dir.ts';
 
@@ -259,10 +266,17 @@ async function prepareHost(
   const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
-  const history = new HistoryRecorder({ nodeName: config.nodeName, values, now, warn });
-  cleanups.push(() => history.stop());
-  const { protocol: protocolVersion, tags_file: file } = values;
-  const tags = new AgentTags({ tags: state.tags, protocolVersion, file, warn });
+  const history = new HistoryRecorder({ nodeName: config.nodeName, values, now, stores, warn });
+  // The cleanup of the stores waits for the last write, with a time limit.
+  cleanups.push(() => void history.stop());
+  const tagsFile = savedFile(stores, values.tags_file, TAGS_FILE);
+  const keyringFile = savedFile(stores, values.keyring_file, KEYRING_FILE);
+  const tags = new AgentTags({
+    tags: tagsFile?.inherited ?? state.tags,
+    protocolVersion: values.protocol,
+    save: tagsFile?.save,
+    warn,
+  });
   cleanups.push(() => tags.close());
   const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
   const startup: StartupHost = {
@@ -280,13 +294,13 @@ async function prepareHost(
     restartState: takeover?.handover.features,
     ...current,
   };
-  return { startup, keys: state.keys };
+  return { startup, keyring: { keys: keyringFile?.inherited ?? state.keys, saveKeyring: keyringFile?.save } };
 }
 
 async function startNode(
   { config, platform, end, cleanups }: Lifecycle,
   startup: StartupHost,
-  keys: readonly Uint8Array[],
+  { keys, saveKeyring }: Pick<StartState, 'keys'> & Pick<ClusterHooks, 'saveKeyring'>,
   takeover: Takeover | undefined,
 ): Promise<FeatureHost> {
   const { log, metrics, history, tags } = startup;
@@ -297,6 +311,7 @@ async function startNode(
     { keys, tags: tags.current },
     {
       resume: takeover?.handover.node,
+      saveKeyring,
       trace: log,
       metrics,
       onFinding: history.finding,
@@ -330,10 +345,10 @@ async function startNode(
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
   const { config, end, cleanups } = lifecycle;
   start.ui.heading('Starting Serf agent...');
-  const { startup, keys } = await prepareHost(lifecycle, start);
+  const { startup, keyring } = await prepareHost(lifecycle, start);
   const features = await startFeatures(
     startup,
-    () => startNode(lifecycle, startup, keys, start.takeover),
+    () => startNode(lifecycle, startup, keyring, start.takeover),
     (cleanup) => cleanups.push(cleanup),
     start.processHost.processes,
   );

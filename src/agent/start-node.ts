@@ -1,6 +1,6 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
+import { readKeyringFile } from '../config/keyring-file.ts';
 import { readTagsFile } from '../config/tags-file.ts';
 import { virtualIpsOf } from '../duties/virtual-ips.ts';
 import { requireStateDirectory } from '../jobs/config.ts';
@@ -70,7 +70,7 @@ export function refuseConflicts({ values, tags, encryptKey, jobs }: AgentConfig)
 }
 
 export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
-  Pick<ClusterOptions, 'metrics' | 'resume'>;
+  Pick<ClusterOptions, 'metrics' | 'resume' | 'saveKeyring'>;
 
 /**
  * Starts the node.
@@ -97,7 +97,6 @@ export async function startCluster(
 }
 
 function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions {
-  const { values } = config;
   const protocol = protocolOptions(config);
   return {
     nodeName: config.nodeName,
@@ -117,10 +116,7 @@ function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions 
       // stopped.
       ...(state.tags.has(SERVICES_TAG) && { lastIncarnation: incarnationAt(Date.now()) }),
     },
-    serf: {
-      ...protocol.serf,
-      ...(values.keyring_file === '' ? {} : { persistKeyring: keyringWriter(values.keyring_file) }),
-    },
+    serf: protocol.serf,
   };
 }
 
@@ -171,18 +167,6 @@ export function protocolOptions({ values }: AgentConfig) {
 
 function snapshotOf({ values, snapshotPath: path }: AgentConfig): SnapshotOptions {
   return { path, rejoinAfterLeave: values.rejoin_after_leave };
-}
-
-/** Returns a function that saves the keyring file. That function returns an error message on failure. */
-function keyringWriter(path: string): (keys: readonly Uint8Array[]) => string | undefined {
-  return (keys) => {
-    try {
-      writeKeyringFile(path, keys);
-      return undefined;
-    } catch (error) {
-      return messageOf(error);
-    }
-  };
 }
 
 /** Returns the error's message, prefixed with the name of the layer that failed, as in Serf. */

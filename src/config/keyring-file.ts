@@ -1,7 +1,7 @@
 import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { decodeText } from '../system/decode-text.ts';
-import { type FileState, readFile, replaceFileSync } from '../system/files.ts';
+import { type FileState, readFile, replaceFile } from '../system/files.ts';
 import { validateKey } from '../wire/keyring.ts';
 import { fileErrorText } from './read/file.ts';
 import { type JsonNode, parseWholeJson } from './read/json.ts';
@@ -28,9 +28,13 @@ export function readKeyringFile(path: string): readonly Uint8Array[] {
  *
  * @throws CodedError `ERR_KEYRING_FILE` with Serf's text
  */
-export function writeKeyringFile(path: string, keys: readonly Uint8Array[]): void {
+export async function writeKeyringFile(
+  path: string,
+  keys: readonly Uint8Array[],
+  signal?: AbortSignal,
+): Promise<void> {
   try {
-    replaceFileSync(path, JSON.stringify(keys.map(encodeBase64), null, 2), 0o600);
+    await replaceFile(path, JSON.stringify(keys.map(encodeBase64), null, 2), 0o600, signal);
   } catch (error) {
     throw failure(`Failed to write keyring file: ${fileErrorText(path, error)}`, error);
   }

@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../base/errors.ts';
 import { decodeText } from '../system/decode-text.ts';
-import { readFile, replaceFileSync } from '../system/files.ts';
+import { readFile, replaceFile } from '../system/files.ts';
 import { fileErrorText } from './read/file.ts';
 import { type JsonNode, parseWholeJson } from './read/json.ts';
 
@@ -29,10 +29,14 @@ export function readTagsFile(path: string): ReadonlyMap<string, string> | undefi
  * Writes the tags as Serf does: as JSON with sorted keys, two-space indentation and no final newline.
  * @throws CodedError `ERR_TAGS_FILE` with Serf's text
  */
-export function writeTagsFile(path: string, tags: ReadonlyMap<string, string>): void {
+export async function writeTagsFile(
+  path: string,
+  tags: ReadonlyMap<string, string>,
+  signal?: AbortSignal,
+): Promise<void> {
   const sorted = [...tags].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   try {
-    replaceFileSync(path, JSON.stringify(Object.fromEntries(sorted), null, 2));
+    await replaceFile(path, JSON.stringify(Object.fromEntries(sorted), null, 2), undefined, signal);
   } catch (error) {
     throw failure('write', fileErrorText(path, error), error);
   }

@@ -1,6 +1,6 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { writeTagsFile } from '../config/tags-file.ts';
+import type { Millis } from '../base/machine.ts';
 import { MAX_TAGS_BYTES } from '../serf/config.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
@@ -15,12 +15,15 @@ export const SERVICES_TAG_OWNER = "by this node's services: see 'reeve services'
 /** Tag changes made within this time are gossiped as one update. */
 const BATCH_MS = 200;
 
+/** How long a command waits for the tags file. Serf's reply has no field for a warning, so a late write is an error. */
+const MAX_SAVE_MS: Millis = 5_000;
+
 export interface AgentTagsOptions {
   /** The user's tags, from the configuration, the tags file or `reeve tags`. */
   readonly tags: Tags;
   readonly protocolVersion: number;
-  /** The tags file; empty if there is none. */
-  readonly file: string;
+  /** Saves the user's tags in the tags file, and resolves to the reason if they are not on disk after `waitMs`. */
+  readonly save?: ((tags: Tags, waitMs: Millis) => Promise<string | undefined>) | undefined;
   readonly warn: (text: string) => void;
 }
 
@@ -86,14 +89,19 @@ export class AgentTags {
     return tags;
   }
 
-  /** Replaces the user's tags. Throws a CodedError with Serf's message. */
+  /**
+   * Replaces the user's tags. Throws a CodedError with Serf's message. After `ERR_TAGS_FILE`, the tags are in effect.
+   */
   async replace(given: Tags): Promise<void> {
     const tags = this.#withoutReserved(given);
     // Check the size first, so that oversized tags are never saved. The agent reads the saved tags at its next start.
     this.#encode(merged(tags, this.#kept));
-    if (this.#options.file !== '') writeTagsFile(this.#options.file, tags);
     this.#given = tags;
-    await this.flush();
+    const [unsaved] = await Promise.all([this.#options.save?.(tags, MAX_SAVE_MS), this.flush()]);
+    if (unsaved === undefined) return;
+    const next =
+      'the tags are in effect but would be lost if the agent stopped; the agent keeps trying to save them';
+    throw new CodedError('ERR_TAGS_FILE', `${unsaved}; ${next}`);
   }
 
   /**

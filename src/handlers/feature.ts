@@ -68,7 +68,7 @@ export function startHandlers(host: FeatureHost): HandlerRunner {
     supervised,
     limits: { timeoutMs },
     history: new RunHistory({
-      ...(stateDir !== '' && { store: runFile(join(stateDir, HISTORY_NAME), warn) }),
+      ...(stateDir !== '' && { store: runFile(join(stateDir, HISTORY_NAME), host.stores, warn) }),
       onOver: (run) => history.run(run),
       explain: sandboxHints(env, warn),
     }),

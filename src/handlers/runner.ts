@@ -156,7 +156,8 @@ export class HandlerRunner implements ProgramRunner {
     await finished;
     clearTimeout(timer);
     this.#parts.pool.close();
-    await this.history.close();
+    // The agent waits for the last write with a time limit, together with all other writes.
+    void this.history.close();
   }
 
   #retire(unit: HandlerUnit): void {

@@ -106,7 +106,7 @@ export class Journal implements History {
     this.#store = store;
     this.#now = now;
     for (const part of Object.keys(PARTS) as Part[]) this.#parts.set(part, new Map());
-    for (const entry of store?.load() ?? []) this.#keep(entry);
+    for (const entry of store?.load(() => this.#all()) ?? []) this.#keep(entry);
   }
 
   get last(): number {
@@ -136,7 +136,7 @@ export class Journal implements History {
     const entry = { id, at: now.toISOString(), ...fact };
     this.#keep(entry);
     this.#deleteExpired(now.getTime());
-    void this.#store?.save(entry, () => this.#all());
+    void this.#store?.save(entry);
     for (const reader of this.#readers) reader.offer(entry);
     return entry;
   }

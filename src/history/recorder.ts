@@ -9,7 +9,7 @@ import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { Finding } from '../serf/findings.ts';
 import type { Unanswered } from '../swim/findings.ts';
 import { clock } from '../system/local-time.ts';
-import { RecordFile } from '../system/record-file.ts';
+import { RecordFile, type RecordStores } from '../system/record-file.ts';
 import { describeEntry } from './describe.ts';
 import { type JobChange, JobCounters, jobFact } from './jobs.ts';
 import { type Fact, Journal } from './journal.ts';
@@ -30,6 +30,8 @@ export interface HistoryParts {
     readonly history_age: number;
   };
   readonly now: () => Date;
+  /** Without stores or without a state directory, the history is kept in memory only. */
+  readonly stores?: RecordStores;
   readonly warn: (text: string) => void;
 }
 
@@ -54,11 +56,14 @@ export class HistoryRecorder {
   #hasLeft = false;
   readonly #conflicts = new Map<string, number>();
 
-  constructor({ nodeName, values, now, warn }: HistoryParts) {
+  constructor({ nodeName, values, now, stores, warn }: HistoryParts) {
     const { state_dir: directory, history_size: entries, history_age: ageMs } = values;
     const path = join(directory, FILE);
-    const file = new RecordFile({ path, what: 'history', isRecord: isEntry, warn });
-    this.journal = new Journal({ entries, ageMs }, directory === '' ? undefined : file, now);
+    const isSaved = directory !== '' && stores !== undefined;
+    const file = isSaved
+      ? new RecordFile({ path, what: 'history', isRecord: isEntry, stores, warn })
+      : undefined;
+    this.journal = new Journal({ entries, ageMs }, file, now);
     this.jobCounters = new JobCounters(nodeName);
     this.#self = nodeName;
     this.#now = now;

@@ -1,5 +1,5 @@
 import { RUN_CAUSES, type RunRecord } from '../api/handlers.ts';
-import { RecordFile } from '../system/record-file.ts';
+import { RecordFile, type RecordStores } from '../system/record-file.ts';
 import type { RunStore } from './history.ts';
 
 const STATES = ['running', 'ok', 'failed', 'interrupted'];
@@ -8,10 +8,10 @@ const STATES = ['running', 'ok', 'failed', 'interrupted'];
  * Stores runs in a file. One line is written when a run starts, and another line when the run ends. A run
  * without an end line counts as interrupted. That rule also covers a run that is still active when the file
  * is closed.
- * @param warn called once, with a full sentence, when errors begin to occur
+ * @param warn called with a full sentence if the file cannot be read
  */
-export function runFile(path: string, warn: (text: string) => void): RunStore {
-  return new RecordFile({ path, what: 'record of handler runs', isRecord, warn });
+export function runFile(path: string, stores: RecordStores, warn: (text: string) => void): RunStore {
+  return new RecordFile({ path, what: 'record of handler runs', isRecord, stores, warn });
 }
 
 const isNumber = (value: unknown): boolean => typeof value === 'number';

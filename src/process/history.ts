@@ -67,7 +67,7 @@ export class RunHistory {
     this.#store = store;
     this.#now = now;
     this.#onOver = onOver;
-    for (const record of store?.load() ?? []) this.#put(record);
+    for (const record of store?.load(() => this.#all()) ?? []) this.#put(record);
     this.interrupted = this.#all()
       .filter(({ state }) => state === 'running')
       .map((record) => ({ ...record, state: 'interrupted', exit: 'the agent exited during the run' }));
@@ -104,7 +104,7 @@ export class RunHistory {
       ...(content === undefined || content.length > MAX_EVENT_BYTES ? {} : { content }),
     };
     const saving = this.#save(record);
-    return { id: record.id, saved: saving && within(SAVE_WAIT_MS, saving) };
+    return { id: record.id, saved: saving && within(SAVE_WAIT_MS, saving).then(() => undefined) };
   }
 
   note(start: Pick<RunStart, 'handler' | 'kind' | 'about' | 'at'>, outcome: RunEnd): void {
@@ -135,10 +135,10 @@ export class RunHistory {
     await this.#store?.close();
   }
 
-  #save(record: RunRecord): Promise<void> | undefined {
+  #save(record: RunRecord): Promise<unknown> | undefined {
     this.#put(record);
     if (record.state !== 'running') this.#onOver?.(record);
-    return this.#store?.save(record, () => this.#all());
+    return this.#store?.save(record);
   }
 
   #put(record: RunRecord): void {

@@ -1,6 +1,7 @@
 import { ALL_FAILING_STEP, SETTLING_STEP } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { RendererRecord } from '../api/renderers.ts';
+import type { RendererSpec } from './spec.ts';
 
 /** Reports each renderer that is blocked by a guard, and each renderer whose last attempt failed. */
 export function rendererProblems(renderers: readonly RendererRecord[]): readonly HealthProblem[] {
@@ -30,4 +31,13 @@ export function rendererProblems(renderers: readonly RendererRecord[]): readonly
     const next = `see 'reeve handlers log ${name}'`;
     return [{ ...common, text: `renderer '${name}' could not bring its file up to date`, next }, ...problems];
   });
+}
+
+export function stalledDiskProblem({ name, target }: Pick<RendererSpec, 'name' | 'target'>): HealthProblem {
+  return {
+    what: 'renderer',
+    severity: 'warning',
+    text: `renderer '${name}' is waiting for a slow disk, so its file may be out of date`,
+    next: `check the load and the health of the disk that holds ${target}`,
+  };
 }

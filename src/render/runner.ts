@@ -9,6 +9,7 @@ import type { Action, GovernorOptions, SavedGuardState } from '../policy/governo
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { inputEntries } from '../policy/view.ts';
 import { decodeKeepingLineEnds } from '../system/decode-text.ts';
+import { inRenderSlot } from '../system/disk-slots.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/safe-path.ts';
 import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
@@ -38,6 +39,9 @@ const MAX_ATTEMPTS_KEPT = 16;
  * so only a stalled disk reaches the limit. The render then ends when the disk recovers, and holds its lock until then.
  */
 const MAX_ABORT_MS = 3_000;
+
+/** A step of a render that waits longer than this for the disk is reported by `health`. */
+const MAX_HEALTHY_WRITE_MS = 10_000;
 
 /** A renderer whose template was read and validated. */
 export interface PreparedRenderer {
@@ -117,6 +121,7 @@ export class RendererRunner implements Governed {
   #overwritten: Rendered['overwritten'];
   /** The end time of the most recent render that ran the `reload` command. */
   #reloadedAt: Millis = Number.NEGATIVE_INFINITY;
+  #writingSince: Millis | undefined;
 
   /** @param isOpen checks whether a process has a file open for writing */
   constructor(prepared: PreparedRenderer, context: RenderContext, isOpen = isBeingWritten) {
@@ -184,6 +189,10 @@ export class RendererRunner implements Governed {
       leftOut: this.#leftOut,
       now: SYSTEM_CLOCK.now(),
     });
+  }
+
+  get isDiskStalled(): boolean {
+    return this.#writingSince !== undefined && performance.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS;
   }
 
   get counters(): ReadonlyMap<string, number> {
@@ -280,6 +289,7 @@ export class RendererRunner implements Governed {
       env,
       spare: this.#context.spare(spec.name),
       signal: this.#abortController.signal,
+      onDisk: (work) => this.#onDisk(work),
       begins: () => this.#awaitReloadInterval().then(() => note.begin()),
     });
     if (result.commands.some(({ step }) => step === 'reload')) this.#reloadedAt = performance.now();
@@ -293,6 +303,13 @@ export class RendererRunner implements Governed {
     }
     this.#reporter.attempt(action, result);
     return !('error' in result);
+  }
+
+  #onDisk<T>(work: () => Promise<T>): Promise<T> {
+    this.#writingSince = performance.now();
+    return inRenderSlot(work).finally(() => {
+      this.#writingSince = undefined;
+    });
   }
 
   async #awaitReloadInterval(): Promise<void> {

@@ -4,7 +4,7 @@ import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ViewEntry } from '../policy/entries.ts';
-import { inRenderSlot } from '../system/disk-slots.ts';
+import { inRenderSlot, type Slots } from '../system/disk-slots.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
 import { sleep } from '../system/timers.ts';
@@ -69,6 +69,8 @@ export interface Transaction {
    * the agent next starts.
    */
   readonly signal?: AbortSignal | undefined;
+  /** Runs each step that writes to the disk. */
+  readonly onDisk?: Slots;
   /** A callback that is awaited before the file is changed. Not called if the file is up to date. */
   readonly begins?: (() => Promise<void>) | undefined;
 }
@@ -127,6 +129,7 @@ class Run {
   readonly commands: CommandRecord[] = [];
   readonly notes: string[] = [];
   readonly #transaction: Transaction;
+  readonly #onDisk: Slots;
   #leftOut: readonly LeftOut[] = [];
   /** Members that make the check fail; see `leaveOutRejected`. */
   #rejected: readonly LeftOut[] = [];
@@ -138,6 +141,7 @@ class Run {
 
   constructor(transaction: Transaction) {
     this.#transaction = transaction;
+    this.#onDisk = transaction.onDisk ?? inRenderSlot;
     this.#overwritten = transaction.overwritten;
   }
 
@@ -160,7 +164,7 @@ class Run {
   }
 
   async #locked(target: Target): Promise<Rendered> {
-    const found = await inRenderSlot(() => recover(target));
+    const found = await this.#onDisk(() => recover(target));
     if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_MESSAGES[found]}`);
     try {
       for (let round = 0; round < MAX_ROUNDS; round += 1) {
@@ -168,7 +172,7 @@ class Run {
         if (outcome !== undefined) return this.#rendered(outcome);
       }
     } finally {
-      await inRenderSlot(() => removeIfThere(target.staged));
+      await this.#onDisk(() => removeIfThere(target.staged));
     }
     throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing the file`);
   }
@@ -195,12 +199,12 @@ class Run {
       await this.#afterSwap(target, bytes);
       return 'confirmed';
     }
-    const staged = await inRenderSlot(() => stage(target, bytes, known, spec.mode, env['PATH']));
+    const staged = await this.#onDisk(() => stage(target, bytes, known, spec.mode, env['PATH']));
     if (staged.warning !== undefined) this.notes.push(staged.warning);
     if (!(await this.#check(target, known, present))) return undefined;
     this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
     const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
-    const kind = await inRenderSlot(() => this.#swap(target, { bytes, known, staged, hasMore }));
+    const kind = await this.#onDisk(() => this.#swap(target, { bytes, known, staged, hasMore }));
     if (kind === undefined) return undefined;
     const theirs =
       known?.bytes.equals(this.#overwritten?.ours ?? NOTHING) === true ? this.#overwritten?.theirs : present;
@@ -274,7 +278,7 @@ class Run {
         if (!(error instanceof CodedError) || error.code !== 'ERR_TEMPLATE') throw error;
       });
       if (composed === undefined) return undefined;
-      await inRenderSlot(() => stage(target, composed.bytes, known, spec.mode, env['PATH']));
+      await this.#onDisk(() => stage(target, composed.bytes, known, spec.mode, env['PATH']));
       const trial = await this.#command('check', target);
       if (trial === undefined) return undefined;
       if (!trial.ok && !isRejection(trial)) throw checkFailure(trial);
@@ -299,14 +303,14 @@ class Run {
         );
       }
       const { block } = this.#transaction.spec;
-      if (block === undefined || !(await inRenderSlot(() => rollBackBlock(target, written, block)))) {
-        await inRenderSlot(() => rollBack(target, this.#staysSameFile()));
+      if (block === undefined || !(await this.#onDisk(() => rollBackBlock(target, written, block)))) {
+        await this.#onDisk(() => rollBack(target, this.#staysSameFile()));
         this.#noteWrite(target);
       }
       const { reloadIntervalMs = 0 } = this.#transaction.spec;
       if (reloadIntervalMs > 0) await sleep(reloadIntervalMs, { signal: this.#transaction.signal });
       const again = await this.#command('reload', target);
-      await inRenderSlot(() => removeBackup(target));
+      await this.#onDisk(() => removeBackup(target));
       const after =
         again === undefined || again.ok
           ? ''
@@ -316,7 +320,7 @@ class Run {
         `${step} failed, the change was rolled back: ${described(record)}${after}`,
       );
     }
-    await inRenderSlot(() => removeBackup(target));
+    await this.#onDisk(() => removeBackup(target));
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {

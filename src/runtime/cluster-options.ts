@@ -53,7 +53,14 @@ export interface ClusterOptions {
   /** The cluster label, or empty for none. Messages with a different label are rejected. */
   readonly label?: string;
   /** Overrides for the default limits and intervals of the Serf layer. */
-  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags'>>;
+  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'saveKeyring'>>;
+  /**
+   * Saves the keys after a key operation, without blocking the node as `serf.persistKeyring` does. Resolves to undefined
+   * when the keys are on disk, or else to the reason, within `timeoutMs`. The operation's response waits for the result.
+   */
+  readonly saveKeyring?:
+    | ((keys: readonly Uint8Array[], timeoutMs: number) => Promise<string | undefined>)
+    | undefined;
   /** Overrides for the profile's gossip settings. */
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring' | 'label'>>;
   readonly coalesce?: CoalesceOptions | undefined;

@@ -6,7 +6,7 @@ import type { Address, Millis, OperationId } from '../base/machine.ts';
 import type { QueryParams, QueryReply } from '../base/requests.ts';
 import { EventBus } from '../events/bus.ts';
 import { Subscription } from '../events/subscription.ts';
-import type { PreviousNode } from '../serf/config.ts';
+import type { PreviousNode, SerfConfig } from '../serf/config.ts';
 import type { Outcome, QueryAnswer, QueryTally, SerfEffects } from '../serf/effects.ts';
 import { Serf } from '../serf/serf.ts';
 import { bindAddressOf, type ClusterOptions, serfConfigOf } from './cluster-options.ts';
@@ -150,7 +150,10 @@ export class SerfNode {
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     const make = (port: number): Serf =>
       new Serf({
-        config: serfConfigOf(this.#options, port, this.#snapshot?.startSettings),
+        config: {
+          ...serfConfigOf(this.#options, port, this.#snapshot?.startSettings),
+          saveKeyring: this.#keyringSaver(),
+        },
         random,
         effects: this.#effects(),
         ...observers,
@@ -167,6 +170,18 @@ export class SerfNode {
       throw signal?.aborted === true ? signal.reason : error;
     }
     clock.soon(() => this.#release());
+  }
+
+  #keyringSaver(): SerfConfig['saveKeyring'] {
+    const { saveKeyring } = this.#options;
+    if (saveKeyring === undefined) return undefined;
+    return (keys, timeoutMs, saved) => {
+      // The promise chain keeps the caller's code and errors out of the state machine.
+      void Promise.resolve()
+        .then(() => saveKeyring(keys, timeoutMs))
+        .catch(messageOf)
+        .then((problem) => this.#isClosing || this.run((now) => saved(now, problem)));
+    };
   }
 
   /** Runs a command on the state machine. */

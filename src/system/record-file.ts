@@ -1,7 +1,11 @@
+import { fstatSync, statSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 import { messageOf } from '../base/errors.ts';
-import { openToAppend } from './files.ts';
+import { makePrivateDirectory, openToAppend, replaceFile } from './files.ts';
 import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts';
+import { mapSteps, runInSlices } from './time-slices.ts';
+import { repeat } from './timers.ts';
 
 /**
  * The file is compacted once it exceeds a threshold. The threshold is this many bytes plus twice the size that the file
@@ -10,19 +14,34 @@ import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts'
 const MIN_SLACK_BYTES = 1 << 20;
 /** Maximum data queued for a slow disk. Further lines are dropped, and the file is rewritten when the disk recovers. */
 const MAX_PENDING_BYTES = 4 << 20;
-
-/** The retry delay after a failed write, as a multiple of that write's duration. Each retry rewrites the whole file. */
-const RETRY_FACTOR = 20;
+/** How often an idle file is checked for changes by other programs, such as logrotate. */
+const POLL_MS = 2_000;
+/** Only the agent's user may read the file, because records can contain the output of handlers. */
+const FILE_MODE = 0o600;
 
 export interface RecordStore<T> {
-  /** The stored records, oldest first. Never throws. */
-  load(): readonly T[];
   /**
-   * Adds a record, or replaces the record that has the same id. `all` returns every record, in case the file must be
-   * rewritten.
+   * The stored records, oldest first. Never throws.
+   * @param all returns every record that is to be kept, whenever the file must be rewritten
    */
-  save(record: T, all: () => readonly T[]): Promise<void>;
+  load(all: () => readonly T[]): readonly T[];
+  /** Adds a record, or replaces the record that has the same id. Resolves at once while the disk is failing. */
+  save(record: T): Promise<unknown>;
+  /** Accepts no more records, and resolves after the last write. A stalled disk delays that indefinitely. */
   close(): Promise<void>;
+}
+
+/** The part of `Stores` that a record file uses to retry and report its writes, and to survive `reeve restart`. */
+export interface RecordStores {
+  writer(path: string, report: Record<'what' | 'subject' | 'consequence', string>): RecordWriter;
+  carry(restartKey: string, current: () => unknown): unknown;
+}
+
+interface RecordWriter {
+  readonly isPending: boolean;
+  readonly failure: string | undefined;
+  write(write: (signal: AbortSignal) => Promise<void>): Promise<unknown>;
+  flush(): Promise<unknown>;
 }
 
 export interface RecordFileOptions<T> {
@@ -30,133 +49,177 @@ export interface RecordFileOptions<T> {
   /** The phrase that names the file in messages, such as `record of handler runs`. */
   readonly what: string;
   readonly isRecord: (json: unknown) => json is T;
-  /** Logs a warning, given as a full sentence. Called only for the first of a series of errors. */
+  readonly stores: RecordStores;
+  /** Logs a warning, given as a full sentence. */
   readonly warn: (text: string) => void;
+}
+
+/** What identifies the file's content. A missing file has no inode. */
+interface Identity {
+  readonly ino?: number | undefined;
+  readonly size: number;
 }
 
 /**
  * Stores records in a JSON Lines file. If two lines have the same id, the later line wins. A truncated or invalid line
- * is skipped. While disk writes are failing, records are not stored. The next successful write stores all missing
- * records.
+ * is skipped. After a failed write, or after another program has moved, replaced or truncated the file, the file is
+ * rewritten with all records.
  */
 export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
   readonly #options: RecordFileOptions<T>;
   readonly #state: StateFile;
+  readonly #writer: RecordWriter;
+  readonly #closed = new AbortController();
   #file: FileHandle | undefined;
-  #pending = '';
   #all: () => readonly T[] = () => [];
-  #writing: Promise<void> | undefined;
-  #sizeBytes = 0;
+  #pending = '';
+  /** The write that will take `#pending`. */
+  #queued: Promise<unknown> | undefined;
+  /** The file as this process has left it. */
+  #known: Identity = { size: 0 };
   #keptBytes = 0;
-  #stale = false;
-  #failing = false;
-  #retryAt = 0;
-  #closed = false;
+  #isStale = false;
+  #isNewer = false;
+  #isFailing = false;
 
   constructor(options: RecordFileOptions<T>) {
+    const { path, what, stores, warn } = options;
     this.#options = options;
-    this.#state = new StateFile(options.path, options.warn, 'lines');
+    this.#state = new StateFile(path, warn, 'lines');
+    const consequence = 'new entries would be lost in a crash';
+    this.#writer = stores.writer(path, { what: 'state', subject: `the ${what}`, consequence });
   }
 
-  load(): readonly T[] {
+  load(all: () => readonly T[]): readonly T[] {
+    const { path, isRecord, stores } = this.#options;
+    this.#all = all;
+    const isUnsaved = (): boolean => this.#writer.isPending || this.#isNewer;
+    const carried = stores.carry(`unsaved-${basename(path)}`, () => (isUnsaved() ? all() : undefined));
+    const inherited = Array.isArray(carried) ? carried.filter(isRecord) : [];
+    const records = new Map([...this.#read(), ...inherited].map((record) => [record.id, record]));
+    if (inherited.length > 0) {
+      this.#isStale = true;
+      void this.#queue();
+    }
+    repeat(() => this.#poll(), POLL_MS, this.#closed.signal);
+    return [...records.values()].sort((a, b) => a.id - b.id);
+  }
+
+  save(record: T): Promise<unknown> {
+    if (this.#closed.signal.aborted) return Promise.resolve();
+    const line = versionedLine(record);
+    if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#isStale = true;
+    else this.#pending += line;
+    // Each attempt after a failure rewrites the whole file, so the attempts are left to the writer's timer.
+    const queued = this.#isFailing ? undefined : this.#queue();
+    return queued === undefined || this.#writer.failure !== undefined ? Promise.resolve() : queued;
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    this.#poll();
+    await this.#writer.flush();
+    await this.#closeFile();
+  }
+
+  #read(): readonly T[] {
     const { path, what, isRecord, warn } = this.#options;
+    this.#known = identityOf(path);
     let found: ReturnType<StateFile['read']>;
     try {
       found = this.#state.read();
     } catch (error) {
       warn(`The ${what} cannot be read, so it starts empty: ${messageOf(error)}`);
-      this.#stale = true;
+      this.#isStale = true;
     }
     if (found === undefined) {
-      // Never append to a file that a newer release wrote. Marking the file as stale forces a rewrite, and the rewrite
-      // checks the file's version.
-      this.#stale ||= this.#state.isNewer();
+      this.#isNewer = this.#state.isNewer();
       return [];
     }
     const { text, values } = found;
-    this.#sizeBytes = Buffer.byteLength(text);
-    const records = new Map<number, T>();
-    let lost = 0;
-    for (const record of values) {
-      if (isRecord(record)) records.set(record.id, record);
-      else lost += 1;
-    }
-    if (lost > 0) {
-      warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
-      this.#stale = true;
-    }
+    const records = values.filter(isRecord);
+    const lost = values.length - records.length;
+    if (lost > 0) warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
     // If the file's last line has no newline, the next line must not be appended directly to that line.
-    if (text !== '' && !text.endsWith('\n')) this.#stale = true;
-    return [...records.values()].sort((a, b) => a.id - b.id);
+    this.#isStale = lost > 0 || (text !== '' && !text.endsWith('\n'));
+    return records;
   }
 
-  save(record: T, all: () => readonly T[]): Promise<void> {
-    this.#all = all;
-    if (this.#closed) return Promise.resolve();
-    if (this.#failing && performance.now() < this.#retryAt) return Promise.resolve();
-    const line = versionedLine(record);
-    if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#stale = true;
-    else this.#pending += line;
-    this.#writing ??= this.#write();
-    return this.#writing;
+  #poll(): void {
+    if (!this.#writer.isPending && this.#noticeChange()) void this.#queue();
   }
 
-  async close(): Promise<void> {
-    this.#closed = true;
-    await this.#writing;
-    if (this.#failing) await this.#put('');
-    await this.#file?.close().catch(() => {});
-    this.#file = undefined;
+  /** Returns true, and arranges for a rewrite, if the file is not as this process has left it. */
+  #noticeChange(): boolean {
+    const now = identityOf(this.#options.path);
+    if (now.ino === this.#known.ino && now.size === this.#known.size) return false;
+    this.#known = now;
+    // After a failure, the change is usually a partial line, and reading the whole file would be wasted.
+    if (!this.#isFailing) this.#isNewer = this.#state.isNewer();
+    this.#isStale = true;
+    return true;
   }
 
-  async #write(): Promise<void> {
+  #queue(): Promise<unknown> {
+    this.#queued ??= this.#writer.write((signal) => this.#write(signal));
+    return this.#queued;
+  }
+
+  async #write(signal: AbortSignal): Promise<void> {
     // Batches all records from one turn of the event loop, such as the end of one run and the start of the next.
     await new Promise((resolve) => setImmediate(resolve));
-    while (this.#pending !== '') {
-      const text = this.#pending;
-      this.#pending = '';
-      await this.#put(text);
-    }
-    this.#writing = undefined;
-  }
-
-  async #put(text: string): Promise<void> {
-    const { what, warn } = this.#options;
-    const began = performance.now();
-    try {
-      if (this.#needsRewrite(text)) await this.#rewrite();
-      else await this.#append(text);
-      if (this.#failing) warn(`The ${what} can be written again`);
-      this.#failing = false;
-    } catch (error) {
-      this.#stale = true;
-      if (!this.#failing) warn(`The ${what} cannot be written: ${messageOf(error)}`);
-      this.#failing = true;
-      this.#retryAt = performance.now() + RETRY_FACTOR * (performance.now() - began);
-      await this.#file?.close().catch(() => {});
-      this.#file = undefined;
-    }
-  }
-
-  #needsRewrite(text: string): boolean {
+    const bytes = Buffer.from(this.#pending);
+    this.#pending = '';
+    this.#queued = undefined;
+    this.#noticeChange();
+    if (this.#isNewer) return;
     const limit = Math.min(MIN_SLACK_BYTES + 2 * this.#keptBytes, MAX_STATE_FILE_BYTES);
-    return this.#stale || this.#sizeBytes + text.length > limit;
+    try {
+      if (this.#isStale || this.#known.size + bytes.length > limit) await this.#rewrite(signal);
+      else await this.#append(bytes);
+    } catch (error) {
+      this.#isStale = true;
+      this.#isFailing = true;
+      throw error;
+    }
+    this.#isFailing = false;
+    if (this.#pending !== '') void this.#queue();
   }
 
-  async #append(text: string): Promise<void> {
-    this.#file ??= await openToAppend(this.#options.path);
-    const bytes = Buffer.from(text);
+  async #append(bytes: Buffer): Promise<void> {
+    let { ino, size } = this.#known;
+    if (this.#file === undefined) {
+      this.#file = await openToAppend(this.#options.path);
+      ino ??= fstatSync(this.#file.fd).ino;
+    }
     await this.#file.appendFile(bytes);
-    this.#sizeBytes += bytes.length;
+    this.#known = { ino, size: size + bytes.length };
   }
 
-  /** Rewrites the file atomically. The new file is synced before it replaces the old file. */
-  async #rewrite(): Promise<void> {
-    const size = this.#state.write(this.#all);
-    await this.#file?.close().catch(() => {});
+  async #rewrite(signal: AbortSignal): Promise<void> {
+    const { path } = this.#options;
+    this.#isStale = false;
+    const lines = await runInSlices(mapSteps(this.#all(), versionedLine));
+    const bytes = Buffer.from(lines.join(''));
+    await this.#closeFile();
+    await makePrivateDirectory(dirname(path));
+    await replaceFile(path, bytes, FILE_MODE, signal);
+    this.#known = { ino: identityOf(path).ino, size: bytes.length };
+    this.#keptBytes = bytes.length;
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
     this.#file = undefined;
-    this.#sizeBytes = size ?? 0;
-    this.#keptBytes = this.#sizeBytes;
-    this.#stale = size === undefined;
+    await file?.close().catch(() => undefined);
+  }
+}
+
+function identityOf(path: string): Identity {
+  try {
+    const { ino, size } = statSync(path, { throwIfNoEntry: false }) ?? { ino: undefined, size: 0 };
+    return { ino, size };
+  } catch {
+    return { size: 0 };
   }
 }

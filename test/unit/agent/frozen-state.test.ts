@@ -6,6 +6,7 @@ import { DutyStateFile } from '../../../src/duties/state-file.ts';
 import { GuardStateFile } from '../../../src/feature/guard-state.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { runFile } from '../../../src/process/history-file.ts';
+import { realStores } from '../../support/real-stores.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
 
 /** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
@@ -30,7 +31,9 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
   it('loads every run', () => {
     const { directory, warnings, warn } = rig(release);
     const path = join(directory, 'handler-runs.jsonl');
-    expect([runFile(path, warn).load(), warnings]).toEqual([recordsIn(path), []]);
+    const file = runFile(path, realStores(warn), warn);
+    expect([file.load(() => []), warnings]).toEqual([recordsIn(path), []]);
+    void file.close();
   });
 
   it.each([
@@ -53,6 +56,7 @@ describe('the files that release 316f3049 added', () => {
     const recorder = new HistoryRecorder({
       nodeName: 'web1',
       values,
+      stores: realStores(warn),
       now: open('guards/handler-view.json').now,
       warn,
     });

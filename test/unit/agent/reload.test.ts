@@ -6,10 +6,12 @@ import { systemHost } from '../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../src/agent/config/load.ts';
 import { CONFIG_KEYS, CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
 import { planReload, reload } from '../../../src/agent/reload.ts';
+import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
 import { mergeLayers } from '../../../src/config/read/merge.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';
+import { realStores } from '../../support/real-stores.ts';
 import { memoryAnnouncer } from './fakes.ts';
 
 let directory = '';
@@ -24,7 +26,7 @@ function tagsOf(start: Record<string, string>, file = '') {
   const tags = new AgentTags({
     tags: map(start),
     protocolVersion: 5,
-    file,
+    save: savedFile(realStores(), file, TAGS_FILE)?.save,
     warn: () => undefined,
   });
   tags.publishTo((changed) => {
@@ -52,11 +54,19 @@ describe('tags at run time', () => {
     expect([existsSync(file), published, [...tags.current]]).toEqual([false, [], [['a', '1']]]);
   });
 
-  it('are written to the tags file before they are announced', async () => {
+  it('are in the tags file when the command returns', async () => {
     const file = join(directory, 'tags.json');
     const { tags } = tagsOf({}, file);
     await tags.update(map({ a: '1' }), []);
     expect(readFileSync(file, 'utf8')).toBe('{\n  "a": "1"\n}');
+  });
+
+  it('take effect even if the tags file cannot be written, and the command says so', async () => {
+    const { tags, published } = tagsOf({}, join(directory, 'missing/tags.json'));
+    await expect(tags.update(map({ a: '1' }), [])).rejects.toThrow(
+      /^Failed to write tags file: open .*; the tags are in effect/,
+    );
+    expect(published).toEqual([{ a: '1' }]);
   });
 
   it('survive a reload that does not touch them, and one that changes other tags', async () => {

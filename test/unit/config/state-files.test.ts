@@ -27,14 +27,14 @@ const path = (name: string) => join(directory, name);
 const modeOf = (name: string) => statSync(path(name)).mode & 0o777;
 
 describe('the tags file', () => {
-  it('is JSON indented by two, sorted, without a newline at its end, and is read back', () => {
+  it('is JSON indented by two, sorted, without a newline at its end, and is read back', async () => {
     const tags = new Map([
       ['role', 'web'],
       ['dc', 'e<1>'],
       ['__proto__', 'odd'],
       ['raw', '\udc80'],
     ]);
-    writeTagsFile(path('t'), tags);
+    await writeTagsFile(path('t'), tags);
     expect(readFileSync(path('t'), 'utf8')).toBe(
       '{\n  "__proto__": "odd",\n  "dc": "e<1>",\n  "raw": "\\udc80",\n  "role": "web"\n}',
     );
@@ -64,8 +64,8 @@ describe('the tags file', () => {
     expect(readTagsFile(path('t'))).toEqual(tags);
   });
 
-  it('that cannot be written says why', () => {
-    expect(() => writeTagsFile(path('no/dir'), new Map())).toThrow(
+  it('that cannot be written says why', async () => {
+    await expect(writeTagsFile(path('no/dir'), new Map())).rejects.toThrow(
       `Failed to write tags file: open ${path('no/dir')}: no such file or directory`,
     );
   });
@@ -75,8 +75,8 @@ describe('the keyring file', () => {
   const first = new Uint8Array(32).fill(1);
   const second = new Uint8Array(16).fill(2);
 
-  it('keeps the order, the primary first, and is read back', () => {
-    writeKeyringFile(path('k'), [second, first]);
+  it('keeps the order, the primary first, and is read back', async () => {
+    await writeKeyringFile(path('k'), [second, first]);
     expect(readFileSync(path('k'), 'utf8')).toBe(
       '[\n  "AgICAgICAgICAgICAgICAg==",\n  "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="\n]',
     );
@@ -118,23 +118,23 @@ describe('permissions of the keyring file', () => {
   it.each([
     [0o644, 'mode 0644'],
     [0o604, 'mode 0604'],
-  ])('world-readable mode %o is rejected with the fix', (mode, text) => {
-    writeKeyringFile(path('k'), keys);
+  ])('world-readable mode %o is rejected with the fix', async (mode, text) => {
+    await writeKeyringFile(path('k'), keys);
     chmodSync(path('k'), mode);
     expect(() => readKeyringFile(path('k'))).toThrow(
       `Keyring file ${path('k')} is accessible to every user (${text}); run: chmod 600 ${path('k')}`,
     );
   });
 
-  it.each([0o600, 0o400, 0o640])('mode %o, for owner and group, is accepted', (mode) => {
-    writeKeyringFile(path('k'), keys);
+  it.each([0o600, 0o400, 0o640])('mode %o, for owner and group, is accepted', async (mode) => {
+    await writeKeyringFile(path('k'), keys);
     chmodSync(path('k'), mode);
     expect(readKeyringFile(path('k'))).toEqual(keys);
   });
 
-  it('become owner-only after a key change, whatever the previous mode', () => {
+  it('become owner-only after a key change, whatever the previous mode', async () => {
     writeFileSync(path('k'), '[]', { mode: 0o640 });
-    writeKeyringFile(path('k'), keys);
+    await writeKeyringFile(path('k'), keys);
     expect(modeOf('k')).toBe(0o600);
     expect(readdirSync(directory)).toEqual(['k']);
   });

@@ -1,8 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { realStores } from '../../support/real-stores.ts';
 
 const MAINT = "by this node's maintenance mode: see 'reeve maint'";
 const CHECKS = "by the checks of this agent: see 'reeve checks'";
@@ -16,7 +18,8 @@ function tagsOf(given: Record<string, string>, file = '') {
   const published: Record<string, string>[] = [];
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
-  const tags = new AgentTags({ tags: map(given), protocolVersion: 5, file, warn });
+  const save = savedFile(realStores(), file, TAGS_FILE)?.save;
+  const tags = new AgentTags({ tags: map(given), protocolVersion: 5, save, warn });
   const start = (): void =>
     tags.publishTo(async (all) => {
       published.push(Object.fromEntries(all));

@@ -39,9 +39,13 @@ const joined = (node: string): Fact => ({ type: 'join', node });
 /** A store that rewrites its whole content for every entry. */
 function compactingStore(): RecordStore<HistoryEntry> {
   let saved: readonly HistoryEntry[] = [];
+  let all = (): readonly HistoryEntry[] => saved;
   return {
-    load: () => saved,
-    save: async (_entry, all) => {
+    load: (current) => {
+      all = current;
+      return saved;
+    },
+    save: async () => {
       saved = all();
     },
     close: async () => {},
@@ -136,7 +140,7 @@ describe('the journal', () => {
       kept.add({ type: 'event', node });
       pass(DAY);
     }
-    expect(store.load().map(({ node }) => node)).toEqual(['future', '1', '2', '3']);
+    expect(store.load(() => []).map(({ node }) => node)).toEqual(['future', '1', '2', '3']);
   });
 
   it('reports the point from which it is complete', () => {

@@ -6,6 +6,7 @@ import type { RunRecord } from '../../../src/api/handlers.ts';
 import { jobFact } from '../../../src/history/jobs.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { member } from '../../support/member.ts';
+import { realStores } from '../../support/real-stores.ts';
 
 let folder = '';
 let now = Date.parse('2026-12-22T14:00:00Z');
@@ -22,6 +23,7 @@ function recorder(directory = folder): HistoryRecorder {
     nodeName: 'me',
     values,
     now: () => new Date(now),
+    stores: realStores((text) => warnings.push(text)),
     warn: (text) => warnings.push(text),
   });
 }
@@ -62,12 +64,12 @@ describe('the history over restarts', () => {
   });
 
   it('goes on in memory where the disk cannot be written, and says so once', async () => {
-    const history = recorder(join(folder, 'missing'));
+    const history = recorder('/proc/self/missing');
     for (let n = 0; n < 5; n += 1)
       history.event({ type: 'user', name: `e${n}`, ltime: n, payload: null, coalesce: false });
     await history.stop();
     expect(types(history)).toHaveLength(7);
-    expect(warnings).toEqual([expect.stringMatching(/^The history cannot be written: /)]);
+    expect(warnings).toEqual([expect.stringMatching(/^The agent cannot save the history in /)]);
   });
 });
 

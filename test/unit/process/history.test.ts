@@ -1,4 +1,4 @@
-import { lchownSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { lchownSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -8,6 +8,7 @@ import { runFile } from '../../../src/process/history-file.ts';
 import { plainOutcome } from '../../../src/process/outcome.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { holdTimers } from '../../support/held-timers.ts';
+import { realStores } from '../../support/real-stores.ts';
 import { until } from '../../support/until.ts';
 import { member, user } from '../events/samples.ts';
 import { supervised, supervisedRunner } from '../handlers/harness.ts';
@@ -28,7 +29,7 @@ afterEach(async () => {
 const path = (): string => join(folder, 'runs.jsonl');
 let opened: RunHistory[] = [];
 function open(): RunHistory {
-  const history = new RunHistory({ store: runFile(path(), (text) => warnings.push(text)) });
+  const history = new RunHistory({ store: runFile(path(), realStores(), (text) => warnings.push(text)) });
   opened.push(history);
   return history;
 }
@@ -160,26 +161,6 @@ describe('the run history', () => {
     expect(statSync(path()).size).toBeLessThan(2_000_000);
     expect(open().of('h')).toHaveLength(MAX_RUNS_PER_HANDLER);
     expect(open().last('other')).toBeDefined();
-  });
-
-  test('goes on without a file that cannot be written, says so once, and catches up', async () => {
-    const first = open();
-    await run(first, 1);
-    await first.close();
-    rmSync(path());
-    const broken = new RunHistory({
-      store: runFile(join(folder, 'sub', 'runs.jsonl'), (text) => warnings.push(text)),
-    });
-    await run(broken, 1);
-    await run(broken, 2);
-    expect(broken.of('h')).toHaveLength(2);
-    expect(warnings).toEqual([expect.stringContaining('cannot be written')]);
-    mkdirSync(join(folder, 'sub'));
-    await run(broken, 3);
-    await broken.close();
-    const later = new RunHistory({ store: runFile(join(folder, 'sub', 'runs.jsonl'), () => {}) });
-    expect(later.of('h').map(({ id }) => id)).toEqual([3, 2, 1]);
-    expect(warnings.at(-1)).toBe('The record of handler runs can be written again');
   });
 
   test('holds no content of an event that is too large, which then cannot be repeated', () => {

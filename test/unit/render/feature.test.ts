@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { RunHistory } from '../../../src/process/history.ts';
 import { runFile } from '../../../src/process/history-file.ts';
@@ -10,6 +10,8 @@ import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { clusterFacts } from '../../support/member.ts';
+import { realStores } from '../../support/real-stores.ts';
+import { stallSync } from '../../support/stalled-sync.ts';
 import { until } from '../../support/until.ts';
 import { commands, host, sh, spec, withoutPolling } from './samples.ts';
 
@@ -30,7 +32,9 @@ afterEach(async () => {
 });
 
 function open(): RunHistory {
-  const history = new RunHistory({ store: runFile(join(folder, 'runs.jsonl'), () => undefined) });
+  const history = new RunHistory({
+    store: runFile(join(folder, 'runs.jsonl'), realStores(), () => undefined),
+  });
   histories.push(history);
   return history;
 }
@@ -102,13 +106,32 @@ describe('an attempt of a renderer', () => {
     expect(attempts(history).at(-2)).toMatchObject({ cause: 'retry', attempt: 2 });
   });
 
+  it('that waits for a stalled disk is reported, and does not hold up a stop', async () => {
+    const stall = await stallSync((path) => path.endsWith('.reeve-new'));
+    const history = open();
+    const { runner } = await start(history);
+    await until(() => stall.count > 0);
+    expect(runner.isDiskStalled).toBe(false);
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+    vi.spyOn(performance, 'now').mockReturnValueOnce(Number.MAX_SAFE_INTEGER);
+    expect(runner.isDiskStalled).toBe(true);
+    const stopped = runner.stop(0);
+    await vi.advanceTimersByTimeAsync(4_000);
+    await stopped.finally(() => vi.useRealTimers());
+    stall.resume();
+    await until(() => attempts(history)[0]?.state === 'interrupted');
+    expect(existsSync(join(folder, 'f'))).toBe(false);
+  });
+
   it('is marked if the agent crashes or stops during it', async () => {
     const history = open();
     const reload = sh('touch "$REEVE_TARGET.began"; sleep 60');
     const { runner } = await start(history, { commands: commands({ reload }) });
     await until(() => existsSync(join(folder, 'f.began')));
     // What an agent that is killed now leaves behind.
-    const next = new RunHistory({ store: runFile(join(folder, 'runs.jsonl'), () => undefined) });
+    const next = new RunHistory({
+      store: runFile(join(folder, 'runs.jsonl'), realStores(), () => undefined),
+    });
     expect(next.interrupted).toMatchObject([{ kind: 'renderer', state: 'interrupted' }]);
     await next.close();
     await runner.stop(0);

@@ -2,7 +2,6 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readRecord } from '../../../src/recipes/record.ts';
-import { RecordFile } from '../../../src/system/record-file.ts';
 import { newerStateFiles, StateFile } from '../../../src/system/state-file.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
@@ -11,12 +10,10 @@ function rig(content?: string) {
   if (content !== undefined) writeFileSync(path, content);
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
-  const isRecord = (json: unknown): json is { id: number } => typeof json === 'object';
   return {
     path,
     warnings,
     file: new StateFile(path, warn),
-    records: new RecordFile({ path, what: 'history', isRecord, warn }),
     text: () => readFileSync(path, 'utf8'),
     reported: () => newerStateFiles().flatMap((newer) => (newer.path === path ? [newer.version] : [])),
   };
@@ -63,26 +60,6 @@ describe('a state file', () => {
     expect(reported()).toEqual([]);
     file.write(() => [{ a: 2 }]);
     expect([existsSync(path), reported()]).toEqual([true, []]);
-  });
-});
-
-describe('a file of records', () => {
-  it('has the version in each line and no header, which older releases would reject', async () => {
-    const { records, text } = rig('{"id":1}\n');
-    records.load();
-    await records.save({ id: 2 }, () => []);
-    await records.close();
-    expect(text()).toBe('{"id":1}\n{"version":1,"id":2}\n');
-    expect(records.load()).toEqual([{ id: 1 }, { id: 2 }]);
-  });
-
-  it('with one newer line is neither appended to nor rewritten', async () => {
-    const newer = '{"id":1}\n{"version":2,"key":"x"}\n{"torn';
-    const { records, text, warnings } = rig(newer);
-    expect(records.load()).toEqual([]);
-    for (const id of [1, 2, 3]) await records.save({ id }, () => [{ id }]);
-    await records.close();
-    expect([text(), warnings.length]).toEqual([newer, 1]);
   });
 });
 

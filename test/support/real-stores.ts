@@ -1,0 +1,10 @@
+import { onTestFinished } from 'vitest';
+import { type RestartState, Stores } from '../../src/platform/stores.ts';
+import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
+
+/** `Stores` on the real clock, for the writers of real files. Their retries stop when the test ends. */
+export function realStores(warn: (text: string) => void = () => undefined, inherited?: RestartState): Stores {
+  const stores = new Stores({ clock: SYSTEM_CLOCK, disk: undefined, inherited, warn });
+  onTestFinished(() => void stores.close());
+  return stores;
+}
