@@ -14,6 +14,7 @@ import type { PreparedRestart } from './restart/restart.ts';
 import { reportFailure, reportRunning, takeOver } from './restart/successor.ts';
 import { RunningAgent } from './running.ts';
 import { type SignalSource, supervise } from './signals.ts';
+import { SYSTEM_SURROUNDINGS } from './surroundings.ts';
 
 interface Run {
   /** The original command-line flags. They are kept so that a reload can read the flags again. */
@@ -95,7 +96,14 @@ async function runWith(config: AgentConfig, run: Run): Promise<number> {
   const signals = processHost.signals(until);
   const predecessor = processHost.processes?.predecessor;
   const takeover = predecessor && (await takeOver(predecessor, config));
-  const agent = await RunningAgent.start(config, { processHost, log, ui, metrics, takeover });
+  const agent = await RunningAgent.start(config, {
+    processHost,
+    log,
+    ui,
+    metrics,
+    takeover,
+    surroundings: SYSTEM_SURROUNDINGS,
+  });
   if (predecessor !== undefined) reportRunning(predecessor);
   const background = new AbortController();
   const needsReload = takeover?.handover.needsReload === true;

@@ -1,23 +1,26 @@
 import type { OperationHandlers } from '../api/operations.ts';
-import { dnsFeature } from '../dns/feature.ts';
 import { DutyManager } from '../duties/feature.ts';
 import { voterFeature } from '../duties/voter/feature.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
-import { handlersFeature, startHandlers } from '../handlers/feature.ts';
-import { healthFeature } from '../health/feature.ts';
 import { coordinatorFeature } from '../jobs/coordinator/feature.ts';
 import { drainFeature } from '../jobs/drain/feature.ts';
 import { announceJobs, targetFeature } from '../jobs/target/feature.ts';
 import { maintenanceFeature } from '../maintenance/feature.ts';
-import { Renderers } from '../render/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
 import { ClusterSettings } from '../settings/feature.ts';
-import { whyFeature } from '../why/feature.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
+import type { Surroundings } from './surroundings.ts';
+
+interface FeatureSources {
+  readonly startNode: () => Promise<FeatureHost>;
+  readonly onStop: (cleanup: () => Promise<void> | void) => void;
+  readonly processes: RestartProcesses | undefined;
+  readonly surroundings: Pick<Surroundings, 'createHostFeatures'>;
+}
 
 export type Features = Awaited<ReturnType<typeof startFeatures>>;
 
@@ -30,9 +33,7 @@ export type Features = Awaited<ReturnType<typeof startFeatures>>;
  */
 export async function startFeatures(
   startup: StartupHost,
-  startNode: () => Promise<FeatureHost>,
-  onStop: (cleanup: () => Promise<void> | void) => void,
-  processes: RestartProcesses | undefined,
+  { startNode, onStop, processes, surroundings }: FeatureSources,
 ) {
   const add = <F extends Feature>(feature: F): F => {
     onStop(() => feature.stop?.());
@@ -50,15 +51,11 @@ export async function startFeatures(
   const host: FeatureHost = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
-  const runner = startHandlers(host);
-  const renderers = new Renderers(host, runner.history);
-  const handlers = add(handlersFeature(host, runner, renderers));
-  add(renderers);
-  const dns = add(dnsFeature(host, (duty) => duties.ownerReports(duty)));
-  const health = add(
-    healthFeature(host, () => [...all, host.stores].flatMap((part) => part.problems?.() ?? [])),
-  );
-  const history = add(whyFeature(host, { ...health, renderers }));
+  const { runner, handlers, renderers, dns, health, why } = surroundings.createHostFeatures(host, {
+    add,
+    ownerReports: (duty) => duties.ownerReports(duty),
+    problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
+  });
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,
     checks: services,
@@ -88,7 +85,7 @@ export async function startFeatures(
     renderers,
     dns,
     health,
-    history,
+    why,
   };
   const all: readonly Feature[] = Object.values(features);
   const operations: OperationHandlers = mergeOperations(Object.values(features));
@@ -97,8 +94,7 @@ export async function startFeatures(
   duties.start({ host, handlers: runner, checks: checks.operations.checks });
   checks.start(runner, () => host.cluster.localMember());
   target.start();
-  health.network.start();
-  return { ...features, host, all, operations, runner, dispatched, network: health.network };
+  return { ...features, host, all, operations, runner, dispatched };
 }
 
 /** The intersection of the types in a union. */

@@ -36,7 +36,7 @@ export function agentBackend(parts: Parts): RpcBackend {
     operations: features.operations,
     history: history.journal,
     members: () => cluster.members(),
-    networkProblems: () => features.network.warnings(),
+    networkProblems: () => features.health.network.warnings(),
     afterLeave: parts.onLeft,
     respond: (queryId, payload) => cluster.respond(queryId, payload),
     updateTags: (set, remove) => tags.update(set, remove),
@@ -122,7 +122,7 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
   const agent = { name: cluster.localMember().name, version: `${PROGRAM} ${VERSION}` };
   const own: readonly (readonly [string, ReadonlyMap<string, string>])[] = [
     ['renderers', features.renderers.summaries()],
-    ['network', features.network.problems()],
+    ['network', features.health.network.problems()],
     ['drops', dropStats(counters)],
     ['snapshot', snapshotStats(counters)],
   ];

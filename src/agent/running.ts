@@ -1,75 +1,28 @@
-import { messageOf } from '../base/errors.ts';
-import { listed } from '../base/format.ts';
-import { type Mdns, startMdns } from '../discovery/mdns/mdns.ts';
-import { AgentTags } from '../feature/agent-tags.ts';
-import type { FeatureHost, StartupHost } from '../feature/host.ts';
-import { LocalServices } from '../feature/local-services.ts';
-import { HistoryRecorder } from '../history/recorder.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
-import type { Announcer } from '../log/output.ts';
-import { dateOf } from '../platform/clock.ts';
-import { Stores } from '../platform/stores.ts';
-import { Topics } from '../platform/topics.ts';
-import { ReachabilitySweep } from '../policy/reachability.ts';
+import type { Mdns } from '../discovery/mdns/mdns.ts';
+import { within } from '../platform/clock.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { RpcServer } from '../rpc/server/server.ts';
 import type { Cluster } from '../runtime/cluster.ts';
-import { type Platform, systemPlatform } from '../runtime/platform.ts';
-import { yieldToEventLoop } from '../system/time-slices.ts';
-import { within } from '../system/timers.ts';
 import type { AgentConfig } from './config/config.ts';
 import { type Features, startFeatures } from './features.ts';
-import type { AgentContext } from './process-host.ts';
-import { handoverOf, inheritedState } from './restart/handover.ts';
-import { holdPort } from './restart/hold-port.ts';
+import { beginLifecycle, cleanUp, type Lifecycle } from './lifecycle.ts';
+import { handoverOf } from './restart/handover.ts';
 import type { PreparedRestart } from './restart/restart.ts';
-import type { Takeover } from './restart/successor.ts';
-import { agentBackend } from './rpc-backend.ts';
-import { KEYRING_FILE, savedFile, TAGS_FILE } from './saved-files.ts';
-import { startHttp } from './start-http.ts';
-import {
-  type ClusterHooks,
-  readStartState,
-  refuseConflicts,
-  type StartState,
-  startCluster,
-} from './start-node.ts';
-import { startRpc } from './start-rpc.ts';
-import { lockStateDirectory } from './state-dir.ts';
-
-type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & {
-  readonly ui: Announcer;
-  /** Set if this process replaces another in a planned restart. */
-  readonly takeover?: Takeover | undefined;
-};
+import { prepareHost, type StartContext, startNode } from './start-host.ts';
+import { refuseConflicts } from './start-node.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /**
  * How long a restart waits for renderers and persistent handlers to exit. The wait is short, because the extended duty
  * leases expire soon.
  */
 const MAX_RESTART_STOP_MS = 1_500;
-/** How long a stopping agent waits for its disk. */
-const MAX_STOP_FLUSH_MS = 15_000;
-/** A restart waits only briefly for the disk, because the next process receives everything that is not saved. */
-const MAX_RESTART_FLUSH_MS = 250;
-
-/** State that lasts from the beginning of startup until the agent exits. */
-interface Lifecycle {
-  config: AgentConfig;
-  /** The configuration keys that changed since startup and take effect only after a restart. */
-  needsRestart: readonly string[];
-  readonly platform: Platform;
-  isRestarting: boolean;
-  readonly ended: Promise<number>;
-  readonly end: (code: number) => void;
-  /** Cleanup functions, registered in startup order and run in reverse. */
-  readonly cleanups: (() => Promise<void> | void)[];
-}
 
 interface Parts extends Features {
   readonly backend: RpcBackend;
   readonly mdns: Mdns | undefined;
   readonly server: RpcServer;
+  readonly surroundings: Surroundings;
   /** The settings at startup. */
   readonly started: AgentConfig;
 }
@@ -85,19 +38,7 @@ export class RunningAgent {
    * @throws CodedError with the line to print; after such an error, nothing is left running
    */
   static async start(config: AgentConfig, context: StartContext): Promise<RunningAgent> {
-    let end: (code: number) => void = () => undefined;
-    const ended = new Promise<number>((resolve) => {
-      end = resolve;
-    });
-    const lifecycle: Lifecycle = {
-      config,
-      platform: systemPlatform(),
-      isRestarting: false,
-      needsRestart: [],
-      ended,
-      end,
-      cleanups: [],
-    };
+    const lifecycle = beginLifecycle(context.surroundings.platform(), config);
     try {
       return new RunningAgent(lifecycle, await startParts(lifecycle, context));
     } catch (error) {
@@ -211,22 +152,20 @@ export class RunningAgent {
     host.log.write('INFO', 'agent', 'Handing over to the new process');
     // Stop the slow components before stopping the node, so that the node keeps answering peers in the meantime.
     await Promise.all([mdns?.close(), checks.stop()]);
-    await within(MAX_RESTART_STOP_MS, Promise.all([renderers.stop(true), runner.stop()]));
+    await within(host.clock, MAX_RESTART_STOP_MS, Promise.all([renderers.stop(true), runner.stop()]));
     await Promise.all([renderers.stop(false), runner.abort()]);
     // Close RPC before the state is saved, so that no change is acknowledged and then lost.
-    await within(MAX_RESTART_STOP_MS, server.close());
+    await within(host.clock, MAX_RESTART_STOP_MS, server.close());
     await host.cluster.shutdown();
-    const releasePort = holdPort(started.bind);
+    const releasePort = this.#parts.surroundings.holdPort(started.bind);
     await dispatched;
     const final = Object.assign({}, ...all.map((feature) => feature.finalRestartState?.()));
     await cleanUp(this.#lifecycle);
-    const handover = handoverOf(host, started, {
-      ...restart,
-      state: { ...final, ...host.stores.restartState() },
-    });
+    const state = { ...final, ...host.stores.restartState() };
+    const handover = handoverOf(host, started, state, restart.needsReload());
     await restart.finish(handover, releasePort);
     // Let the RPC session send its reply to the restart request before the server closes.
-    await yieldToEventLoop();
+    await new Promise<void>((resolve) => host.clock.soon(() => host.clock.soon(resolve)));
     await server.close();
   }
 
@@ -237,160 +176,16 @@ export class RunningAgent {
   }
 }
 
-/** Locks the state directory, and prepares the resources that features need before the node starts. */
-async function prepareHost(
-  lifecycle: Lifecycle,
-  { processHost: { env }, log, metrics, takeover }: StartContext,
-) {
-  const { config, platform, cleanups } = lifecycle;
-  const { clock, random } = platform;
-  const now = (): Date => dateOf(clock);
-  const { values } = config;
-  const warn = (text: string): void => log.write('WARN', 'agent', text);
-  if (values.state_dir !== '') {
-    const lock = await lockStateDirectory(values.state_dir, warn);
-    cleanups.push(() => lock.release());
-  }
-  const stores = new Stores({
-    clock,
-    disk: values.state_dir === '' ? undefined : platform.disk(values.state_dir),
-    inherited: takeover?.handover.features,
-    warn: (text) => warn(oneLine(text)),
-  });
-  cleanups.push(async () => {
-    await stores.flush(lifecycle.isRestarting ? MAX_RESTART_FLUSH_MS : MAX_STOP_FLUSH_MS);
-    const unsaved = stores.close();
-    if (unsaved.length === 0 || lifecycle.isRestarting) return;
-    warn(oneLine(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`));
-  });
-  const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
-  const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
-  log.write('INFO', 'agent', 'Serf agent starting');
-  const history = new HistoryRecorder({ nodeName: config.nodeName, values, now, stores, warn });
-  // The cleanup of the stores waits for the last write, with a time limit.
-  cleanups.push(() => void history.stop());
-  const tagsFile = savedFile(stores, values.tags_file, TAGS_FILE);
-  const keyringFile = savedFile(stores, values.keyring_file, KEYRING_FILE);
-  const tags = new AgentTags({
-    tags: tagsFile?.inherited ?? state.tags,
-    protocolVersion: values.protocol,
-    save: tagsFile?.save,
-    warn,
-  });
-  cleanups.push(() => tags.close());
-  const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
-  const startup: StartupHost = {
-    nodeName: config.nodeName,
-    clock,
-    random,
-    stores,
-    env,
-    now,
-    log,
-    metrics,
-    history,
-    tags,
-    localServices: new LocalServices(tags),
-    restartState: takeover?.handover.features,
-    ...current,
-  };
-  return { startup, keyring: { keys: keyringFile?.inherited ?? state.keys, saveKeyring: keyringFile?.save } };
-}
-
-async function startNode(
-  { config, platform, end, cleanups }: Lifecycle,
-  startup: StartupHost,
-  { keys, saveKeyring }: Pick<StartState, 'keys'> & Pick<ClusterHooks, 'saveKeyring'>,
-  takeover: Takeover | undefined,
-): Promise<FeatureHost> {
-  const { log, metrics, history, tags } = startup;
-  await takeover?.claimPort();
-  const cluster = await startCluster(
-    platform,
-    config,
-    { keys, tags: tags.current },
-    {
-      resume: takeover?.handover.node,
-      saveKeyring,
-      trace: log,
-      metrics,
-      onFinding: history.finding,
-      // This node lost a name conflict. Exit with an error, so that the service manager restarts the agent for another
-      // attempt.
-      onEvict: () => end(1),
-      onFatal: (error, input) => {
-        const text = error instanceof Error ? (error.stack ?? error.message) : messageOf(error);
-        log.write('ERR', 'agent', `internal error while handling ${input}: ${text}`);
-        end(1);
-      },
-    },
-  );
-  cleanups.push(() => cluster.shutdown());
-  const reachability = new ReachabilitySweep(
-    (name, answered) => cluster.ping(name, answered),
-    () => cluster.peerHealth().detours,
-  );
-  tags.publishTo((changed) => cluster.setTags(changed));
-  startup.localServices.serveWith((document) => cluster.serviceReplica.setOwn(document));
-  return {
-    ...startup,
-    cluster,
-    direct: cluster.direct,
-    topics: new Topics(cluster.direct),
-    services: cluster.services,
-    reachability,
-  };
-}
-
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
-  const { config, end, cleanups } = lifecycle;
+  const { surroundings, takeover, processHost } = start;
   start.ui.heading('Starting Serf agent...');
   const { startup, keyring } = await prepareHost(lifecycle, start);
-  const features = await startFeatures(
-    startup,
-    () => startNode(lifecycle, startup, keyring, start.takeover),
-    (cleanup) => cleanups.push(cleanup),
-    start.processHost.processes,
-  );
-  const { host, operations } = features;
-  const { cluster } = host;
-  const context: AgentContext = { ...host, processHost: start.processHost };
-  const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
-  const counters = () =>
-    new Map([
-      ...cluster.counters(),
-      ...host.topics.counters.values,
-      ...features.dns.counters(),
-      ...features.clusterSettings.counters(),
-      ...servers.flatMap((one) => [...one.counters]),
-    ]);
-  const backend = agentBackend({ ...host, features, counters, onLeft: () => end(0) });
-  const mdns = await startMdns(host, (found, replay) => backend.join(found, replay, false));
-  if (mdns !== undefined) servers.push(mdns);
-  cleanups.push(() => mdns?.close());
-  const server = await startRpc(context, backend);
-  servers.push(server);
-  cleanups.push(() => server.close());
-  start.ui.heading('Starting Serf agent RPC...');
-  const http = startHttp(context, {
-    operations,
-    history: host.history.journal,
-    nodeMetrics: () => ({
-      members: cluster.members(),
-      counters: counters(),
-      stats: cluster.stats(),
-      loads: cluster.loads(),
-      jobCounts: host.history.jobCounters.list(),
-      isDrained: features.drain.service.isDrained,
-    }),
+  const features = await startFeatures(startup, {
+    startNode: () => startNode(lifecycle, startup, keyring, takeover),
+    onStop: (cleanup) => lifecycle.cleanups.push(cleanup),
+    processes: processHost.processes,
+    surroundings,
   });
-  servers.push(http);
-  cleanups.push(() => http.close());
-  await features.dns.start();
-  await features.renderers.start(config.renderers);
-  return { ...features, backend, mdns, server, started: config };
-}
-
-async function cleanUp({ cleanups }: Lifecycle): Promise<void> {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  const servers = await surroundings.startServers(lifecycle, features, start);
+  return { ...features, ...servers, surroundings, started: lifecycle.config };
 }

@@ -84,7 +84,10 @@ export async function startCluster(
   hooks: ClusterHooks,
 ): Promise<Cluster> {
   try {
-    return await Cluster.startOn(platform, { ...clusterOptions(config, state), ...hooks });
+    return await Cluster.startOn(platform, {
+      ...clusterOptions(config, state, platform.clock.wall()),
+      ...hooks,
+    });
   } catch (error) {
     throw new CodedError(
       'ERR_START',
@@ -96,7 +99,7 @@ export async function startCluster(
   }
 }
 
-function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions {
+function clusterOptions(config: AgentConfig, state: StartState, wall: number): ClusterOptions {
   const protocol = protocolOptions(config);
   return {
     nodeName: config.nodeName,
@@ -114,7 +117,7 @@ function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions 
       cidrsAllowed: config.cidrsAllowed,
       // Without `lastIncarnation`, old gossip could briefly bring back a service that was removed while the agent was
       // stopped.
-      ...(state.tags.has(SERVICES_TAG) && { lastIncarnation: incarnationAt(Date.now()) }),
+      ...(state.tags.has(SERVICES_TAG) && { lastIncarnation: incarnationAt(wall) }),
     },
     serf: protocol.serf,
   };
@@ -123,7 +126,7 @@ function clusterOptions(config: AgentConfig, state: StartState): ClusterOptions 
 /** The errors that startup would report for the node's settings. Opens nothing. */
 export function nodeConfigErrors(config: AgentConfig, state: StartState): readonly CodedError[] {
   const { bind, advertise } = config;
-  const options = clusterOptions(config, state);
+  const options = clusterOptions(config, state, Date.now());
   // If the advertise address would be chosen automatically, validate with a placeholder, so that the result does not
   // depend on this host.
   const isChosen = advertise === undefined && /^(?:0\.0\.0\.0|::)$/.test(bind.ip);

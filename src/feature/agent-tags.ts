@@ -1,9 +1,9 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
+import type { Cancel, Clock } from '../platform/clock.ts';
 import { MAX_TAGS_BYTES } from '../serf/config.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
-import { startTimer, type Timer } from '../system/timers.ts';
 
 type Tags = ReadonlyMap<string, string>;
 
@@ -24,6 +24,7 @@ export interface AgentTagsOptions {
   readonly protocolVersion: number;
   /** Saves the user's tags in the tags file, and resolves to the reason if they are not on disk after `waitMs`. */
   readonly save?: ((tags: Tags, waitMs: Millis) => Promise<string | undefined>) | undefined;
+  readonly clock: Pick<Clock, 'after'>;
   readonly warn: (text: string) => void;
 }
 
@@ -33,7 +34,7 @@ export class AgentTags {
   #given: Tags;
   readonly #kept = new Map<TagOwner, Tags>();
   #publish: ((tags: Tags) => Promise<void>) | undefined;
-  #timer: Timer | undefined;
+  #cancelBatch: Cancel | undefined;
 
   constructor(options: AgentTagsOptions) {
     this.#options = options;
@@ -121,11 +122,11 @@ export class AgentTags {
     }
     this.#kept.set(owner, tags);
     if (this.#publish === undefined) return;
-    this.#timer ??= startTimer(() => void this.#publishTags(), BATCH_MS).unref();
+    this.#cancelBatch ??= this.#options.clock.after(BATCH_MS, () => void this.#publishTags());
     // The timer is cleared by the first flush, so several urgent changes in one task cause only one update.
     if (!isUrgent) return;
     queueMicrotask(() => {
-      if (this.#timer !== undefined) void this.#publishTags();
+      if (this.#cancelBatch !== undefined) void this.#publishTags();
     });
   }
 
@@ -143,14 +144,14 @@ export class AgentTags {
 
   /** Gossips all pending changes now, and resolves when they have been broadcast. */
   async flush(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#cancelBatch?.();
+    this.#cancelBatch = undefined;
     await this.#publish?.(this.current);
   }
 
   /** Stops gossiping changes. */
   close(): void {
-    clearTimeout(this.#timer);
+    this.#cancelBatch?.();
     this.#publish = undefined;
   }
 

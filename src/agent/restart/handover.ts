@@ -10,7 +10,8 @@ import type { Handover } from './messages.ts';
 export function handoverOf(
   host: FeatureHost,
   started: AgentConfig,
-  { state: features, needsReload }: { readonly state: RestartState; readonly needsReload: boolean },
+  features: RestartState,
+  needsReload: boolean,
 ): Handover {
   const config = host.config();
   const { node, keys } = host.cluster.resumeState();

@@ -3,24 +3,27 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
-import { within } from '../../system/timers.ts';
+import { within } from '../../platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { RestartProcesses, Successor } from './processes.ts';
 
 /** How long the new process may take for each step of its startup. */
 const MAX_STEP_MS = 30_000;
+/** How often reloads may make one restart replace its new process. */
+const MAX_RESPAWNS = 10;
 
 /** A restart that can proceed, because the new process and all features are ready. */
 export interface PreparedRestart {
-  readonly needsReload: boolean;
+  /** True if the new process must reload, because a reload was requested after this restart was prepared. */
+  needsReload(): boolean;
   /** Makes the restart final. Call it immediately before the agent stops. */
   commit(): void;
   /** Starts the new agent and replies to the client. Never rejects. */
   finish(handover: Handover, releasePort: () => Promise<void>): Promise<void>;
 }
 
-export interface RestartParts extends Pick<FeatureHost, 'log' | 'config'> {
+export interface RestartParts extends Pick<FeatureHost, 'clock' | 'log' | 'config'> {
   /** Gives access to the other processes of a restart. Undefined if the agent is embedded in another program. */
   readonly processes: RestartProcesses | undefined;
   readonly features: () => readonly Feature[];
@@ -45,7 +48,9 @@ export class Restart implements Feature {
   #onPrepared: (restart: PreparedRestart) => void = () => undefined;
   /** Cancels the restart that is being prepared. */
   #cancel: ((reason: unknown) => void) | undefined;
-  #isBusy = false;
+  #stage: 'idle' | 'preparing' | 'prepared' = 'idle';
+  /** True if a reload has read the configuration since the new process was started. */
+  #isSuccessorStale = false;
   #isStopping = false;
 
   constructor(parts: RestartParts) {
@@ -54,6 +59,13 @@ export class Restart implements Feature {
     this.prepared = new Promise((resolve) => {
       this.#onPrepared = resolve;
     });
+  }
+
+  /** Makes sure that the new process does not start with an older configuration than the one in effect. */
+  async prepareReload(): Promise<void> {
+    this.#isSuccessorStale = true;
+    if (this.#stage === 'prepared')
+      throw refusal('the agent is restarting; the new process will reload the configuration');
   }
 
   /** Cancels the restart, because a request to leave or stop takes precedence. */
@@ -69,7 +81,7 @@ export class Restart implements Feature {
    */
   async #schedule(runId: string): Promise<boolean> {
     if (!this.#parts.isJobRunning(runId)) return false;
-    if (!this.#isBusy)
+    if (this.#stage === 'idle')
       await new Promise<void>((resolve, reject) => void this.#request(resolve).catch(reject));
     return true;
   }
@@ -79,82 +91,104 @@ export class Restart implements Feature {
     if (processes === undefined)
       throw refusal('this agent is embedded in another program; restart that program');
     if (this.#isStopping) throw refusal('the agent is stopping');
-    if (this.#isBusy) throw refusal('a restart is already in progress');
+    if (this.#stage !== 'idle') throw refusal('a restart is already in progress');
     if (this.#started.bind.port === 0)
       throw refusal(
         'the gossip port is configured as 0 (any free port), so a restart would change the port; stop and start the agent instead',
       );
-    this.#isBusy = true;
+    this.#stage = 'preparing';
     log.write('INFO', 'agent', 'Restart requested, starting the new process');
-    const successor = processes.spawn();
     return new Promise((resolve, reject) => {
       const cancelled = new AbortController();
+      let successor: Successor | undefined;
+      const spawn = (): Successor => {
+        cancelled.signal.throwIfAborted();
+        successor?.cancel();
+        this.#isSuccessorStale = false;
+        successor = processes.spawn();
+        return successor;
+      };
       const cancel = (reason: unknown): void => {
         if (cancelled.signal.aborted) return;
         cancelled.abort();
         this.#cancel = undefined;
-        this.#isBusy = false;
-        successor.cancel();
+        this.#stage = 'idle';
+        successor?.cancel();
         for (const feature of this.#parts.features()) feature.cancelRestart?.();
         log.write('ERR', 'agent', oneLine(`Restart cancelled: ${messageOf(reason)}`));
         const outcome = this.#isStopping ? '' : '\nThe restart was cancelled, and the agent keeps running.';
         reject(refusal(`${messageOf(reason)}${outcome}`));
       };
       this.#cancel = cancel;
-      const ready = (prepared: Preparation): void =>
+      const ready = (waiting: WaitingSuccessor): void =>
         this.#onPrepared({
-          ...prepared,
+          needsReload: () => this.#isSuccessorStale,
           commit: () => {
             this.#cancel = undefined;
-            successor.promote();
+            waiting.successor.promote();
           },
-          finish: (...args) => this.#finish(successor, prepared.binding, ...args).then(resolve, reject),
+          finish: (...args) => this.#finish(waiting, ...args).then(resolve, reject),
         });
-      this.#prepare(successor, cancelled.signal, onValidated).then(ready, cancel);
+      this.#prepare(spawn, cancelled.signal, onValidated).then(ready, cancel);
     });
   }
 
   async #prepare(
-    successor: Successor,
+    spawn: () => Successor,
     cancelled: AbortSignal,
     onValidated?: () => void,
-  ): Promise<Preparation> {
-    const { config, features } = this.#parts;
-    const before = config();
-    const { identity } = await inTime(expect(successor, 'validated')).catch((error: unknown) => {
+  ): Promise<WaitingSuccessor> {
+    let waiting = await this.#validate(spawn());
+    onValidated?.();
+    let respawns = 0;
+    for (const feature of this.#parts.features()) {
+      cancelled.throwIfAborted();
+      await Promise.race([waiting.lost, feature.prepareRestart?.()]);
+      // A process reads its configuration once, so a reload needs a new process.
+      for (; this.#isSuccessorStale; respawns += 1) {
+        if (respawns === MAX_RESPAWNS)
+          throw refusal('the configuration keeps being reloaded; try again later');
+        waiting = await this.#validate(spawn());
+      }
+    }
+    cancelled.throwIfAborted();
+    this.#stage = 'prepared';
+    return waiting;
+  }
+
+  /** Waits until the new process has accepted the configuration. */
+  async #validate(successor: Successor): Promise<WaitingSuccessor> {
+    const { identity } = await this.#inTime(expect(successor, 'validated')).catch((error: unknown) => {
       throw refusal(`the new process cannot start: ${messageOf(error)}`);
     });
     refuseNewIdentity(this.#started, identity);
-    onValidated?.();
     // The new process sends nothing while it waits for `start`. Until `start` is sent, this promise therefore settles
     // only if the connection to the new process is lost.
     const binding = expect(successor, 'binding');
-    const lost = binding.then(
-      () => ({}),
-      (error: unknown) =>
-        Promise.reject(refusal(`the connection to the new process was lost: ${messageOf(error)}`)),
-    );
+    const lost = binding.catch((error: unknown) => {
+      throw refusal(`the connection to the new process was lost: ${messageOf(error)}`);
+    });
     lost.catch(() => undefined);
-    for (const feature of features()) {
-      cancelled.throwIfAborted();
-      await Promise.race([lost, feature.prepareRestart?.()]);
-    }
-    cancelled.throwIfAborted();
-    return { needsReload: config() !== before, binding };
+    return { successor, binding, lost };
+  }
+
+  async #inTime<T>(step: Promise<T>): Promise<T> {
+    const result = await within(this.#parts.clock, MAX_STEP_MS, step);
+    if (result === undefined) throw refusal(`it did not respond within ${MAX_STEP_MS / 1_000}s`);
+    return result;
   }
 
   async #finish(
-    successor: Successor,
-    binding: Promise<unknown>,
+    { successor, binding }: WaitingSuccessor,
     handover: Handover,
     releasePort: () => Promise<void>,
   ): Promise<RestartRecord> {
     const send = (message: FromPredecessor): void => successor.send(message);
     try {
       send({ type: 'start', handover });
-      await inTime(binding).finally(releasePort);
+      await this.#inTime(binding).finally(releasePort);
       send({ type: 'released' });
-      const { pid, version } = await inTime(expect(successor, 'running'));
+      const { pid, version } = await this.#inTime(expect(successor, 'running'));
       return { pid, version };
     } catch (error) {
       throw refusal(
@@ -164,7 +198,13 @@ export class Restart implements Feature {
   }
 }
 
-type Preparation = Pick<PreparedRestart, 'needsReload'> & { readonly binding: Promise<unknown> };
+/** A new process that has accepted the configuration and waits for the old agent's state. */
+interface WaitingSuccessor {
+  readonly successor: Successor;
+  readonly binding: Promise<unknown>;
+  /** Rejects if the new process exits while it waits. */
+  readonly lost: Promise<unknown>;
+}
 
 function refuseNewIdentity(config: AgentConfig, identity: string): void {
   if (identity === identityOf(config)) return;
@@ -180,12 +220,6 @@ async function expect<T extends FromSuccessor['type']>(
   const message = (await successor.receive()) as FromSuccessor;
   if (message.type === type) return message as Extract<FromSuccessor, { type: T }>;
   throw refusal(message.type === 'failed' ? message.error : `it sent '${message.type}' instead of '${type}'`);
-}
-
-async function inTime<T>(step: Promise<T>): Promise<T> {
-  const result = await within(MAX_STEP_MS, step);
-  if (result === undefined) throw refusal(`it did not respond within ${MAX_STEP_MS / 1_000}s`);
-  return result;
 }
 
 function refusal(text: string): CodedError {

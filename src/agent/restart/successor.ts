@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
-import { within } from '../../system/timers.ts';
+import { type Clock, within } from '../../platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { Partner } from './processes.ts';
@@ -14,7 +14,7 @@ const MAX_RELEASE_MS = 2_000;
 export interface Takeover {
   readonly handover: Handover;
   /** Resolves when the gossip port is free. */
-  readonly claimPort: () => Promise<void>;
+  readonly claimPort: (clock: Clock) => Promise<void>;
 }
 
 /**
@@ -26,15 +26,20 @@ export async function takeOver(predecessor: Partner, config: AgentConfig): Promi
   const { startErrors } = await import('../inspect/start-errors.ts');
   const [problem] = startErrors(config);
   if (problem !== undefined) throw problem.error;
+  return awaitHandover(predecessor, config);
+}
+
+/** Reports that the configuration is valid, and waits until the old agent has stopped. */
+export async function awaitHandover(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
   send(predecessor, { type: 'validated', identity: identityOf(config) });
   const message = (await predecessor.receive()) as FromPredecessor;
   if (message.type !== 'start')
     throw new CodedError('ERR_RESTART', `the previous process sent '${message.type}' instead of its state`);
   return {
     handover: message.handover,
-    async claimPort() {
+    async claimPort(clock) {
       send(predecessor, { type: 'binding' });
-      await within(MAX_RELEASE_MS, predecessor.receive());
+      await within(clock, MAX_RELEASE_MS, predecessor.receive());
     },
   };
 }

@@ -9,6 +9,7 @@ import { planReload, reload } from '../../../src/agent/reload.ts';
 import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
 import { mergeLayers } from '../../../src/config/read/merge.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';
 import { realStores } from '../../support/real-stores.ts';
@@ -24,6 +25,7 @@ const map = (object: Record<string, string>) => new Map(Object.entries(object));
 function tagsOf(start: Record<string, string>, file = '') {
   const published: Record<string, string>[] = [];
   const tags = new AgentTags({
+    clock: SYSTEM_CLOCK,
     tags: map(start),
     protocolVersion: 5,
     save: savedFile(realStores(), file, TAGS_FILE)?.save,

@@ -5,29 +5,34 @@ import { invokedPath } from '../../../src/agent/restart/launch.ts';
 import { Restart, type RestartParts } from '../../../src/agent/restart/restart.ts';
 import { signalDeduplicator } from '../../../src/agent/signals.ts';
 import type { Feature } from '../../../src/feature/feature.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 const VALIDATED = { type: 'validated', identity: 'web at 10.0.0.1:7946' };
 const never = <T>(): Promise<T> => new Promise(() => undefined);
 
-/** A restart whose new process sends `first` and then waits. */
-function restartWith(first: object, prepareRestart: NonNullable<Feature['prepareRestart']>) {
-  const messages = [first];
-  const successor = {
-    send: vi.fn(),
-    promote: vi.fn(),
-    cancel: vi.fn(),
-    receive: async () => messages.shift() ?? never(),
-  };
+/** A restart whose new processes send the given first messages, one each, and then wait. */
+function restartWith(firsts: object[], prepareRestart: NonNullable<Feature['prepareRestart']>) {
+  const successors = firsts.map((first) => {
+    const messages = [first];
+    return {
+      send: vi.fn(),
+      promote: vi.fn(),
+      cancel: vi.fn(),
+      receive: async () => messages.shift() ?? never(),
+    };
+  });
+  const unused = [...successors];
   const feature = { operations: {}, prepareRestart: vi.fn(prepareRestart), cancelRestart: vi.fn() };
   const config = { nodeName: 'web', bind: { ip: '10.0.0.1', port: 7946 } };
   const restart = new Restart({
+    clock: SYSTEM_CLOCK,
     log: { write: vi.fn() },
     config: () => config,
-    processes: { predecessor: undefined, spawn: () => successor },
+    processes: { predecessor: undefined, spawn: () => unused.shift() },
     features: () => [feature],
   } as unknown as RestartParts);
-  return { restart, successor, feature };
+  return { restart, successor: successors[0], successors, feature };
 }
 
 describe('Restart', () => {
@@ -35,25 +40,49 @@ describe('Restart', () => {
     ['fails', { type: 'failed', error: 'bad key' }, /bad key.*keeps running/s],
     ['has another name', { ...VALIDATED, identity: 'db at 10.0.0.1:7946' }, /from web at .* to db at/],
   ])('prepares no feature if the new process %s', async (_condition, first, error) => {
-    const { restart, successor, feature } = restartWith(first, never);
+    const { restart, successor, feature } = restartWith([first], never);
     await expect(restart.operations.restart()).rejects.toThrow(error);
     expect(feature.prepareRestart).not.toHaveBeenCalled();
     expect(successor.cancel).toHaveBeenCalledOnce();
   });
 
   it('resumes the features if a feature rejects', async () => {
-    const { restart, feature } = restartWith(VALIDATED, () => Promise.reject(new Error('no lease')));
+    const { restart, feature } = restartWith([VALIDATED], () => Promise.reject(new Error('no lease')));
     await expect(restart.operations.restart()).rejects.toThrow(/no lease.*keeps running/s);
     expect(feature.cancelRestart).toHaveBeenCalledOnce();
   });
 
   it('refuses a second request, and cancels the first if the agent stops while a feature prepares', async () => {
-    const { restart, successor } = restartWith(VALIDATED, never);
+    const { restart, successor } = restartWith([VALIDATED], never);
     const first = restart.operations.restart();
     await expect(restart.operations.restart()).rejects.toThrow('already in progress');
     await restart.release();
     await expect(first).rejects.toThrow('the agent is stopping');
     expect(successor.promote).not.toHaveBeenCalled();
+  });
+
+  it('replaces the new process if the configuration is reloaded while a feature prepares', async () => {
+    const { restart, successors } = restartWith([VALIDATED, VALIDATED], () => restart.prepareReload());
+    void restart.operations.restart();
+    const prepared = await restart.prepared;
+    prepared.commit();
+    expect(successors[0].cancel).toHaveBeenCalledOnce();
+    expect(successors[1].promote).toHaveBeenCalledOnce();
+    expect(prepared.needsReload()).toBe(false);
+  });
+
+  it('keeps running if the configuration has become invalid after that reload', async () => {
+    const failed = { type: 'failed', error: 'bad key' };
+    const { restart } = restartWith([VALIDATED, failed], () => restart.prepareReload());
+    await expect(restart.operations.restart()).rejects.toThrow(/bad key.*keeps running/s);
+  });
+
+  it('leaves a reload to the new process once the restart is prepared', async () => {
+    const { restart } = restartWith([VALIDATED], async () => undefined);
+    void restart.operations.restart();
+    const prepared = await restart.prepared;
+    await expect(restart.prepareReload()).rejects.toThrow('the new process will reload');
+    expect(prepared.needsReload()).toBe(true);
   });
 });
 

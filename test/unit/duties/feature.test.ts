@@ -4,6 +4,7 @@ import { DutyManager } from '../../../src/duties/feature.ts';
 import type { DutyRunner } from '../../../src/duties/programs.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import type { FeatureHost } from '../../../src/feature/host.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { host, rule } from './samples.ts';
 
@@ -20,6 +21,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     duties,
   } as unknown as AgentConfig;
   const tags = new AgentTags({
+    clock: SYSTEM_CLOCK,
     tags: new Map(Object.entries(given)),
     protocolVersion: 5,
     file: '',

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { realStores } from '../../support/real-stores.ts';
 
@@ -19,7 +20,7 @@ function tagsOf(given: Record<string, string>, file = '') {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const save = savedFile(realStores(), file, TAGS_FILE)?.save;
-  const tags = new AgentTags({ tags: map(given), protocolVersion: 5, save, warn });
+  const tags = new AgentTags({ clock: SYSTEM_CLOCK, tags: map(given), protocolVersion: 5, save, warn });
   const start = (): void =>
     tags.publishTo(async (all) => {
       published.push(Object.fromEntries(all));

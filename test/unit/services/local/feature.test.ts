@@ -8,6 +8,7 @@ import { loadConfig } from '../../../../src/agent/config/load.ts';
 import type { LocalService } from '../../../../src/api/services.ts';
 import { AgentTags } from '../../../../src/feature/agent-tags.ts';
 import type { RestartState } from '../../../../src/feature/host.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { HostServices } from '../../../../src/services/local/feature.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { givenFlags } from '../../../support/given-flags.ts';
@@ -37,7 +38,13 @@ async function start(given: object, verdicts: object = {}, inherited: RestartSta
   let config = await configOf(given);
   let published: readonly LocalService[] = [];
   const log: string[] = [];
-  const tags = new AgentTags({ tags: config.tags, protocolVersion: 5, file: '', warn: () => {} });
+  const tags = new AgentTags({
+    clock: SYSTEM_CLOCK,
+    tags: config.tags,
+    protocolVersion: 5,
+    file: '',
+    warn: () => {},
+  });
   const publish = (services: readonly LocalService[]): void => {
     published = services;
   };

@@ -1,0 +1,30 @@
+import type { OwnerReport } from '../api/duties.ts';
+import type { HealthProblem } from '../api/health.ts';
+import { dnsFeature } from '../dns/feature.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost } from '../feature/host.ts';
+import { handlersFeature, startHandlers } from '../handlers/feature.ts';
+import { healthFeature } from '../health/feature.ts';
+import { Renderers } from '../render/feature.ts';
+import { whyFeature } from '../why/feature.ts';
+import type { AgentConfig } from './config/config.ts';
+
+export interface HostFeatureSources {
+  /** Registers a feature's `stop` hook, and returns the feature. */
+  readonly add: <F extends Feature<AgentConfig>>(feature: F) => F;
+  readonly ownerReports: (duty: string) => readonly OwnerReport[];
+  readonly problems: () => readonly HealthProblem[];
+}
+
+/** Creates the features that run programs, write rendered files, or use the host's other network interfaces and ports. */
+export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: HostFeatureSources) {
+  const { add } = sources;
+  const runner = startHandlers(host);
+  const renderers = new Renderers(host, runner.history);
+  const handlers = add(handlersFeature(host, runner, renderers));
+  add(renderers);
+  const dns = add(dnsFeature(host, sources.ownerReports));
+  const health = add(healthFeature(host, sources.problems));
+  const why = add(whyFeature(host, { ...health, renderers }));
+  return { runner, handlers, renderers, dns, health, why };
+}

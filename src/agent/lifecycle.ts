@@ -1,0 +1,28 @@
+import type { Platform } from '../runtime/platform.ts';
+import type { AgentConfig } from './config/config.ts';
+
+/** State that lasts from the beginning of startup until the agent exits. */
+export interface Lifecycle {
+  readonly platform: Platform;
+  config: AgentConfig;
+  /** The configuration keys that changed since startup and take effect only after a restart. */
+  needsRestart: readonly string[];
+  /** True once the agent has begun to hand over to a new process. */
+  isRestarting: boolean;
+  readonly ended: Promise<number>;
+  readonly end: (code: number) => void;
+  /** Cleanup functions, registered in startup order and run in reverse. */
+  readonly cleanups: (() => Promise<void> | void)[];
+}
+
+export function beginLifecycle(platform: Platform, config: AgentConfig): Lifecycle {
+  let end: Lifecycle['end'] = () => undefined;
+  const ended = new Promise<number>((resolve) => {
+    end = resolve;
+  });
+  return { platform, config, needsRestart: [], isRestarting: false, ended, end, cleanups: [] };
+}
+
+export async function cleanUp({ cleanups }: Lifecycle): Promise<void> {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+}

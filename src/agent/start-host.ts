@@ -1,0 +1,150 @@
+import { messageOf } from '../base/errors.ts';
+import { listed } from '../base/format.ts';
+import { AgentTags } from '../feature/agent-tags.ts';
+import type { FeatureHost, StartupHost } from '../feature/host.ts';
+import { LocalServices } from '../feature/local-services.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
+import type { Announcer } from '../log/output.ts';
+import { dateOf } from '../platform/clock.ts';
+import { type RestartState, Stores } from '../platform/stores.ts';
+import { Topics } from '../platform/topics.ts';
+import { ReachabilitySweep } from '../policy/reachability.ts';
+import type { AgentConfig } from './config/config.ts';
+import type { Lifecycle } from './lifecycle.ts';
+import type { AgentContext } from './process-host.ts';
+import { inheritedState } from './restart/handover.ts';
+import type { Takeover } from './restart/successor.ts';
+import { KEYRING_FILE, savedFile, TAGS_FILE } from './saved-files.ts';
+import { type ClusterHooks, readStartState, type StartState, startCluster } from './start-node.ts';
+import { OWNER_FILE, OWNER_REPORT, ownDisk } from './state-owner.ts';
+import type { Surroundings } from './surroundings.ts';
+
+/** How long a stopping agent waits for its disk. */
+const MAX_STOP_FLUSH_MS = 15_000;
+/** A restart waits only briefly for the disk, because the next process receives everything that is not saved. */
+const MAX_RESTART_FLUSH_MS = 250;
+
+export type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & {
+  readonly ui: Announcer;
+  readonly surroundings: Surroundings;
+  /** Set if this process replaces another in a planned restart. */
+  readonly takeover?: Takeover | undefined;
+};
+
+/** Locks the state directory, and prepares the resources that features need before the node starts. */
+export async function prepareHost(
+  lifecycle: Lifecycle,
+  { processHost: { env }, log, metrics, takeover, surroundings }: StartContext,
+) {
+  const { config, platform, cleanups } = lifecycle;
+  const { clock, random } = platform;
+  const now = (): Date => dateOf(clock);
+  const { values } = config;
+  const warn = (text: string): void => log.write('WARN', 'agent', text);
+  if (values.state_dir !== '') {
+    const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
+    cleanups.push(() => lock.release());
+  }
+  const stores = openStores(lifecycle, takeover?.handover.features, (text) => warn(oneLine(text)));
+  const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
+  const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
+  log.write('INFO', 'agent', 'Serf agent starting');
+  const history = surroundings.createHistory({ nodeName: config.nodeName, values, now, stores, warn });
+  // The cleanup of the stores waits for the last write, with a time limit.
+  cleanups.push(() => void history.stop());
+  const tagsFile = savedFile(stores, values.tags_file, TAGS_FILE);
+  const keyringFile = savedFile(stores, values.keyring_file, KEYRING_FILE);
+  const tags = new AgentTags({
+    tags: tagsFile?.inherited ?? state.tags,
+    protocolVersion: values.protocol,
+    save: tagsFile?.save,
+    clock,
+    warn,
+  });
+  cleanups.push(() => tags.close());
+  const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
+  const startup: StartupHost<AgentConfig> = {
+    nodeName: config.nodeName,
+    clock,
+    random,
+    stores,
+    env,
+    now,
+    log,
+    metrics,
+    history,
+    tags,
+    localServices: new LocalServices(tags),
+    restartState: takeover?.handover.features,
+    ...current,
+  };
+  return { startup, keyring: { keys: keyringFile?.inherited ?? state.keys, saveKeyring: keyringFile?.save } };
+}
+
+/** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */
+function openStores(
+  lifecycle: Lifecycle,
+  inherited: RestartState | undefined,
+  warn: (text: string) => void,
+): Stores {
+  const { config, platform, cleanups } = lifecycle;
+  const { clock } = platform;
+  const { state_dir: path } = config.values;
+  const owned = path === '' ? undefined : ownDisk(platform.disk(path), config.nodeName, clock.wall(), warn);
+  const stores = new Stores({ clock, disk: owned?.disk, inherited, warn });
+  if (owned?.claim !== undefined)
+    void stores.writer(stores.files.pathOf(OWNER_FILE), OWNER_REPORT).write(owned.claim);
+  cleanups.push(async () => {
+    await stores.flush(lifecycle.isRestarting ? MAX_RESTART_FLUSH_MS : MAX_STOP_FLUSH_MS);
+    const unsaved = stores.close();
+    if (unsaved.length > 0 && !lifecycle.isRestarting)
+      warn(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`);
+  });
+  return stores;
+}
+
+/** Starts the node, and returns everything that features need while it runs. */
+export async function startNode(
+  { config, platform, end, cleanups }: Lifecycle,
+  startup: StartupHost<AgentConfig>,
+  { keys, saveKeyring }: Pick<StartState, 'keys'> & Pick<ClusterHooks, 'saveKeyring'>,
+  takeover: Takeover | undefined,
+): Promise<FeatureHost<AgentConfig>> {
+  const { log, metrics, history, tags } = startup;
+  await takeover?.claimPort(platform.clock);
+  const cluster = await startCluster(
+    platform,
+    config,
+    { keys, tags: tags.current },
+    {
+      resume: takeover?.handover.node,
+      saveKeyring,
+      trace: log,
+      metrics,
+      onFinding: history.finding,
+      // This node lost a name conflict. Exit with an error, so that the service manager restarts the agent for another
+      // attempt.
+      onEvict: () => end(1),
+      onFatal: (error, input) => {
+        const text = error instanceof Error ? (error.stack ?? error.message) : messageOf(error);
+        log.write('ERR', 'agent', `internal error while handling ${input}: ${text}`);
+        end(1);
+      },
+    },
+  );
+  cleanups.push(() => cluster.shutdown());
+  const reachability = new ReachabilitySweep(
+    (name, answered) => cluster.ping(name, answered),
+    () => cluster.peerHealth().detours,
+  );
+  tags.publishTo((changed) => cluster.setTags(changed));
+  startup.localServices.serveWith((document) => cluster.serviceReplica.setOwn(document));
+  return {
+    ...startup,
+    cluster,
+    direct: cluster.direct,
+    topics: new Topics(cluster.direct),
+    services: cluster.services,
+    reachability,
+  };
+}

@@ -1,0 +1,21 @@
+import { type HistoryParts, HistoryRecorder } from '../history/recorder.ts';
+import { systemPlatform } from '../runtime/platform.ts';
+import { createHostFeatures } from './host-features.ts';
+import { holdPort } from './restart/hold-port.ts';
+import { startServers } from './start-servers.ts';
+import { lockStateDirectory } from './state-dir.ts';
+
+/**
+ * Everything through which an agent reaches its host. The simulator replaces these parts, and runs the rest of the agent
+ * unchanged.
+ */
+export const SYSTEM_SURROUNDINGS = {
+  platform: systemPlatform,
+  lockStateDirectory,
+  createHistory: (parts: HistoryParts) => new HistoryRecorder(parts),
+  createHostFeatures,
+  startServers,
+  holdPort,
+};
+
+export type Surroundings = typeof SYSTEM_SURROUNDINGS;
