@@ -1,5 +1,5 @@
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { OwnerReport } from '../api/duties.ts';
+import type { ClusterFactsConfig } from '../feature/cluster-facts.ts';
 import { hasNoJoinTargets, maxSilenceMs } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
@@ -7,18 +7,27 @@ import type { Journal } from '../history/journal.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { systemClock } from '../runtime/system.ts';
 import { EXCHANGES } from '../swim/exchange/push-pull.ts';
+import type { DnsConfig } from './config.ts';
 import type { DnsServer, ServerHost } from './server/server.ts';
 
+type DnsFeatureConfig = ClusterFactsConfig & {
+  readonly dns: DnsConfig | undefined;
+  readonly values: { readonly disable_coordinates: boolean };
+};
+
 /** Runs the DNS server while `dns_addr` is set. The server's code is loaded only when it is first needed. */
-export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => readonly OwnerReport[]) {
-  // The settings at startup. The node keeps using them even if a reload changes the profile or disables coordinates.
+export function dnsFeature(
+  host: FeatureHost<DnsFeatureConfig>,
+  ownerReports: (duty: string) => readonly OwnerReport[],
+) {
+  // The configuration at startup. The node keeps using it even if a reload changes the profile or disables coordinates.
   const started = host.config();
   let server: DnsServer | undefined;
   let isStopped = false;
   let wasReadyAtStop = false;
   // After `reeve restart`, the new process has the member list of the previous process.
   const wasReady = host.stores.carry('dns', () => (wasReadyAtStop ? 'ready' : undefined)) === 'ready';
-  const apply = async ({ dns }: AgentConfig): Promise<void> => {
+  const apply = async ({ dns }: DnsFeatureConfig): Promise<void> => {
     if (server === undefined && dns === undefined) return;
     const module = await import('./server/server.ts');
     if (isStopped) return;
@@ -35,13 +44,13 @@ export function dnsFeature(host: FeatureHost, ownerReports: (duty: string) => re
       wasReadyAtStop ||= server?.isReady === true;
       await server?.configure(undefined);
     },
-  } satisfies Feature;
+  } satisfies Feature<DnsFeatureConfig>;
   return { ...feature, start: () => apply(host.config()) };
 }
 
 function serverHost(
-  host: FeatureHost,
-  started: AgentConfig,
+  host: FeatureHost<DnsFeatureConfig>,
+  started: DnsFeatureConfig,
   ownerReports: ServerHost['ownerReports'],
   wasReady: boolean,
 ): ServerHost {

@@ -1,7 +1,7 @@
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { ClusterFacts } from '../policy/governor-types.ts';
 import type { Cluster } from '../runtime/cluster.ts';
+import type { ProfileName } from '../swim/config.ts';
 import { PROFILES } from '../swim/config.ts';
 import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { FeatureHost } from './host.ts';
@@ -13,8 +13,18 @@ import type { FeatureHost } from './host.ts';
  */
 const SILENT_INTERVALS = 3;
 
+export interface ClusterFactsConfig {
+  readonly profile: ProfileName;
+  readonly values: {
+    readonly start_join: readonly string[];
+    readonly retry_join: readonly string[];
+    readonly anchors: readonly string[];
+    readonly discover: string;
+  };
+}
+
 /** How long a node may receive nothing from any member before the node counts as isolated. */
-export function maxSilenceMs({ profile }: AgentConfig): number {
+export function maxSilenceMs({ profile }: Pick<ClusterFactsConfig, 'profile'>): number {
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
@@ -34,7 +44,7 @@ export function clusterFacts({
   cluster,
   config,
   reachability,
-}: Pick<FeatureHost, 'clock' | 'cluster' | 'config' | 'reachability'>): ClusterFacts {
+}: Pick<FeatureHost<ClusterFactsConfig>, 'clock' | 'cluster' | 'config' | 'reachability'>): ClusterFacts {
   const members = cluster.members();
   const { heardAt, suspects } = cluster.peerHealth();
   return {
@@ -51,7 +61,7 @@ export function clusterFacts({
 /**
  * True if this node has no address to join. The node is then a single-node cluster and need not wait for other members.
  */
-export function hasNoJoinTargets(cluster: Cluster, config: AgentConfig): boolean {
+export function hasNoJoinTargets(cluster: Cluster, config: ClusterFactsConfig): boolean {
   const { start_join, retry_join, anchors, discover } = config.values;
   const configured = start_join.length + retry_join.length + anchors.length;
   return configured === 0 && discover === '' && cluster.remembered().length === 0;

@@ -2,13 +2,14 @@ import type { HealthProblem } from '../api/health.ts';
 import { ipText } from '../base/address.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { containerBridgeOf, hostAddresses } from '../runtime/network/interfaces.ts';
+import type { HealthConfig } from './config.ts';
 
 /**
  * Reports a problem if the agent automatically chose an address that belongs to a container bridge. An explicitly
  * configured address is not reported.
  */
 export function bridgeProblems(
-  { cluster, config }: Pick<FeatureHost, 'cluster' | 'config'>,
+  { cluster, config }: Pick<FeatureHost<HealthConfig>, 'cluster' | 'config'>,
   addresses = hostAddresses,
 ): readonly HealthProblem[] {
   const { advertise, bind } = config();

@@ -5,9 +5,11 @@ import { hasNoJoinTargets } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
+import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
-export interface HealthSources extends Pick<FeatureHost, 'cluster' | 'config' | 'needsRestart'> {
+export interface HealthSources
+  extends Pick<FeatureHost<HealthConfig>, 'cluster' | 'config' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly featureProblems: () => readonly HealthProblem[];
 }

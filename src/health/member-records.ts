@@ -5,11 +5,12 @@ import { Plane } from '../coordinates/plane.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { statusOriginOf } from '../history/reader.ts';
+import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 
 const MS_PER_SECOND = 1_000;
 
-interface Parts extends Pick<FeatureHost, 'cluster' | 'config' | 'now' | 'history'> {
+interface Parts extends Pick<FeatureHost<HealthConfig>, 'cluster' | 'config' | 'now' | 'history'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
 }
 

@@ -9,6 +9,7 @@ import { hostAddresses, type InterfaceAddress } from '../runtime/network/interfa
 import { systemClock } from '../runtime/system.ts';
 import { repeat } from '../system/timers.ts';
 import { bridgeProblems } from './bridge-address.ts';
+import type { HealthConfig } from './config.ts';
 
 /**
  * Detects problems with this node's own network. An isolated node first keeps its last member list, and then marks all
@@ -38,7 +39,7 @@ const OVER = {
   peers: 'this node is receiving traffic from other members again',
 } as const satisfies Record<'address' | 'peers', string>;
 
-type Host = Pick<FeatureHost, 'cluster' | 'log' | 'config' | 'now' | 'history'>;
+type Host = Pick<FeatureHost<HealthConfig>, 'cluster' | 'log' | 'config' | 'now' | 'history'>;
 
 /** Monitors this node's network and logs when a problem starts or ends. */
 export class NetworkMonitor {

@@ -7,6 +7,7 @@ import type { MemberRecords } from '../health/member-records.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { Renderers } from '../render/feature.ts';
 import { Expressions } from '../system/expressions.ts';
+import type { WhyConfig } from './operations.ts';
 import { examineMember, explainMember } from './operations.ts';
 
 const MAX_MEMBER_HISTORY = 200;
@@ -21,7 +22,7 @@ interface Sources {
 /**
  * Provides read access to the history. `FeatureHost` owns the recorder, because every feature writes to the recorder.
  */
-export function whyFeature(host: FeatureHost, sources: Sources) {
+export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
   const { journal } = host.history;
   host.history.catalog = host.services;
   return {

@@ -18,12 +18,16 @@ import { explain, lastConflictOf } from './why.ts';
 /** Timeout for probing the port of a member that has failed or left. The timeout is short because a user is waiting. */
 const ANSWER_MS = 500;
 
+export interface WhyConfig {
+  readonly values: { readonly disable_coordinates: boolean };
+}
+
 type Parts = {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly renderers: Pick<Renderers, 'reports'>;
   readonly featureProblems: () => readonly HealthProblem[];
 };
-type Host = Pick<FeatureHost, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
+type Host = Pick<FeatureHost<WhyConfig>, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
 
 type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ALLOWED, circles, layerViolations } from './layers.ts';
+import { circles, folderCycles, layerViolations } from './layers.ts';
 import { productSources, sourceOf } from './source.ts';
 
 function violations(path: string, text: string): string[] {
@@ -10,13 +10,23 @@ describe('the import graph', () => {
   it('has no import that points upward or sideways', () => {
     expect(layerViolations(productSources())).toEqual([]);
   });
+});
 
-  it('is written down without a cycle', () => {
-    const above = (layer: string, seen: readonly string[]): readonly string[] => {
-      const below: readonly string[] = ALLOWED[layer as keyof typeof ALLOWED];
-      return below.flatMap((next) => (seen.includes(next) ? [next] : above(next, [...seen, next])));
-    };
-    for (const layer of Object.keys(ALLOWED)) expect(above(layer, [layer])).toEqual([]);
+describe('folders', () => {
+  it('import each other in no cycle', () => {
+    expect(folderCycles(productSources())).toEqual([]);
+  });
+
+  it('are caught in a cycle of types and subfolders, even if no file is in a cycle', () => {
+    const planted = [
+      sourceOf('src/a/one.ts', "import type { X } from '../b/deep/two.ts';\nimport './three.ts';"),
+      sourceOf('src/a/three.ts', "import '../c/below.ts';"),
+      sourceOf('src/b/deep/two.ts', ''),
+      sourceOf('src/b/four.ts', "await import('../a/three.ts');"),
+      sourceOf('src/c/below.ts', ''),
+    ];
+    expect(circles(planted)).toEqual([]);
+    expect(folderCycles(planted)).toEqual(['src/a imports src/b', 'src/b imports src/a']);
   });
 });
 
@@ -48,29 +58,24 @@ describe('the rule of the import graph', () => {
     ['a type in place', 'src/swim/a.ts', "type X = import('../serf/x.ts').X;", 'swim may not import serf'],
     ['a re-export', 'src/base/a.ts', "export { x } from '../wire/x.ts';", 'base may not import wire'],
     ['a lazy import', 'src/base/a.ts', "await import('../wire/x.ts');", 'base may not import wire'],
-    [
-      'a sideways import',
-      'src/handlers/a.ts',
-      "import '../runtime/x.ts';",
-      'handlers may not import runtime',
-    ],
+    ['a sideways import', 'src/jobs/a.ts', "import '../handlers/x.ts';", 'jobs may not import handlers'],
     [
       'a feature that imports the agent',
       'src/checks/feature.ts',
       "import '../agent/a.ts';",
-      'wiring may not import agent',
+      'checks may not import agent',
     ],
     [
-      'rules that import the host',
-      'src/checks/a.ts',
-      "import '../feature/host.ts';",
-      'checks may not import feature',
+      'configuration code that imports a feature',
+      'src/config/a.ts',
+      "import '../checks/config.ts';",
+      'config may not import checks',
     ],
     [
-      'a host that imports wiring',
+      'a host that imports a feature',
       'src/feature/a.ts',
       "import '../checks/feature.ts';",
-      'feature may not import wiring',
+      'feature may not import checks',
     ],
     [
       'pure rules that import their feature',

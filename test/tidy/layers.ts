@@ -4,34 +4,35 @@ import { modulesOf, placeOf, type Source } from './source.ts';
 const COMMON = ['base', 'system', 'events', 'api', 'platform'] as const;
 const PROTOCOL = ['wire', 'coordinates', 'swim', 'serf'] as const;
 
-/** Each feature's rules and configuration keys: all of its folder except the files that `WIRING` matches. */
-const FEATURES = {
-  handlers: [...COMMON, 'process', 'policy'],
-  render: [...COMMON, 'process', 'policy', 'handlers', 'services/core'],
-  checks: [...COMMON, 'process', 'policy', 'handlers', 'serf'],
-  duties: [...COMMON, 'process', 'policy', 'handlers', 'serf', 'duties/core'],
-  maintenance: COMMON,
-  services: [...COMMON, 'services/core', 'checks', 'serf'],
-  history: [...COMMON, 'swim', 'serf'],
-  jobs: [...COMMON, 'process', 'policy', 'handlers', 'history', 'serf', 'jobs/core'],
-  settings: [...COMMON, 'settings/core'],
-  dns: [...COMMON, 'coordinates', 'runtime', 'history', 'dns/core'],
-} as const;
-const RULES = Object.keys(FEATURES);
-
-/** The files that connect a feature to the agent. They may use each other. `health` has no rules that stand alone. */
-const WIRING = new RegExp(`^src/(?:health/|(?:${RULES.join('|')})/(?:\\w+/)?(?:feature|operations)\\.ts$)`);
-const BELOW_FEATURE = [
+/** What every feature may import. */
+const BELOW_FEATURES = [
   ...COMMON,
   ...PROTOCOL,
-  ...RULES,
   'policy',
+  'catalog',
   'process',
   'runtime',
-  'config',
+  'history',
   'log',
   'statsd',
-];
+  'feature',
+] as const;
+
+/** The features, each with its pure core and the other features that it may import. */
+const FEATURES = {
+  maintenance: BELOW_FEATURES,
+  checks: BELOW_FEATURES,
+  services: [...BELOW_FEATURES, 'checks', 'maintenance'],
+  settings: [...BELOW_FEATURES, 'settings/core'],
+  duties: [...BELOW_FEATURES, 'duties/core'],
+  jobs: [...BELOW_FEATURES, 'jobs/core'],
+  render: BELOW_FEATURES,
+  handlers: [...BELOW_FEATURES, 'render'],
+  dns: [...BELOW_FEATURES, 'dns/core'],
+  discovery: [...BELOW_FEATURES, 'dns/core'],
+  health: [...BELOW_FEATURES, 'discovery'],
+  why: [...BELOW_FEATURES, 'discovery', 'health', 'render'],
+} as const;
 
 /** The layers that each layer may import, from the bottom up. Imports of types count like any other. */
 export const ALLOWED = {
@@ -45,33 +46,24 @@ export const ALLOWED = {
   sim: ['base', 'events', ...PROTOCOL],
   policy: ['base', 'events', 'api'],
   'duties/core': ['base', 'wire', 'events', 'api', 'policy'],
-  'services/core': ['base', 'wire', 'events', 'api'],
+  catalog: ['base', 'wire', 'events', 'api'],
   'dns/core': ['base', 'events', 'api'],
   'jobs/core': ['base', 'wire', 'events', 'api'],
   'settings/core': ['base', 'wire', 'events', 'api'],
   system: ['base'],
   platform: ['base', 'system', 'api'],
-  process: [...COMMON, 'handlers'],
-  runtime: [...COMMON, ...PROTOCOL, 'services/core'],
+  config: ['base', 'system', 'wire'],
+  log: COMMON,
+  statsd: COMMON,
+  process: COMMON,
+  history: [...COMMON, 'swim', 'serf'],
+  runtime: [...COMMON, ...PROTOCOL, 'catalog'],
+  feature: [...BELOW_FEATURES.filter((layer) => layer !== 'feature'), 'config'],
   ...FEATURES,
-  recipes: [...COMMON, 'process', 'policy', 'handlers', 'render'],
+  recipes: [...COMMON, 'process', 'policy', 'handlers', 'render', 'duties'],
   http: [...COMMON, 'history'],
   rpc: [...COMMON, 'history', 'wire', 'coordinates'],
-  config: [...COMMON, ...RULES, 'wire', 'swim', 'runtime', 'rpc'],
-  log: [...COMMON, 'config'],
-  statsd: [...COMMON, 'config'],
-  feature: [...BELOW_FEATURE, 'services/core'],
-  discovery: [...COMMON, 'runtime', 'config', 'log', 'feature', 'dns/core'],
-  wiring: [
-    ...BELOW_FEATURE,
-    'duties/core',
-    'services/core',
-    'jobs/core',
-    'settings/core',
-    'feature',
-    'discovery',
-  ],
-  agent: [...BELOW_FEATURE, 'feature', 'discovery', 'wiring', 'http', 'rpc'],
+  agent: [...BELOW_FEATURES, ...Object.keys(FEATURES), 'config', 'http', 'rpc'],
   /** Runs in a browser. */
   ui: ['base', 'events', 'api'],
   cli: [...COMMON, 'history', 'coordinates', 'rpc'],
@@ -106,7 +98,7 @@ export const PURE: readonly string[] = [
   ...PROTOCOL,
   'policy',
   'duties/core',
-  'services/core',
+  'catalog',
   'dns/core',
   'jobs/core',
   'settings/core',
@@ -114,7 +106,6 @@ export const PURE: readonly string[] = [
 
 /** The layer of a path, or undefined when it lies in none that the table knows. */
 export function layerOf(path: string): Layer | undefined {
-  if (WIRING.test(path)) return 'wiring';
   const [top, second, third] = path.split('/');
   const names = top === 'bin' ? [top] : [`${second}/${third}`, second === 'index.ts' ? 'index' : second];
   return names.find((name): name is Layer => name !== undefined && Object.hasOwn(ALLOWED, name));
@@ -158,7 +149,24 @@ function complaintAbout(path: string, from: Layer, target: string, lazy: boolean
  * of them has to read all.
  */
 export function circles(sources: readonly Source[]): string[] {
-  const imports = new Map(sources.map((source) => [source.path, importsOf(source)]));
+  return cyclesIn(new Map(sources.map((source) => [source.path, importsOf(source)])));
+}
+
+/** Like `circles`, for the folders directly in `src`. The folders can form a cycle even if their files do not. */
+export function folderCycles(sources: readonly Source[]): string[] {
+  const folderOf = (path: string): string => path.split('/', 2).join('/');
+  const imports = new Map<string, string[]>();
+  for (const source of sources) {
+    const folder = folderOf(source.path);
+    const targets = new Set([...(imports.get(folder) ?? []), ...importsOf(source).map(folderOf)]);
+    targets.delete(folder);
+    imports.set(folder, [...targets]);
+  }
+  return cyclesIn(imports);
+}
+
+/** Removes the nodes that nothing imports or that import nothing, until only cycles remain, and describes those. */
+function cyclesIn(imports: Map<string, readonly string[]>): string[] {
   for (let before = 0; before !== imports.size; ) {
     before = imports.size;
     const imported = new Set([...imports.values()].flat());

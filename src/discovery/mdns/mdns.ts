@@ -191,17 +191,27 @@ export class Mdns {
   }
 }
 
+interface MdnsConfig {
+  readonly values: {
+    readonly discover: string;
+    readonly interface: string;
+    readonly replay_on_join: boolean;
+    readonly 'mdns.interface': string;
+    readonly 'mdns.disable_ipv4': boolean;
+    readonly 'mdns.disable_ipv6': boolean;
+  };
+}
+
 /**
  * Starts multicast DNS discovery, if it is configured.
  *
  * @throws CodedError `ERR_START_MDNS` with Serf's text
  */
 export async function startMdns(
-  { cluster, log, config: inForce }: FeatureHost,
+  { cluster, log, config, nodeName }: FeatureHost<MdnsConfig>,
   join: (addresses: readonly string[], replay: boolean) => Promise<number>,
 ): Promise<Mdns | undefined> {
-  const config = inForce();
-  const { values } = config;
+  const { values } = config();
   if (values.discover === '') return undefined;
   const { addr, port } = cluster.localMember();
   const families: Family[] = [];
@@ -211,7 +221,7 @@ export async function startMdns(
     return await Mdns.start({
       announcement: {
         cluster: values.discover,
-        nodeName: config.nodeName,
+        nodeName,
         hostName: hostname(),
         address: { ip: ipText(addr) ?? '', port },
       },
