@@ -128,7 +128,7 @@ export interface SupervisorOptions {
    * Resolves when the agent stops without a signal: after an RPC leave, a lost name conflict or exhausted join retries.
    */
   readonly ended: Promise<number>;
-  /** Returns the current setting, which a reload may change. */
+  /** Returns the current value, which a reload may change. */
   readonly leaveOnTerminate: () => boolean;
   readonly skipLeaveOnInterrupt: () => boolean;
   readonly leave: () => Promise<void>;

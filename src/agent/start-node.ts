@@ -15,7 +15,7 @@ import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/processes.ts';
 import type { AgentConfig } from './config/config.ts';
 
-/** Starts a node from validated settings, reporting failures with Serf's messages (agent.md 9.3). */
+/** Starts a node from a validated configuration, reporting failures with Serf's messages (agent.md 9.3). */
 
 /** Event coalescing periods, the same as in every Serf agent (serf.md 15.3). */
 const COALESCE = {
@@ -55,7 +55,7 @@ export function readStartState(config: AgentConfig, report: (text: string) => vo
 }
 
 /**
- * Rejects mutually exclusive settings.
+ * Rejects mutually exclusive keys.
  *
  * @throws CodedError `ERR_CONFIG_EXCLUSIVE` with Serf's text, or `ERR_JOB_STATE_DIR`
  */
@@ -123,7 +123,7 @@ function clusterOptions(config: AgentConfig, state: StartState, wall: number): C
   };
 }
 
-/** The errors that startup would report for the node's settings. Opens nothing. */
+/** The errors that startup would report for the node's configuration. Opens nothing. */
 export function nodeConfigErrors(config: AgentConfig, state: StartState): readonly CodedError[] {
   const { bind, advertise } = config;
   const options = clusterOptions(config, state, Date.now());

@@ -39,8 +39,8 @@ type HelpContext = Pick<CommandContext, 'program' | 'screen'>;
 function program(name: string, { program: called, screen }: HelpContext, command?: Command): Argv {
   const [first = '', second] = name.split(' ');
   const width = Math.min(screen.size().columns, MAX_WIDTH);
-  // The yargs types do not declare this setting yet.
-  const bare = yargs([]) as Argv & { usageConfiguration(settings: { 'hide-types': boolean }): Argv };
+  // The yargs types do not declare this method yet.
+  const bare = yargs([]) as Argv & { usageConfiguration(options: { 'hide-types': boolean }): Argv };
   const cli = bare
     .usageConfiguration({ 'hide-types': true })
     .scriptName(called)

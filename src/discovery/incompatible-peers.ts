@@ -2,7 +2,7 @@ import type { HealthProblem } from '../api/health.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 
 /**
- * Reports agents that respond to this node but cannot join this node's cluster, because a setting differs between those
+ * Reports agents that respond to this node but cannot join this node's cluster, because the configuration differs between those
  * agents and this node.
  */
 
@@ -29,7 +29,7 @@ const DIFFERENCES: readonly (readonly [words: string, what: string, next: string
   ],
 ];
 
-/** Returns one health problem for each kind of mismatched setting. Returns no problems if any other member is alive. */
+/** Returns one health problem for each kind of mismatched configuration. Returns no problems if any other member is alive. */
 export function incompatiblePeers(
   cluster: Pick<Cluster, 'members' | 'joinFailures'>,
 ): readonly HealthProblem[] {

@@ -2,7 +2,7 @@ import { ipBytes, ipText, parseHostPort } from '../base/address.ts';
 import { type KeySpec, NUMBER, PERIOD, TEXT } from '../base/config-spec.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Address } from '../base/machine.ts';
-import { LOOKUP_KINDS, type ZoneSettings } from './core/settings.ts';
+import { LOOKUP_KINDS, type ZoneConfig } from './core/zone-config.ts';
 
 const DEFAULT_PORT = 8_600;
 const MAX_TTL_MS = 24 * 60 * 60 * 1_000;
@@ -50,7 +50,7 @@ export const DNS_KEYS = {
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
-export interface DnsConfig extends ZoneSettings {
+export interface DnsConfig extends ZoneConfig {
   readonly address: Address;
   readonly rateLimit: number;
 }
@@ -62,7 +62,7 @@ type DnsValues = Readonly<
 /** Validates one configuration key by calling `parse`. If `parse` throws, reports the error and returns `otherwise`. */
 type CheckKey = <T>(key: keyof DnsValues, otherwise: T, parse: () => T) => T;
 
-/** The settings of the DNS server, or undefined if the server is disabled. Invalid values are reported as `ERR_DNS`. */
+/** The configuration of the DNS server, or undefined if the server is disabled. Invalid values are reported as `ERR_DNS`. */
 export function dnsConfig(values: DnsValues, check: CheckKey): DnsConfig | undefined {
   const address = check('dns_addr', undefined, () => parseAddress(values.dns_addr));
   const rest = {

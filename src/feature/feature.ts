@@ -16,7 +16,7 @@ export interface Feature<C = AgentConfig> {
   /** Receives every event except the queries that a feature answers. */
   onEvent?(event: ClusterEvent): void;
   onMembersChanged?(): void;
-  /** Validates new settings before a reload changes anything. A rejection cancels the reload. */
+  /** Validates a new configuration before a reload changes anything. A rejection cancels the reload. */
   prepareReload?(config: C): Promise<void>;
   reload?(config: C): Promise<void> | void;
   /**

@@ -8,13 +8,15 @@ import { makePrivateDirectorySync } from '../system/files.ts';
 import { StateFile } from '../system/state-file.ts';
 import type { FeatureHost } from './host.ts';
 
+type Host = Pick<FeatureHost<{ readonly values: { readonly state_dir: string } }>, 'now' | 'log' | 'config'>;
+
 /** Stores guard state in `guards/KIND-NAME.json` in the state directory. Errors are logged once and are not fatal. */
 export class GuardStateFile implements GuardStateStore {
-  readonly #host: Pick<FeatureHost, 'now' | 'log' | 'config'>;
+  readonly #host: Host;
   readonly #kind: 'renderer' | 'handler';
   #warned = false;
 
-  constructor(host: Pick<FeatureHost, 'now' | 'log' | 'config'>, kind: 'renderer' | 'handler') {
+  constructor(host: Host, kind: 'renderer' | 'handler') {
     this.#host = host;
     this.#kind = kind;
   }

@@ -36,7 +36,7 @@ export interface StartupHost<C = AgentConfig> {
   readonly tags: AgentTags;
   /** Announces the services of this member. */
   readonly localServices: LocalServices;
-  /** The current settings; a reload changes them. */
+  /** The current configuration, which a reload replaces. */
   readonly config: () => C;
   /** Returns the configuration keys that changed in a reload but take effect only after a restart. */
   readonly needsRestart: () => readonly string[];

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { watchCatalog } from '../feature/catalog-changes.ts';
+import type { ClusterFactsConfig } from '../feature/cluster-facts.ts';
 import { steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
@@ -10,14 +11,28 @@ import { runFile } from '../process/history-file.ts';
 import { sandboxHints } from '../process/sandbox.ts';
 import type { Renderers } from '../render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
+import type { JobNames } from './operations.ts';
 import { HandlerOperations } from './operations.ts';
 import { handlerProblems } from './problems.ts';
 import { HandlerRestart } from './restart.ts';
 import { HandlerRunner } from './runner.ts';
+import type { HandlerSpec } from './spec.ts';
+import type { SupervisedSpec } from './supervised.ts';
 
 const HISTORY_NAME = 'handler-runs.jsonl';
 
-export function handlersFeature(host: FeatureHost, runner: HandlerRunner, renderers: Renderers) {
+type HandlersConfig = ClusterFactsConfig &
+  JobNames & {
+    readonly handlers: readonly HandlerSpec[];
+    readonly supervised: readonly SupervisedSpec[];
+    readonly values: { readonly state_dir: string; readonly handler_timeout: number };
+  };
+
+export function handlersFeature(
+  host: FeatureHost<HandlersConfig>,
+  runner: HandlerRunner,
+  renderers: Renderers,
+) {
   const operations = new HandlerOperations({ ...host, runner, renderers });
   const { cluster, log, stores } = host;
   const restart = new HandlerRestart({
@@ -54,11 +69,11 @@ export function handlersFeature(host: FeatureHost, runner: HandlerRunner, render
       stopWatchingSettings?.();
       return runner.abort();
     },
-  } satisfies Feature;
+  } satisfies Feature<HandlersConfig>;
 }
 
 /** Starts the handlers. Loads their run history if there is a state directory. */
-export function startHandlers(host: FeatureHost): HandlerRunner {
+export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner {
   const { env, cluster, log, metrics, config, history } = host;
   const { handlers, supervised, values } = config();
   const { state_dir: stateDir, handler_timeout: timeoutMs } = values;

@@ -17,7 +17,12 @@ import { eventOfJson } from './input/event-json.ts';
 import { eventOfRecord, type HandlerRunner } from './runner.ts';
 import type { HandlerUnit } from './unit.ts';
 
-interface Parts extends FeatureHost {
+export interface JobNames {
+  /** The configured jobs. An error message points out that a name belongs to a job. */
+  readonly jobs: readonly { readonly name: string }[];
+}
+
+interface Parts extends FeatureHost<JobNames> {
   readonly runner: HandlerRunner;
   /**
    * The handler operations also apply to renderers, because renderers use the same run history and guards as handlers.

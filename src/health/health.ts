@@ -37,7 +37,7 @@ export function healthOf(sources: HealthSources): HealthRecord {
     ),
     ...snapshotProblems(sources),
     ...stateProblems(),
-    ...settingProblems(sources),
+    ...pendingRestartProblems(sources),
   ];
   const isCritical = problems.some(({ severity }) => severity === 'critical');
   return {
@@ -128,10 +128,10 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
 }
 
 /**
- * Reports settings that have been changed but take effect only after a restart. The health report includes these
- * settings because `systemctl reload` cannot display which settings need a restart.
+ * Reports configuration keys that have been changed but take effect only after a restart. The health report includes these
+ * keys because `systemctl reload` cannot display which keys need a restart.
  */
-function settingProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
+function pendingRestartProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
   const keys = needsRestart();
   if (keys.length === 0) return [];
   const text = `changed settings require a restart: ${keys.join(', ')}`;

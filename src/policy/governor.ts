@@ -219,7 +219,7 @@ export class Governor {
    * @param isAskedFor true if a user is waiting, in which case the action does not wait for the reachability sweep
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
-    // If the guard settings changed, cancel the cooldown. The cooldown belongs to a hold that the old guards caused.
+    // If the guard configuration changed, cancel the cooldown. The cooldown belongs to a hold that the old guards caused.
     if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) {
       this.#cooldown.clear();
       this.#builder.serviceGuards.release();

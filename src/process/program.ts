@@ -146,7 +146,7 @@ export function runSupervised(
   });
 }
 
-/** The spawn settings of a supervised handler: its own user, directory and environment. */
+/** Describes how to start a supervised handler: its own user, directory and environment. */
 export function launchOf(
   spec: NamedProgram,
   about: ReadonlyMap<string, string>,

@@ -29,7 +29,7 @@ const NOT_UTF8 = /[\udc80-\udcff]/u;
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 /**
- * The spawn settings of a Serf handler script: one shell command, with stdout and stderr combined.
+ * Describes how to start a Serf handler script: one shell command, with stdout and stderr combined.
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
@@ -59,7 +59,7 @@ function rawVariables(variables: ProgramEnvironment): string {
 }
 
 /**
- * The spawn settings of a supervised handler.
+ * Describes how to start a supervised handler.
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */

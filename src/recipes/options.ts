@@ -189,7 +189,7 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
 
 /**
  * Adds the member filter to a configuration block. Tags that the operator chose override the tags in the recipe's
- * `members` setting.
+ * `members` field.
  */
 function selecting(block: JsonObject, { tags }: Choice, statuses: readonly string[] | undefined): JsonObject {
   const members = (block['members'] ?? {}) as JsonObject;

@@ -81,7 +81,7 @@ export interface Recipe {
   /** The configuration that the recipe adds, with `$OPTION` and `$FILE` placeholders. */
   readonly renderer: JsonObject | undefined;
   /**
-   * Maps an option's name to renderer settings. If that option has a value, these settings replace the settings of the
+   * Maps an option's name to renderer fields. If that option has a value, these fields replace the fields of the
    * same name in `renderer`.
    */
   readonly rendererWith: ReadonlyMap<string, JsonObject>;

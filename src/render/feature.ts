@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../api/renderers.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
+import type { ClusterFactsConfig } from '../feature/cluster-facts.ts';
 import { steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
@@ -33,8 +33,13 @@ const ABORT_WAIT_MS = 500;
 /** The delay before the agent tries again to read a template that could not be read. */
 const TEMPLATE_RETRY_MS = 15_000;
 
+type RenderConfig = ClusterFactsConfig & {
+  readonly renderers: readonly RendererSpec[];
+  readonly values: { readonly state_dir: string };
+};
+
 /** The agent's renderers, in the order of the configuration. */
-export class Renderers implements Feature {
+export class Renderers implements Feature<RenderConfig> {
   readonly operations = {
     renderers: () => this.reports(),
     'render-preview': ({ name }) => this.#preview(name),
@@ -49,7 +54,7 @@ export class Renderers implements Feature {
   #prepared: readonly PreparedRenderer[] = [];
 
   /** @param history stores the attempts */
-  constructor(host: FeatureHost, history: RunHistory) {
+  constructor(host: FeatureHost<RenderConfig>, history: RunHistory) {
     this.#context = renderContext(host, history);
   }
 
@@ -92,7 +97,7 @@ export class Renderers implements Feature {
     for (const runner of this.#runners) runner.wakeEarly();
   }
 
-  async prepareReload(config: AgentConfig): Promise<void> {
+  async prepareReload(config: RenderConfig): Promise<void> {
     this.#prepared = await Promise.all(config.renderers.map(prepareRenderer));
   }
 
@@ -222,7 +227,7 @@ export class Renderers implements Feature {
   }
 }
 
-function renderContext(host: FeatureHost, history: RunHistory): RenderContext {
+function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): RenderContext {
   const { env, now, log, metrics, cluster, config, history: recorder } = host;
   return {
     self: () => cluster.localMember(),

@@ -10,7 +10,7 @@ import type { CoalesceOptions } from '../events/coalesce.ts';
 import { MAX_PROTOCOL, type ResumeState, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
 import type { Finding } from '../serf/findings.ts';
 import { resumedConfig } from '../serf/snapshot/resume.ts';
-import type { StartSettings } from '../serf/snapshot/snapshot.ts';
+import type { RestoredConfig } from '../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../swim/config.ts';
 import type { Findings } from '../swim/findings.ts';
 import { Keyring } from '../wire/keyring.ts';
@@ -61,7 +61,7 @@ export interface ClusterOptions {
   readonly saveKeyring?:
     | ((keys: readonly Uint8Array[], timeoutMs: number) => Promise<string | undefined>)
     | undefined;
-  /** Overrides for the profile's gossip settings. */
+  /** Overrides for the profile's gossip configuration. */
   readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring' | 'label'>>;
   readonly coalesce?: CoalesceOptions | undefined;
   readonly trace?: Trace | undefined;
@@ -111,12 +111,12 @@ export function bindAddressOf(options: ClusterOptions): Address {
 
 /**
  * Builds the full configuration of a node bound to `boundPort`, including state restored from an earlier run. Throws a
- * CodedError for invalid settings.
+ * CodedError for invalid options.
  */
 export function serfConfigOf(
   options: ClusterOptions,
   boundPort: number,
-  earlier?: StartSettings,
+  earlier?: RestoredConfig,
 ): SerfConfig {
   const { nodeName, profile = 'lan', keys, coalesce, tags = SERF_DEFAULTS.tags } = options;
   const swim: SwimConfig = {
@@ -137,7 +137,7 @@ export function serfConfigOf(
   const config: SerfConfig = {
     ...SERF_DEFAULTS,
     protocolVersion: MAX_PROTOCOL,
-    ...(coalesce === undefined ? {} : coalesceSettings(coalesce)),
+    ...(coalesce === undefined ? {} : coalesceConfig(coalesce)),
     ...options.serf,
     ...earlier,
     tags: new Map(tags),
@@ -181,7 +181,7 @@ function labelBytes(label: string): Uint8Array {
   );
 }
 
-function coalesceSettings(coalesce: CoalesceOptions): Partial<SerfConfig> {
+function coalesceConfig(coalesce: CoalesceOptions): Partial<SerfConfig> {
   return {
     coalescePeriodMs: coalesce.memberPeriodMs,
     quiescentPeriodMs: coalesce.memberQuiescentMs,

@@ -68,7 +68,7 @@ export class Cluster {
 
   /**
    * Binds the address and announces this node. Rejects with ERR_BIND if binding fails, and with other codes for invalid
-   * settings. A failed start leaves nothing open.
+   * options. A failed start leaves nothing open.
    */
   static start(options: ClusterOptions): Promise<Cluster> {
     return Cluster.startOn(systemPlatform(), options);

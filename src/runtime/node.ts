@@ -151,7 +151,7 @@ export class SerfNode {
     const make = (port: number): Serf =>
       new Serf({
         config: {
-          ...serfConfigOf(this.#options, port, this.#snapshot?.startSettings),
+          ...serfConfigOf(this.#options, port, this.#snapshot?.restoredConfig),
           saveKeyring: this.#keyringSaver(),
         },
         random,

@@ -49,7 +49,7 @@ export function checkOptions(options: ClusterOptions): void {
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS, lastIncarnation: 0 });
 }
 
-/** Checks that each overridden setting is known, and that its value has the same type as the setting's default value. */
+/** Checks that each overridden option is known, and that its value has the same type as the option's default value. */
 function checkOverrides(what: string, overrides: object | undefined, defaults: object): void {
   const presets = new Map<string, unknown>(Object.entries(defaults));
   for (const [key, value] of Object.entries(overrides ?? {}) as [string, unknown][]) {

@@ -67,7 +67,7 @@ export interface ResumeState {
 
 /** The configuration of the Serf layer (serf.md 19). Durations are in milliseconds, sizes in bytes. */
 export interface SerfConfig {
-  /** Gossip layer settings, including the node name and advertised address. */
+  /** The configuration of the gossip layer, including the node name and advertised address. */
   readonly swim: SwimConfig;
   readonly tags: ReadonlyMap<string, string>;
   readonly protocolVersion: number;

@@ -178,7 +178,7 @@ export interface SwimConfig extends SwimProfile {
 }
 
 /**
- * The settings that do not depend on the profile. The values match memberlist and Serf, with one exception: a node at
+ * The options that do not depend on the profile. The values match memberlist and Serf, with one exception: a node at
  * another address may take over a dead member's name. Serf never allows such a takeover. If a host returns with a new
  * address, Serf rejects the host until every member has forgotten the host.
  */
@@ -251,7 +251,7 @@ export function usesEagerPush({ newsAtOnce, gossipIntervalMs, gossipNodes }: Swi
   return newsAtOnce && gossipIntervalMs > 0 && gossipNodes > 0;
 }
 
-/** The settings that the codec needs. The keyring is shared, so key changes take effect immediately. */
+/** The options that the codec needs. The keyring is shared, so key changes take effect immediately. */
 export function envelopeOf(config: SwimConfig): EnvelopeConfig {
   return {
     label: config.label,

@@ -1,6 +1,6 @@
 /**
  * All of the agent's timers are created here. Node.js stores a timer's milliseconds in 31 bits, so a timer longer than
- * 24.8 days fires after one millisecond. Operators can configure longer durations, such as `720h`, in any setting. This
+ * 24.8 days fires after one millisecond. Operators can configure longer durations, such as `720h`, for any key. This
  * module therefore splits waits that exceed the Node.js limit into equal parts.
  */
 

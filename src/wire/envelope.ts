@@ -18,7 +18,7 @@ import { MessageType } from './message-type.ts';
 /** The optional layers around a message: label(encrypt(crc(compress(message)))) (memberlist.md 1.10). */
 
 /**
- * The settings for wrapping outgoing messages and for validating incoming messages. The keyring is read again for every
+ * The options for wrapping outgoing messages and for validating incoming messages. The keyring is read again for every
  * message.
  */
 export interface EnvelopeConfig {

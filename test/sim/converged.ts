@@ -1,6 +1,6 @@
 import type { SimCluster } from '../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../src/sim/cluster/node.ts';
-import type { NodeSettings } from '../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../src/sim/cluster/node-config.ts';
 
 /**
  * Adds nodes n1…nN that all know each other from the first instant, as if an earlier push/pull had told them: no joins,
@@ -10,7 +10,7 @@ import type { NodeSettings } from '../../src/sim/cluster/settings.ts';
 export function formConverged(
   cluster: SimCluster,
   count: number,
-  settings?: NodeSettings | ((index: number) => NodeSettings),
+  settings?: SimNodeConfig | ((index: number) => SimNodeConfig),
 ): SimNode[] {
   const made: SimNode[] = [];
   for (let i = 0; i < count; i += 1) {

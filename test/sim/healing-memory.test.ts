@@ -4,13 +4,13 @@ import { seededRandom } from '../../src/base/random.ts';
 import { ANCHOR_INTERVAL_MS, rejoinLoop } from '../../src/discovery/retry-join.ts';
 import { SNAPSHOT_FAILED_SECONDS, Snapshot, stamped } from '../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../src/sim/world/world.ts';
-import { addSerf, type SerfNode, type SerfSettings, serfCluster } from '../support/machines/serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides, serfCluster } from '../support/machines/serf-node.ts';
 import { VirtualSleep } from '../support/machines/virtual-sleep.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HEAL_MS = MINUTE;
-const REAPS_SOON: SerfSettings = { reconnectTimeoutMs: MINUTE, recordSnapshot: true };
+const REAPS_SOON: SerfOverrides = { reconnectTimeoutMs: MINUTE, recordSnapshot: true };
 
 const whole = (nodes: readonly SerfNode[]): boolean =>
   nodes.every(
@@ -32,7 +32,7 @@ function halves(seed: number) {
 function restarted(
   world: World,
   half: readonly SerfNode[],
-  settingsOf: (node: SerfNode) => SerfSettings,
+  settingsOf: (node: SerfNode) => SerfOverrides,
 ): SerfNode[] {
   const next: SerfNode[] = [];
   for (const node of half) {
@@ -119,7 +119,7 @@ describe('a snapshot, when a whole half restarts during a partition', () => {
   const STARTED = 1_000_000;
 
   /** The settings of the next run from what one recorded, when it is read so many seconds later. */
-  function nextRun(node: SerfNode, ageSeconds: number): SerfSettings {
+  function nextRun(node: SerfNode, ageSeconds: number): SerfOverrides {
     const snapshot = new Snapshot(false);
     for (const line of node.records) snapshot.apply(stamped(line, STARTED));
     snapshot.forgetFailedBefore(STARTED + ageSeconds - SNAPSHOT_FAILED_SECONDS);

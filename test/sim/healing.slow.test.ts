@@ -3,14 +3,14 @@ import type { Address } from '../../src/base/machine.ts';
 import type { PreviousNode } from '../../src/serf/config.ts';
 import { RETRY_SCHEDULES } from '../../src/serf/join/reconnect-targets.ts';
 import { World } from '../../src/sim/world/world.ts';
-import { addSerf, type SerfNode, type SerfSettings } from '../support/machines/serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides } from '../support/machines/serf-node.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 /** Two halves are one cluster again within this, whatever else was lost. */
 const HEAL_MS = MINUTE;
 /** Failed members are reaped after a minute, so that minutes of partition are a long one. */
-const REAPS_SOON: SerfSettings = { reconnectTimeoutMs: MINUTE };
+const REAPS_SOON: SerfOverrides = { reconnectTimeoutMs: MINUTE };
 /** The network comes back at no particular moment of anybody's rounds. */
 const AWAY_MS = 3 * MINUTE;
 
@@ -23,7 +23,7 @@ function goneForGood(count: number): PreviousNode[] {
 }
 
 /** A cluster of which every node knows, besides the others, so many members that are gone for good. */
-function clusterWithMemory(world: World, count: number, gone: number, settings: SerfSettings): SerfNode[] {
+function clusterWithMemory(world: World, count: number, gone: number, settings: SerfOverrides): SerfNode[] {
   const previousNodes = { alive: [], failed: goneForGood(gone) };
   const nodes = Array.from({ length: count }, (_, i) =>
     addSerf(world, `n${i + 1}`, i + 1, { ...settings, previousNodes }),

@@ -6,12 +6,12 @@ import { DnsType, encodeName, Flag } from '../../src/dns/core/codec.ts';
 import { Reader } from '../../src/dns/core/reader.ts';
 import { Responder } from '../../src/dns/core/responder.ts';
 import { Rcode } from '../../src/dns/core/response.ts';
-import type { ZoneSettings } from '../../src/dns/core/settings.ts';
 import type { ClusterView } from '../../src/dns/core/view.ts';
+import type { ZoneConfig } from '../../src/dns/core/zone-config.ts';
 
 /** Builds DNS queries and cluster views, and formats responses in the style of `dig`. */
 
-export const ZONE: ZoneSettings = { domain: 'reeve', datacenter: 'dc1', ttlSeconds: 0 };
+export const ZONE: ZoneConfig = { domain: 'reeve', datacenter: 'dc1', ttlSeconds: 0 };
 
 export type TypeName = keyof typeof DnsType;
 
@@ -161,7 +161,7 @@ export function largeView(count: number, prefix = 'n'): ClusterView {
 
 export function responderOf(
   view: ClusterView,
-  settings: Partial<ZoneSettings> = {},
+  settings: Partial<ZoneConfig> = {},
   counters = new Counters(),
 ): Responder {
   const responder = new Responder(seededRandom(1), counters);

@@ -76,13 +76,16 @@ export type Layer = keyof typeof ALLOWED;
 
 /** Commands that run an agent or read its configuration may import any layer. The others are clients and must start fast. */
 const LOCAL_COMMAND =
-  /^src\/cli\/commands\/(?:run\.ts|config\/|recipe\/|render\/offline\.ts|sim\/settings\.ts)/;
+  /^src\/cli\/commands\/(?:run\.ts|config\/|recipe\/|render\/offline\.ts|sim\/input-files\.ts)/;
 
 /** Layers that any command may load lazily. */
 const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes'];
 
 /** The CLI signs job requests itself, so that the agent never has access to an operator's key. */
 const JOB_SIGNING = /^src\/jobs\/signing\/(?:sign|renewal)\.ts$/;
+
+/** The CLI explains a service from the instances that an agent lists. */
+const SERVICE_EXPLANATION = 'src/why/services.ts';
 
 /** The server's side of `rpc`, which `cli` may not use. */
 const RPC_SERVER_SIDE = /^src\/rpc\/server\//;
@@ -139,7 +142,7 @@ function complaintAbout(path: string, from: Layer, target: string, lazy: boolean
   const allowed: readonly string[] = ALLOWED[from];
   if (to === from || allowed.includes(to)) return undefined;
   if (from === 'cli' && lazy && LAZY_FOR_CLI.includes(to)) return undefined;
-  if (from === 'cli' && JOB_SIGNING.test(target)) return undefined;
+  if (from === 'cli' && (JOB_SIGNING.test(target) || target === SERVICE_EXPLANATION)) return undefined;
   if (LOCAL_COMMAND.test(path)) return undefined;
   return `${from} may not import ${to}`;
 }

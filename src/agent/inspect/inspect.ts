@@ -79,7 +79,7 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
   return [...inFiles, ...diagnostics.filter(({ place }) => place === undefined)];
 }
 
-/** Returns the errors that startup would report, each with the position of the setting that causes the error. */
+/** Returns the errors that startup would report, each with the position of the key that causes the error. */
 function startDiagnostics(config: AgentConfig): readonly Diagnostic[] {
   return startErrors(config).map(({ keys, error: { code, message: text } }) => {
     const origins = keys.flatMap((key) => config.merged.origins.get(key) ?? []);

@@ -26,7 +26,7 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_ADDRESS: ['cidrs_allowed'],
 };
 
-/** Predicts the errors that these settings would cause at startup, without opening or changing anything. */
+/** Predicts the errors that this configuration would cause at startup, without opening or changing anything. */
 export function startErrors(config: AgentConfig): readonly StartError[] {
   const { values } = config;
   const errors: StartError[] = [];

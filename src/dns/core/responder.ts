@@ -12,9 +12,9 @@ import {
   type RcodeName,
   ResponseWriter,
 } from './response.ts';
-import type { ZoneSettings } from './settings.ts';
 import type { ClusterView } from './view.ts';
 import { Zone } from './zone.ts';
+import type { ZoneConfig } from './zone-config.ts';
 
 /** The maximum size of a UDP response to a client that does not use EDNS (RFC 1035, 4.2.1). */
 const PLAIN_UDP_BYTES = 512;
@@ -39,7 +39,7 @@ const CLASS_ANY = 255;
 
 const COUNTER_NAMES = Object.fromEntries(Object.keys(Rcode).map((name) => [name, `dns-responses:${name}`]));
 
-/** Turns queries into responses. Encoded answers are cached until the view or the settings change. */
+/** Turns queries into responses. Encoded answers are cached until the view or the configuration changes. */
 export class Responder {
   readonly #counters: Counters;
   readonly #writer: ResponseWriter;
@@ -54,11 +54,11 @@ export class Responder {
   }
 
   /**
-   * Sets the view and the settings that are used to answer queries. While `isReady` is false, queries for names in the
+   * Sets the view and the configuration that are used to answer queries. While `isReady` is false, queries for names in the
    * zone get SERVFAIL.
    */
-  update(view: ClusterView, settings: ZoneSettings, isReady: boolean): void {
-    this.#state = { zone: new Zone(view, settings), ttlSeconds: settings.ttlSeconds, isReady };
+  update(view: ClusterView, config: ZoneConfig, isReady: boolean): void {
+    this.#state = { zone: new Zone(view, config), ttlSeconds: config.ttlSeconds, isReady };
     this.#soa = undefined;
     this.#clearCache();
   }

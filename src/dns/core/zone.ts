@@ -14,8 +14,8 @@ import {
   reverseNameOf,
 } from './names.ts';
 import { MAX_NAME_BYTES } from './reader.ts';
-import { LOOKUP_KINDS, type ZoneSettings } from './settings.ts';
 import { type ClusterView, listedInstances, type ZoneNode } from './view.ts';
+import { LOOKUP_KINDS, type ZoneConfig } from './zone-config.ts';
 
 /** A record for the answer section. `glue` is the address of the record's target, for the additional section. */
 export type ZoneRecord = RecordData & { readonly glue?: string };
@@ -42,7 +42,7 @@ interface Service {
 /** The names and records of one view of the cluster. Each index is built when a query first needs that index. */
 export class Zone {
   readonly #view: ClusterView;
-  readonly #settings: ZoneSettings;
+  readonly #config: ZoneConfig;
   readonly #nodes = lazy(() => new NameIndex(this.#view.nodes().map((node) => [node.name, node])));
   readonly #nodesByName = lazy(() => new Map(this.#view.nodes().map((node) => [node.name, node])));
   readonly #duties = lazy(() => new NameIndex(this.#view.duties().map((name) => [name, name])));
@@ -55,13 +55,13 @@ export class Zone {
   );
   readonly #pointers = lazy(() => new NameIndex(this.#pointerTargets()));
 
-  constructor(view: ClusterView, settings: ZoneSettings) {
+  constructor(view: ClusterView, config: ZoneConfig) {
     this.#view = view;
-    this.#settings = settings;
+    this.#config = config;
   }
 
   get soa(): RecordData {
-    const { domain, ttlSeconds } = this.#settings;
+    const { domain, ttlSeconds } = this.#config;
     const server = this.#nameServer()[0]?.target ?? domain;
     return { type: 'soa', server, mailbox: `hostmaster.${domain}`, numbers: [...SOA_NUMBERS, ttlSeconds] };
   }
@@ -71,7 +71,7 @@ export class Zone {
    * `name`.
    */
   apexOf(name: string): string | undefined {
-    const { domain } = this.#settings;
+    const { domain } = this.#config;
     if (name === domain || name.endsWith(`.${domain}`)) return domain;
     const apex = REVERSE_ZONES.find((zone) => name.endsWith(`.${zone}`));
     if (apex === undefined) return undefined;
@@ -83,7 +83,7 @@ export class Zone {
    * (NXDOMAIN).
    */
   find(name: string, type: number): Found | undefined {
-    const { domain, datacenter } = this.#settings;
+    const { domain, datacenter } = this.#config;
     if (name === domain) {
       const soa = wants(type, DnsType.soa) ? [this.soa] : [];
       return { records: [...soa, ...(wants(type, DnsType.ns) ? this.#nameServer() : [])] };
@@ -235,7 +235,7 @@ export class Zone {
    * Returns a name that resolves to exactly this address: the node's name if possible, and otherwise `HEX.addr.DOMAIN`.
    */
   #targetOf(node: string, ip: string): string {
-    const { domain } = this.#settings;
+    const { domain } = this.#config;
     const host = hostNameOf(node);
     const [only, other] = this.#nodes().find(host) ?? [];
     const name = `${host}.node.${domain}`;
@@ -265,7 +265,7 @@ export class Zone {
     for (const { name, address } of this.#allInstances()) {
       const ip = targets.has(address) ? undefined : canonicalIp(address);
       if (ip === undefined || targets.has(ip)) continue;
-      const target = `${hostNameOf(name)}.service.${this.#settings.domain}`;
+      const target = `${hostNameOf(name)}.service.${this.#config.domain}`;
       if (!target.startsWith('.') && nameSize(target) <= MAX_NAME_BYTES) targets.set(ip, target);
     }
     return [...targets].map(([ip, target]) => [reverseNameOf(ip), target]);

@@ -23,7 +23,7 @@ export interface ServerHost extends ViewHost {
   readonly log: (level: 'INFO' | 'WARN', text: string) => void;
 }
 
-/** The DNS server of an agent. While the server has no settings, it opens no sockets and runs no timers. */
+/** The DNS server of an agent. While the server has no configuration, it opens no sockets and runs no timers. */
 export class DnsServer {
   readonly #host: ServerHost;
   readonly #counters = new Counters();
@@ -53,7 +53,7 @@ export class DnsServer {
     return this.#view.isReady;
   }
 
-  /** Applies the settings, or stops the server if `settings` is undefined. A failed bind is logged and retried. */
+  /** Applies the configuration, or stops the server if `config` is undefined. A failed bind is logged and retried. */
   configure(config: DnsConfig | undefined): Promise<void> {
     return this.#enqueue(async () => {
       const before = this.#running;

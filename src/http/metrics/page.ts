@@ -30,7 +30,7 @@ export async function metricsText(
 }
 
 function register(registry: Registry, { name, type, help, labels: labelNames, values }: MetricFamily): void {
-  const settings = { name, help, labelNames: [...labelNames], registers: [registry] };
-  const metric = type === 'counter' ? new Counter(settings) : new Gauge(settings);
+  const options = { name, help, labelNames: [...labelNames], registers: [registry] };
+  const metric = type === 'counter' ? new Counter(options) : new Gauge(options);
   for (const [value, ...labels] of values) metric.labels(...labels).inc(value);
 }

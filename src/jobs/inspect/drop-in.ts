@@ -22,7 +22,7 @@ export function jobsDropIn(jobs: readonly JobSpec[], installed: Directives): Job
   for (const { directive, values } of all) {
     directives.set(directive, [...new Set([...(directives.get(directive) ?? []), ...values])]);
   }
-  // Another drop-in may have made the home directories writable, and this drop-in must not undo that setting.
+  // Another drop-in may have made the home directories writable, and this drop-in must not undo that change.
   if (isOff(installed.get('ProtectHome'))) directives.delete('ProtectHome');
   const comments = needsOfJobs.flatMap(({ name, needs }) =>
     [...new Set(needs.map(({ reason }) => reason))].map((reason) => `# The job ${name} ${reason}.`),

@@ -6,10 +6,10 @@ import type { PreviousNode } from '../../serf/config.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
   MAX_SNAPSHOT_LINE_BYTES,
+  type RestoredConfig,
+  restoredConfigOf,
   SNAPSHOT_FAILED_SECONDS,
   Snapshot,
-  type StartSettings,
-  startSettingsOf,
 } from '../../serf/snapshot/snapshot.ts';
 import { systemClock } from '../system.ts';
 import { SnapshotDisk } from './disk.ts';
@@ -43,7 +43,7 @@ interface OpenedFile {
 
 /** A snapshot file that was read at startup and now receives new lines. */
 export class SnapshotFile {
-  readonly startSettings: StartSettings;
+  readonly restoredConfig: RestoredConfig;
   readonly #snapshot: Snapshot;
   readonly #writer: SnapshotWriter;
   readonly #counters: Counters;
@@ -70,7 +70,7 @@ export class SnapshotFile {
     this.#snapshot = snapshot;
     this.#counters = new Counters(metrics);
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);
-    this.startSettings = startSettingsOf(snapshot, calendarSeconds());
+    this.restoredConfig = restoredConfigOf(snapshot, calendarSeconds());
     this.#writer = new SnapshotWriter({
       store: disk,
       snapshot,

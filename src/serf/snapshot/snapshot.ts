@@ -223,8 +223,8 @@ function add(lines: string[], line: string | undefined): void {
   if (line !== undefined) lines.push(line);
 }
 
-/** The settings that are restored from a snapshot at startup. */
-export type StartSettings = Pick<
+/** The configuration that is restored from a snapshot at startup. */
+export type RestoredConfig = Pick<
   SerfConfig,
   | 'lastTimes'
   | 'eventMinTime'
@@ -236,10 +236,10 @@ export type StartSettings = Pick<
 >;
 
 /**
- * Builds the startup settings from a snapshot. The settings make this node ignore the events from before its restart
+ * Builds the startup configuration from a snapshot. The result makes this node ignore the events from before its restart
  * (serf.md 16.4). `seconds` is the current unix time.
  */
-export function startSettingsOf(snapshot: Snapshot, seconds: number): StartSettings {
+export function restoredConfigOf(snapshot: Snapshot, seconds: number): RestoredConfig {
   const { lastTimes, isReturning, alive, failed } = snapshot;
   return {
     lastTimes,

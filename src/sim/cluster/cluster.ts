@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { Address } from '../../base/machine.ts';
 import { World, type WorldLimits } from '../world/world.ts';
 import { SimNode, type Watcher } from './node.ts';
-import type { NodeSettings } from './settings.ts';
+import type { SimNodeConfig } from './node-config.ts';
 
 /** Serf's default gossip port. */
 const GOSSIP_PORT = 7946;
@@ -10,7 +10,7 @@ const GOSSIP_PORT = 7946;
 export interface SimClusterOptions {
   readonly seed: number;
   /** The default settings for added nodes. */
-  readonly settings?: NodeSettings;
+  readonly settings?: SimNodeConfig;
   /** If true, watchers receive the nodes' log lines. */
   readonly log?: boolean;
   readonly limits?: WorldLimits;
@@ -51,7 +51,7 @@ export class SimCluster {
   }
 
   /** Adds and starts a node. By default, the node gets the next address in 10.0.0.0/8, with port 7946. */
-  add(name: string, settings: NodeSettings = this.#options.settings ?? {}, address?: Address): SimNode {
+  add(name: string, settings: SimNodeConfig = this.#options.settings ?? {}, address?: Address): SimNode {
     assert(!this.#nodes.has(name), `the name ${name} must not be in use`);
     const { seed, log = false } = this.#options;
     const node = new SimNode(name, address ?? addressOf(this.#nodes.size + 1), settings, {

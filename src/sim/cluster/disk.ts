@@ -6,11 +6,11 @@ import {
   isLeaveLine,
   MAX_SNAPSHOT_LINE_BYTES,
   needsCompaction,
+  type RestoredConfig,
+  restoredConfigOf,
   SNAPSHOT_FAILED_SECONDS,
   Snapshot,
-  type StartSettings,
   stamped,
-  startSettingsOf,
 } from '../../serf/snapshot/snapshot.ts';
 
 /** Snapshot lines reach the disk within this time, as they do in the real agent. A crash loses unflushed lines. */
@@ -65,13 +65,13 @@ export class VirtualDisk {
   }
 
   /** Reads the snapshot at startup. As in the real runtime, an incomplete last line is removed. */
-  boot(now: Millis): StartSettings {
+  boot(now: Millis): RestoredConfig {
     this.#snapshot = new Snapshot(false);
     const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => void this.#snapshot.apply(line));
     reader.push(bytesOfText(this.#lines.map((line) => `${line}\n`).join('') + this.#torn));
     this.#torn = '';
     this.#snapshot.forgetFailedBefore(EPOCH_SECONDS + now / 1000 - SNAPSHOT_FAILED_SECONDS);
-    return startSettingsOf(this.#snapshot, EPOCH_SECONDS + now / 1000);
+    return restoredConfigOf(this.#snapshot, EPOCH_SECONDS + now / 1000);
   }
 
   #write(upTo: Millis): void {

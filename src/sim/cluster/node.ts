@@ -15,7 +15,7 @@ import { Keyring } from '../../wire/keyring.ts';
 import type { Traffic } from '../world/sites.ts';
 import type { World } from '../world/world.ts';
 import { type CrashOutcome, VirtualDisk } from './disk.ts';
-import { type NodeSettings, nodeConfig } from './settings.ts';
+import { nodeConfig, type SimNodeConfig } from './node-config.ts';
 
 /**
  * A simulated node. Its name, settings, disk and keys survive restarts. Commands are passed to the node's running
@@ -23,7 +23,7 @@ import { type NodeSettings, nodeConfig } from './settings.ts';
  */
 export class SimNode {
   readonly name: string;
-  readonly settings: NodeSettings;
+  readonly settings: SimNodeConfig;
   readonly disk = new VirtualDisk();
   /** Called inside the state machine when a member is added, changed or removed. */
   onMemberChanged: ((name: string) => void) | undefined;
@@ -46,7 +46,7 @@ export class SimNode {
   readonly #deferred: (() => void)[] = [];
 
   /** Creates the node without starting it. Call `boot` to start it. */
-  constructor(name: string, address: Address, settings: NodeSettings, cluster: ClusterContext) {
+  constructor(name: string, address: Address, settings: SimNodeConfig, cluster: ClusterContext) {
     this.name = name;
     this.settings = settings;
     this.#cluster = cluster;

@@ -162,7 +162,7 @@ function interval(value: unknown, place: string): number {
   return ms >= MIN_INTERVAL_MS ? ms : throwInvalid(place, 'must be at least 1ms');
 }
 
-/** The readers for memberlist's timing settings, keyed by their names in scenario files. */
+/** The readers for memberlist's timing options, keyed by their names in scenario files. */
 export const TIMINGS: Readers<SwimProfile> = {
   probe_interval: ['probeIntervalMs', interval],
   probe_timeout: ['probeTimeoutMs', interval],

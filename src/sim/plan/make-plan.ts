@@ -2,7 +2,7 @@ import { formatDuration } from '../../base/duration.ts';
 import type { Millis } from '../../base/machine.ts';
 import { seededRandom } from '../../base/random.ts';
 import { PROFILES, type ProfileName } from '../../swim/config.ts';
-import type { NodeSettings } from '../cluster/settings.ts';
+import type { SimNodeConfig } from '../cluster/node-config.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 import { type FaultFlag, stepsOfFlags } from './fault-flags.ts';
 import { CONDITION_READERS, count, type Readers, readKnown, throwInvalid, timeOf } from './fields.ts';
@@ -21,7 +21,7 @@ const EVENTS_SPAN_MS = 8_000;
 const EVENT_BYTES = 32;
 const KEY_BYTES = 16;
 
-/** The settings given on the command line. */
+/** The options given on the command line. */
 export interface PlanFlags {
   /** The flag values as the user typed them, by flag name. Flags that do not affect the plan are ignored. */
   readonly typed: Readonly<Record<string, string>>;
@@ -45,18 +45,18 @@ const TYPED: Readers<Typed> = {
   duration: ['durationMs', timeOf],
 };
 
-/** Settings from the operator's agent configuration. */
-export interface OwnSettings {
+/** The relevant part of the operator's agent configuration. */
+export interface OwnConfig {
   readonly profile: ProfileName;
-  readonly settings: NodeSettings;
+  readonly settings: SimNodeConfig;
 }
 
 /**
- * Builds a simulation plan. Settings come from these sources, highest precedence first: the command line, the scenario
+ * Builds a simulation plan. Values come from these sources, highest precedence first: the command line, the scenario
  * file, the agent configuration, and the defaults. Steps from the file and the command line are combined.
  * @throws CodedError `ERR_SCENARIO`
  */
-export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnSettings | undefined): Plan {
+export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnConfig | undefined): Plan {
   const typed = readKnown<Typed>(flags.typed, '-', TYPED);
   const { nodes = NODES, seed = SEED, durationMs } = { ...file, ...typed };
   const profile = typed.profile ?? file.profile ?? own?.profile ?? 'lan';

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
 import type { CrashOutcome } from '../cluster/disk.ts';
-import type { NodeSettings } from '../cluster/settings.ts';
+import type { SimNodeConfig } from '../cluster/node-config.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 
 /** The nodes that a step affects: a count, a share, or a list. */
@@ -59,7 +59,7 @@ export interface Plan {
   readonly seed: number;
   /** The initial number of nodes, which are named n1…nN. */
   readonly nodes: number;
-  readonly settings: NodeSettings;
+  readonly settings: SimNodeConfig;
   /** The network conditions once the cluster has formed. */
   readonly weather: Partial<NetworkConditions>;
   /** The steps, sorted by time. */

@@ -17,7 +17,7 @@ import {
 import { MAX_NODES, MAX_STEPS, type PlanStep } from './plan.ts';
 import { readStep } from './read-step.ts';
 
-/** The settings in a scenario file. If the file omits a setting, the value comes from the flags or the defaults. */
+/** The contents of a scenario file. If the file omits a key, the value comes from the flags or the defaults. */
 export interface ScenarioFile {
   readonly nodes?: number;
   readonly profile?: ProfileName;

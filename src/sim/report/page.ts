@@ -27,7 +27,7 @@ export function resultsPage(simulation: Simulation, results: Results, command: s
     times(results),
     falsePositives(results),
     bandwidth(results),
-    settings(results),
+    timingsSection(results),
     faults(results),
     '</div>',
     `<footer>${escaped(traceText(results))}</footer>`,
@@ -162,7 +162,7 @@ function bandwidth(results: Results): string {
   );
 }
 
-function settings({ timings }: Results): string {
+function timingsSection({ timings }: Results): string {
   return table(
     'Timings',
     ['', ''],

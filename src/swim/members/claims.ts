@@ -30,7 +30,7 @@ export interface FailureClaim {
 
 /** The fields that occur both in an alive message and in a node entry of a push/pull. */
 type FactFields = Pick<MemberFacts, 'addr' | 'port' | 'meta' | 'vsn'>;
-/** The settings that determine how a port in a message is interpreted. */
+/** The options that determine how a port in a message is interpreted. */
 type PortConfig = Pick<SwimConfig, 'bindPort' | 'protocolVersion'>;
 
 /**

@@ -1,4 +1,4 @@
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { type LifeguardParts, SWIM_DEFAULTS, type SwimConfig } from '../../../src/swim/config.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 
@@ -41,7 +41,7 @@ export function armOf(id: string): Arm {
 }
 
 /** Settings of every node of an arm: Serf's lan profile but for what the arm says; uncompressed, which spares time. */
-export function settingsOf({ parts, alpha, beyond }: Arm): NodeSettings {
+export function settingsOf({ parts, alpha, beyond }: Arm): SimNodeConfig {
   return {
     profile: 'lan',
     snapshot: false,

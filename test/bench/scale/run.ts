@@ -1,6 +1,6 @@
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { formConverged } from '../../sim/converged.ts';
 
 /**
@@ -8,7 +8,7 @@ import { formConverged } from '../../sim/converged.ts';
  * profile lan, compression on as the agent has it, two tags each. Writes its result as a line of JSON.
  */
 
-const SETTINGS: NodeSettings = { profile: 'lan', snapshot: false, tags: { role: 'web', dc: 'dc1' } };
+const SETTINGS: SimNodeConfig = { profile: 'lan', snapshot: false, tags: { role: 'web', dc: 'dc1' } };
 /** Nodes of the staged formation that others join through. */
 const SEEDS = 5;
 

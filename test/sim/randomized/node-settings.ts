@@ -1,4 +1,4 @@
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { keyOf } from './keys.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -6,7 +6,7 @@ import type { Scenario } from './scenario.ts';
 const ROLES = 3;
 
 /** How the `index`-th node of a scenario, from 0, is configured. */
-export function settingsOf(scenario: Scenario, index: number): NodeSettings {
+export function settingsOf(scenario: Scenario, index: number): SimNodeConfig {
   const { profile, protocols, encrypted, seed, maxQueueDepth } = scenario;
   return {
     profile,

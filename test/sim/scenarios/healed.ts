@@ -1,7 +1,7 @@
 import type { Millis } from '../../../src/base/machine.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { separate } from '../../../src/sim/world/network/conditions.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
@@ -24,7 +24,7 @@ export function healed({ members, cut, forMs, seed, plain }: Cut): {
   wholeMs: Millis | undefined;
 } {
   const cluster = new SimCluster({ seed });
-  const settings = (i: number): NodeSettings => ({
+  const settings = (i: number): SimNodeConfig => ({
     snapshot: false,
     ...(i >= members - plain ? { swim: MEMBERLIST_ONLY } : {}),
   });

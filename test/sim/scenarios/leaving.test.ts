@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
@@ -10,7 +10,7 @@ const MEMBERS = 12;
 function leave(seed: number, ours: number): { told: Set<string>; lastMs: number } {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
-  const settings = (i: number): NodeSettings => ({
+  const settings = (i: number): SimNodeConfig => ({
     snapshot: false,
     ...(i >= ours ? { swim: MEMBERLIST_ONLY } : {}),
   });

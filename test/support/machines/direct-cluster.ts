@@ -1,12 +1,12 @@
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import type { NodeSettings } from '../../../src/sim/cluster/settings.ts';
+import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import type { RequestHandler } from '../../../src/swim/direct/requests.ts';
 
 export const KEY = new Uint8Array(16).fill(7);
 
 /** Three simulated nodes that have joined each other, with encryption and a one-way latency of 1 ms. */
-export function threeNodes(settings: NodeSettings = {}, seed = 1) {
+export function threeNodes(settings: SimNodeConfig = {}, seed = 1) {
   const cluster = new SimCluster({ seed, settings: { keys: [KEY], ...settings } });
   const [a, b, c] = [cluster.add('a'), cluster.add('b'), cluster.add('c')];
   b.join([a]);

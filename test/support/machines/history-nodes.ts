@@ -4,7 +4,7 @@ import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { World } from '../../../src/sim/world/world.ts';
 import type { WhyFacts } from '../../../src/why/facts.ts';
 import { explain } from '../../../src/why/why.ts';
-import { addSerf, type SerfNode, type SerfSettings } from './serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides } from './serf-node.ts';
 
 /** When virtual time begins, in local time: texts for people hold it. */
 const EPOCH = new Date(2026, 11, 22, 14, 0, 0);
@@ -25,7 +25,7 @@ export function addHistoryNode(
   world: World,
   name: string,
   host: number,
-  settings: SerfSettings = {},
+  settings: SerfOverrides = {},
 ): HistoryNode {
   const node = addSerf(world, name, host, settings);
   const now = (): Date => new Date(EPOCH.getTime() + world.now);

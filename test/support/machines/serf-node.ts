@@ -26,13 +26,13 @@ export interface Recording {
   readonly listener: { onFinding?: (finding: Finding) => void };
 }
 
-export type SerfSettings = Partial<Omit<SerfConfig, 'swim' | 'tags'>> & {
+export type SerfOverrides = Partial<Omit<SerfConfig, 'swim' | 'tags'>> & {
   readonly swim?: Partial<SwimConfig>;
   readonly tags?: Readonly<Record<string, string>>;
 };
 
 /** A node's settings at an address; protocol 5 as the agent's. */
-export function serfConfig(name: string, address: Address, settings: SerfSettings = {}): SerfConfig {
+export function serfConfig(name: string, address: Address, settings: SerfOverrides = {}): SerfConfig {
   const { swim, tags, ...rest } = settings;
   return {
     ...SERF_DEFAULTS,
@@ -96,7 +96,7 @@ export interface SerfNode extends Recording {
 let operations = 0;
 
 /** Starts a node at 127.0.0.`host`:7946. */
-export function addSerf(world: World, name: string, host: number, settings: SerfSettings = {}): SerfNode {
+export function addSerf(world: World, name: string, host: number, settings: SerfOverrides = {}): SerfNode {
   const address = { ip: `127.0.0.${host}`, port: 7946 };
   let seen: Recording | undefined;
   const serf = world.add(address, (network: NetworkEffects, random: Random) => {
@@ -143,7 +143,7 @@ export function addSerf(world: World, name: string, host: number, settings: Serf
 }
 
 /** A cluster of nodes n1… joined through n1 and settled. */
-export function serfCluster(world: World, count: number, settings: SerfSettings = {}): SerfNode[] {
+export function serfCluster(world: World, count: number, settings: SerfOverrides = {}): SerfNode[] {
   const nodes = Array.from({ length: count }, (_, i) => addSerf(world, `n${i + 1}`, i + 1, settings));
   for (const node of nodes.slice(1)) node.join(nodes[0]!);
   world.run(5_000);

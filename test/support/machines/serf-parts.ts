@@ -14,7 +14,7 @@ import { MemberStatuses } from '../../../src/serf/members/statuses.ts';
 import { SerfMembers } from '../../../src/serf/members/table.ts';
 import { encodeTags } from '../../../src/serf/members/tags.ts';
 import type { MemberFacts } from '../../../src/swim/delegate.ts';
-import { type SerfSettings, serfConfig } from './serf-node.ts';
+import { type SerfOverrides, serfConfig } from './serf-node.ts';
 
 /** Facts of a member at 10.0.0.`host`:7946. */
 export function facts(name: string, host = 1, tags: Readonly<Record<string, string>> = {}): MemberFacts {
@@ -48,7 +48,7 @@ export interface Bench {
   readonly queues: Pick<SerfQueues, 'add'>;
 }
 
-export interface BenchSettings extends SerfSettings {
+export interface BenchOptions extends SerfOverrides {
   readonly metrics?: Metrics | undefined;
   /** Our own name, `me` if absent. */
   readonly name?: string;
@@ -60,7 +60,7 @@ export interface BenchSettings extends SerfSettings {
 const nothing = (): void => {};
 
 /** A bench for a node at 10.0.0.100, every clock at 1, as after a start. */
-export function bench(settings: BenchSettings = {}): Bench {
+export function bench(settings: BenchOptions = {}): Bench {
   const { name = 'me', effects = {}, port = {}, metrics, ...config } = settings;
   const events: ClusterEvent[] = [];
   const sent: Uint8Array[] = [];

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { nodeNameError, serfConfigErrors } from '../../../src/serf/config.ts';
 import { admissionError } from '../../../src/serf/members/admission.ts';
 import { encodeTags } from '../../../src/serf/members/tags.ts';
-import { type SerfSettings, serfConfig } from '../../support/machines/serf-node.ts';
+import { type SerfOverrides, serfConfig } from '../../support/machines/serf-node.ts';
 import { facts } from '../../support/machines/serf-parts.ts';
 
 const ADDRESS = { ip: '10.0.0.1', port: 7946 };
-const faults = (settings: SerfSettings, name = 'n1') =>
+const faults = (settings: SerfOverrides, name = 'n1') =>
   serfConfigErrors(serfConfig(name, ADDRESS, settings)).map(({ message }) => message);
 
 describe('invalid settings', () => {

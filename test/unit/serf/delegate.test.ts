@@ -17,7 +17,7 @@ import {
 import { Serf } from '../../../src/serf/serf.ts';
 import { Packer } from '../../../src/swim/broadcasts/packer.ts';
 import type { SwimDelegate, SwimMember } from '../../../src/swim/delegate.ts';
-import { recording, type SerfSettings, serfConfig } from '../../support/machines/serf-node.ts';
+import { recording, type SerfOverrides, serfConfig } from '../../support/machines/serf-node.ts';
 import { facts } from '../../support/machines/serf-parts.ts';
 
 const ADDRESS = { ip: '10.0.0.100', port: 7946 };
@@ -27,7 +27,7 @@ function member(name: string, host: number): SwimMember {
 }
 
 /** A Serf machine on a SWIM that does nothing but write down what is asked of it. */
-function node(settings: SerfSettings = {}) {
+function node(settings: SerfOverrides = {}) {
   const sent: { to: Address; payload: Uint8Array; peer: string | undefined }[] = [];
   const asked: string[] = [];
   const { effects, seen } = recording({

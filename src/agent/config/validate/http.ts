@@ -11,7 +11,7 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * The HTTP server settings; undefined if the server is disabled.
+ * The HTTP server configuration; undefined if the server is disabled.
  *
  * @throws CodedError `ERR_HTTP` or `ERR_SECRET_FILE`
  */

@@ -16,7 +16,7 @@ export function checkInterface(name: string, host: ConfigHost): void {
 }
 
 /**
- * Validates the multicast DNS settings.
+ * Validates the multicast DNS configuration.
  *
  * @throws CodedError `ERR_MDNS` or `ERR_INTERFACE` with Serf's text
  */

@@ -61,12 +61,7 @@ export async function checkConfig(
   const checks = new Checks(merged);
   for (const key of CONFIG_KEYS) checks.run([key], undefined, () => badNumber(key, merged));
   const handlers = await checks.map('event_handlers', merged.values.event_handlers, parseHandlerSpec);
-  checks.run(['interface'], undefined, () => checkInterface(merged.values.interface, host));
-  checks.run(['mdns.interface', 'mdns.disable_ipv4', 'mdns.disable_ipv6'], undefined, () =>
-    checkMdns(merged.values, host),
-  );
-  for (const key of ['start_join', 'retry_join', 'anchors'] as const)
-    checks.run([key], undefined, () => checkJoinEntries(key, merged.values, notes));
+  checkDiscovery(checks, merged.values, host, notes);
   const tags = tagsOf(merged.values, notes);
   const values = raiseIntervals(merged.values, notes);
   const snapshotPath = snapshotPathOf(values);
@@ -123,6 +118,15 @@ export async function checkConfig(
   );
   const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
   return checks.refusal(allNotes) ?? { config, notes: allNotes };
+}
+
+function checkDiscovery(checks: Checks, values: ConfigValues, host: ConfigHost, notes: string[]): void {
+  checks.run(['interface'], undefined, () => checkInterface(values.interface, host));
+  checks.run(['mdns.interface', 'mdns.disable_ipv4', 'mdns.disable_ipv6'], undefined, () =>
+    checkMdns(values, host),
+  );
+  for (const key of ['start_join', 'retry_join', 'anchors'] as const)
+    checks.run([key], undefined, () => checkJoinEntries(key, values, notes));
 }
 
 /** Caches user lookups. Each lookup runs `getent` synchronously, and hundreds of checks may name the same user. */

@@ -154,7 +154,7 @@ export function rpcKey(values: ConfigValues): Promise<string> {
 }
 
 /**
- * Parses `rpc_others`, which sets the permissions of unauthenticated clients. The setting does not apply to root or to
+ * Parses `rpc_others`, which sets the permissions of unauthenticated clients. The key does not apply to root or to
  * the agent's own user.
  */
 export function parseOthers({ rpc_others: text }: ConfigValues): OthersMay {

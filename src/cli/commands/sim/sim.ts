@@ -121,12 +121,12 @@ type Input = Arguments<typeof FLAGS>;
 async function planOf(flags: Input, { env }: CommandContext, given: readonly GivenFlag[]) {
   const { makePlan, readScenario } = await import('../../../sim/run/load.ts');
   const files =
-    flags.scenario !== '' || flags['config-file'].length > 0 ? await import('./settings.ts') : undefined;
+    flags.scenario !== '' || flags['config-file'].length > 0 ? await import('./input-files.ts') : undefined;
   try {
     const file =
       flags.scenario === '' ? {} : readScenario(files?.readJsonFile(flags.scenario), flags.scenario);
     const own =
-      flags['config-file'].length === 0 ? undefined : await files?.ownSettings(flags['config-file'], env);
+      flags['config-file'].length === 0 ? undefined : await files?.ownConfig(flags['config-file'], env);
     const typed = Object.fromEntries(given.map(({ name, value }) => [name, value]));
     const faults = given.flatMap(({ name, value }) =>
       Object.hasOwn(FAULTS, name) ? [{ kind: name as keyof typeof FAULTS, text: value }] : [],

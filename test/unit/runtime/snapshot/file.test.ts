@@ -47,7 +47,7 @@ describe('a snapshot file', () => {
   it('is made when missing, readable by all and writable by its owner', async () => {
     const path = fresh();
     const { file, log } = await open(path);
-    expect(file.startSettings).toEqual({
+    expect(file.restoredConfig).toEqual({
       lastTimes: { member: 0, event: 0, query: 0 },
       eventMinTime: 1,
       isReturning: false,
@@ -78,7 +78,7 @@ describe('a snapshot file', () => {
     await first.file.close();
     expect(readFileSync(path, 'utf8')).toMatch(/^# failed: b 10\.0\.0\.2:7946 \d{10}$/m);
     const { file } = await open(path);
-    expect(file.startSettings).toMatchObject({
+    expect(file.restoredConfig).toMatchObject({
       lastTimes: { member: 100, event: 42, query: 50 },
       eventMinTime: 43,
       queryMinTime: 51,
@@ -94,15 +94,18 @@ describe('a snapshot file', () => {
   it('lists no members after a leave, and all of them with rejoin after leave', async () => {
     const content = 'alive: a 10.0.0.1:7946\nclock: 5\nevent-clock: 7\nleave\nclock: 6\n';
     const forgetful = await open(fresh(content));
-    expect(forgetful.file.startSettings).toMatchObject({
+    expect(forgetful.file.restoredConfig).toMatchObject({
       lastTimes: { member: 6, event: 0 },
       eventMinTime: 1,
       isReturning: false,
       previousNodes: { alive: [] },
     });
     const keeping = await open(fresh(content), true);
-    expect(keeping.file.startSettings).toMatchObject({ lastTimes: { member: 6, event: 7 }, eventMinTime: 8 });
-    expect(keeping.file.startSettings.previousNodes.alive).toHaveLength(1);
+    expect(keeping.file.restoredConfig).toMatchObject({
+      lastTimes: { member: 6, event: 7 },
+      eventMinTime: 8,
+    });
+    expect(keeping.file.restoredConfig.previousNodes.alive).toHaveLength(1);
     expect(keeping.log).toEqual(['Ignoring previous leave in snapshot']);
     await Promise.all([forgetful.file.close(), keeping.file.close()]);
   });
@@ -111,13 +114,13 @@ describe('a snapshot file', () => {
     const old = seconds() - 8 * 86_400;
     const recent = seconds() - 6 * 86_400;
     const { file } = await open(fresh(`# failed: o 10.0.0.1:1 ${old}\n# failed: r 10.0.0.2:1 ${recent}\n`));
-    expect(file.startSettings.previousNodes.failed.map(({ name }) => name)).toEqual(['r']);
+    expect(file.restoredConfig.previousNodes.failed.map(({ name }) => name)).toEqual(['r']);
     await file.close();
   });
 
   it('resets a clock with an out-of-range time and logs it', async () => {
     const { file, log } = await open(fresh('event-clock: 9007199254740991\n'));
-    expect(file.startSettings).toMatchObject({ lastTimes: { event: 0 }, eventMinTime: 1 });
+    expect(file.restoredConfig).toMatchObject({ lastTimes: { event: 0 }, eventMinTime: 1 });
     expect(log).toEqual(['Ignoring event clock time, which is out of range: 9007199254740991']);
     await file.close();
   });
@@ -129,8 +132,8 @@ describe('an unfinished last line', () => {
     async (torn) => {
       const path = fresh(`alive: a 10.0.0.1:7946\nclock: 100\n${torn}`);
       const { file, log } = await open(path);
-      expect(file.startSettings.lastTimes.member).toBe(100);
-      expect(file.startSettings.previousNodes.alive).toHaveLength(1);
+      expect(file.restoredConfig.lastTimes.member).toBe(100);
+      expect(file.restoredConfig.previousNodes.alive).toHaveLength(1);
       file.record('alive: c 10.0.0.3:7946');
       await file.close();
       expect(readFileSync(path, 'utf8')).toBe('alive: a 10.0.0.1:7946\nclock: 100\nalive: c 10.0.0.3:7946\n');
@@ -143,7 +146,7 @@ describe('a file of garbage', () => {
   it('still lets the node start, with a few warnings', async () => {
     const noise = Uint8Array.from({ length: 300_000 }, (_, i) => (i * 7_919 + (i >> 3)) & 0xff);
     const { file, log } = await open(fresh(noise));
-    expect(file.startSettings.previousNodes).toEqual({ alive: [], failed: [] });
+    expect(file.restoredConfig.previousNodes).toEqual({ alive: [], failed: [] });
     expect(log).toHaveLength(9);
     expect(log.at(-1)).toMatch(/^More snapshot lines ignored: \d+$/);
     for (const text of log) expect(text.length).toBeLessThanOrEqual(200);
@@ -154,7 +157,7 @@ describe('a file of garbage', () => {
     const content = `alive: a 10.0.0.1:1\n\0\0junk\nalive: ${'n'.repeat(5_000)} 10.0.0.2:1\nclock: 3\n`;
     const { file, log } = await open(fresh(content));
     expect(file.remembered.map(({ name }) => name)).toEqual(['a']);
-    expect(file.startSettings.lastTimes.member).toBe(3);
+    expect(file.restoredConfig.lastTimes.member).toBe(3);
     expect(log).toEqual(['Unrecognized snapshot line: junk', 'More snapshot lines ignored: 1']);
     await file.close();
   });

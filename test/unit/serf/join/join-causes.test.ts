@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { World } from '../../../../src/sim/world/world.ts';
 import { Keyring } from '../../../../src/wire/keyring.ts';
-import { addSerf, type SerfNode, type SerfSettings } from '../../../support/machines/serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides } from '../../../support/machines/serf-node.ts';
 
 const KEY = Buffer.from('0123456789abcdef');
 const OTHER_KEY = Buffer.from('fedcba9876543210');
-const keyed = (key: Uint8Array): SerfSettings => ({ swim: { keyring: new Keyring([], key) } });
-const labelled = (label: string): SerfSettings => ({ swim: { label: Buffer.from(label) } });
+const keyed = (key: Uint8Array): SerfOverrides => ({ swim: { keyring: new Keyring([], key) } });
+const labelled = (label: string): SerfOverrides => ({ swim: { label: Buffer.from(label) } });
 
 /** What the asker of a join is told. */
 function failureOf(node: SerfNode, operation: number): string {
@@ -17,7 +17,7 @@ function failureOf(node: SerfNode, operation: number): string {
 }
 
 describe('a join that fails says why', () => {
-  it.each<[string, SerfSettings, SerfSettings, RegExp]>([
+  it.each<[string, SerfOverrides, SerfOverrides, RegExp]>([
     [
       'another key',
       keyed(KEY),

@@ -9,7 +9,7 @@ import { World } from '../../../../src/sim/world/world.ts';
 import {
   addSerf,
   type SerfNode,
-  type SerfSettings,
+  type SerfOverrides,
   serfCluster,
 } from '../../../support/machines/serf-node.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
@@ -17,7 +17,7 @@ import { facts } from '../../../support/machines/serf-parts.ts';
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 /** Failed members are reaped after a minute, so that minutes of partition are a long one. */
-const REAPS_SOON: SerfSettings = { reconnectTimeoutMs: MINUTE };
+const REAPS_SOON: SerfOverrides = { reconnectTimeoutMs: MINUTE };
 /** The bound for two halves to become one again. */
 const HEAL_MS = MINUTE;
 

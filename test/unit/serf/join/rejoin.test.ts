@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { Snapshot, stamped, startSettingsOf } from '../../../../src/serf/snapshot/snapshot.ts';
+import { restoredConfigOf, Snapshot, stamped } from '../../../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf, type SerfNode, type SerfSettings } from '../../../support/machines/serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides } from '../../../support/machines/serf-node.ts';
 
-const RECORDING: SerfSettings = { recordSnapshot: true };
+const RECORDING: SerfOverrides = { recordSnapshot: true };
 const node = (name: string, host: number) => ({ name, address: { ip: `127.0.0.${host}`, port: 7946 } });
 
 /** The settings of the next run, from what a run recorded. */
-function settingsAfter(run: SerfNode, rejoinAfterLeave = false): SerfSettings {
+function settingsAfter(run: SerfNode, rejoinAfterLeave = false): SerfOverrides {
   const snapshot = new Snapshot(rejoinAfterLeave);
   for (const line of run.records) snapshot.apply(stamped(line, 1_000));
-  return startSettingsOf(snapshot, 1_000);
+  return restoredConfigOf(snapshot, 1_000);
 }
 
 const rejoinTexts = (run: SerfNode): string[] => run.texts().filter((text) => /re-join|Re-join/.test(text));

@@ -3,14 +3,14 @@ import { World } from '../../../../src/sim/world/world.ts';
 import {
   addSerf,
   type SerfNode,
-  type SerfSettings,
+  type SerfOverrides,
   serfCluster,
 } from '../../../support/machines/serf-node.ts';
 
 const MINUTE = 60_000;
 
 /** The cluster n1, n2, n3, in which n3 has just been killed. */
-function withKilledMember(settings: SerfSettings = {}) {
+function withKilledMember(settings: SerfOverrides = {}) {
   const world = new World(1);
   const [a, b, c] = serfCluster(world, 3, settings) as [SerfNode, SerfNode, SerfNode];
   world.kill(c.address);

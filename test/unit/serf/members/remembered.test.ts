@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Snapshot, stamped, startSettingsOf } from '../../../../src/serf/snapshot/snapshot.ts';
+import { restoredConfigOf, Snapshot, stamped } from '../../../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, serfCluster } from '../../../support/machines/serf-node.ts';
 
@@ -22,7 +22,7 @@ function withFailure() {
     const [written, compacted] = [new Snapshot(false), new Snapshot(false)];
     for (const line of lines) written.apply(stamped(line, 0));
     for (const line of written.lines()) compacted.apply(line);
-    return addSerf(world, 'n2', 2, { ...SETTINGS, ...startSettingsOf(compacted, secondsAfterFailure) });
+    return addSerf(world, 'n2', 2, { ...SETTINGS, ...restoredConfigOf(compacted, secondsAfterFailure) });
   };
   const forceLeave = (prune: boolean): void => {
     a.run((now, id) => a.serf.forceLeave(now, id, 'n3', prune));

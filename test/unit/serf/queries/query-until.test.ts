@@ -4,13 +4,13 @@ import type { QueryTally } from '../../../../src/serf/effects.ts';
 import { MAX_PATTERN_LENGTH } from '../../../../src/serf/queries/filter.ts';
 import { queryTargetsOf } from '../../../../src/serf/queries/params.ts';
 import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf, type SerfNode, type SerfSettings } from '../../../support/machines/serf-node.ts';
+import { addSerf, type SerfNode, type SerfOverrides } from '../../../support/machines/serf-node.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
 
 const GRACE_MS = 1_000;
 
 /** n1 asks; n2 is a web server, n3 a database. */
-function three(settings: SerfSettings = {}) {
+function three(settings: SerfOverrides = {}) {
   const world = new World(7);
   const nodes = ['', 'web', 'db'].map((role, i) =>
     addSerf(world, `n${i + 1}`, i + 1, { ...settings, ...(role === '' ? {} : { tags: { role } }) }),

@@ -34,10 +34,10 @@ export function readJsonFile(path: string): unknown {
 }
 
 /**
- * Reads an agent configuration and returns the settings that apply to simulated nodes: protocol settings, tags and
+ * Reads an agent configuration and returns the part that applies to simulated nodes: protocol options, tags and
  * keys.
  */
-export async function ownSettings(sources: readonly string[], env: Environment) {
+export async function ownConfig(sources: readonly string[], env: Environment) {
   try {
     const { config } = await loadConfig(flagsForPaths(sources), env, systemHost);
     const { keys, tags } = readStartState(config, () => undefined);

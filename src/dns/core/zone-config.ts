@@ -1,7 +1,7 @@
 /** The labels that select the kind of lookup. */
 export const LOOKUP_KINDS: readonly string[] = ['node', 'service', 'nearest', 'duty', 'addr'];
 
-export interface ZoneSettings {
+export interface ZoneConfig {
   /** In lower case and without a trailing dot. */
   readonly domain: string;
   /** An optional label before the domain, such as `dc1` in Consul's `web.service.dc1.consul`. */
