@@ -10,6 +10,7 @@ import { maintenanceFeature } from '../maintenance/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
 import { ClusterSettings } from '../settings/feature.ts';
+import { probePort } from '../system/tcp-probe.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
@@ -91,7 +92,7 @@ export async function startFeatures(
   const operations: OperationHandlers = mergeOperations(Object.values(features));
 
   const dispatched = dispatchEvents(host, all);
-  duties.start({ host, handlers: runner, checks: checks.operations.checks });
+  duties.start({ host, handlers: runner, checks: checks.operations.checks, probePort });
   checks.start(runner, () => host.cluster.localMember());
   target.start();
   return { ...features, host, all, operations, runner, dispatched };

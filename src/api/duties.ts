@@ -24,6 +24,10 @@ export const MAX_WEIGHT = 1_000;
 
 type Tagged = Pick<MemberInfo, 'tags' | 'agent'>;
 
+export function ownedTag(duty: string): string {
+  return `${OWNED_PREFIX}${duty}`;
+}
+
 export function isDutyTag(name: string): boolean {
   return name === OFFERS_TAG || name.startsWith(OWNED_PREFIX);
 }
@@ -85,7 +89,7 @@ export function dutyTags(
   });
   return new Map([
     ...(words.length === 0 ? [] : [[OFFERS_TAG, words.join(',')] as const]),
-    ...[...owned].map(([name, epoch]) => [`${OWNED_PREFIX}${name}`, String(epoch)] as const),
+    ...[...owned].map(([name, epoch]) => [ownedTag(name), String(epoch)] as const),
   ]);
 }
 

@@ -1,31 +1,26 @@
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { CheckRecord } from '../api/checks.ts';
 import { DUTY_QUERY, type DutyList, type DutyPhase, type OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
-import { CodedError, messageOf } from '../base/errors.ts';
+import { CodedError } from '../base/errors.ts';
 import type { QueryEvent } from '../events/event.ts';
 import { clusterFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
-import type { FeatureHost, RestartState, StartupHost } from '../feature/host.ts';
+import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { systemRandom } from '../runtime/system.ts';
-import { repeat, sleep, within } from '../system/timers.ts';
+import { repeat, sleep, within } from '../platform/clock.ts';
+import { DutyAnnouncer } from './announcer.ts';
 import { answerMove, recordChange } from './changes.ts';
 import type { DutySpec } from './config.ts';
 import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
 import { decodeRankMessage, RANK_TOPIC } from './core/rank-messages.ts';
 import { LeaseDriver } from './lease-driver.ts';
+import { rawMessages } from './messages.ts';
 import { DutyPrograms, type DutyRunner } from './programs.ts';
-import { DutyReporter } from './reporter.ts';
-import { DutyStateFile, parseRestartJson, restartJson } from './state-file.ts';
+import { DutyReporter, type ReporterParts } from './reporter.ts';
+import { openDutyStore } from './state.ts';
 
-/**
- * How often the list of recently seen members is saved. An agent that restarts during a partition computes the cluster
- * size from that list.
- */
-const SAVE_INTERVAL_MS = 60_000;
 /** How long a stopping agent waits for its duty programs to finish and for other members to learn of the release. */
 const RELEASE_MS = 10_000;
 const RELEASE_POLL_MS = 50;
@@ -34,11 +29,14 @@ const RELEASE_POLL_MS = 50;
  * the lifetime of a virtual IP.
  */
 const RESTART_VERIFY_MS = 2_000;
-const TAG_OWNER = "by the duties of this agent: see 'reeve duty list'";
+
+interface DutiesConfig {
+  readonly duties: readonly DutySpec[];
+}
 
 /** Dependencies that exist only after the node has started. */
-interface Running {
-  readonly host: FeatureHost;
+interface Running extends Pick<ReporterParts, 'probePort'> {
+  readonly host: Parameters<typeof clusterFacts>[0] & Pick<FeatureHost<DutiesConfig>, 'topics'>;
   readonly handlers: DutyRunner;
   readonly checks: () => readonly CheckRecord[];
 }
@@ -49,7 +47,7 @@ interface DutyEntry {
 }
 
 /** Drives this agent's duties: evaluates the cluster, notifies programs, announces tags and persists the state. */
-export class DutyManager implements Feature {
+export class DutyManager implements Feature<DutiesConfig> {
   readonly operations = {
     duties: () => this.list(),
     'duty-status': ({ name, member }) => this.#reporter?.ask(name, member) ?? { result: 'silent' },
@@ -64,8 +62,8 @@ export class DutyManager implements Feature {
   readonly #info = (text: string): void => void this.#host.log.write('INFO', 'agent', oneLine(text));
   readonly #duties: Duties;
   readonly #leases: LeaseDriver;
-  readonly #host: StartupHost;
-  readonly #file: DutyStateFile;
+  readonly #host: StartupHost<DutiesConfig>;
+  readonly #announcer: DutyAnnouncer;
   /**
    * The programs by duty name. The program of a removed duty stays in this map, so that the program still receives
    * `lost`.
@@ -76,57 +74,53 @@ export class DutyManager implements Feature {
   #running: Running | undefined;
   #reporter: DutyReporter | undefined;
   #isPolling = false;
-  #written = '';
-  #writtenAt = 0;
-  /** The error message if the duty tags exceeded the tag size limit and were not announced; otherwise empty. */
-  #unseen = '';
+  #messages: ReturnType<typeof rawMessages> | undefined;
   #released: Promise<void> | undefined;
 
   /**
    * The manager is created before the node starts, so that the node's first tags include the duties that this agent
    * still holds from before a restart.
    */
-  constructor(host: StartupHost) {
-    const { now, log } = host;
-    const config = host.config();
-    const { state_dir: directory } = config.values;
+  constructor(host: StartupHost<DutiesConfig>) {
+    const { clock, log, tags } = host;
     this.#host = host;
-    this.#file = new DutyStateFile(directory, now, (text) => log.write('WARN', 'agent', oneLine(text)));
-    const rules = this.#read(config);
+    const rules = this.#read(host.config());
     // Read the clock before reading the saved state. Otherwise, the time spent reading the state would lengthen the
     // saved leases.
-    const startedAt = performance.now();
-    const saved =
-      rules.length === 0
-        ? undefined
-        : (parseRestartJson(host.restartState?.['duties'], now()) ?? this.#file.read());
-    this.#duties = new Duties(startedAt, rules, saved, {
-      random: systemRandom(),
-      send: (member, topic, payload) => this.#running?.host.direct.send(member, topic, payload),
+    const startedAt = clock.now();
+    const store = openDutyStore(host.stores, clock, (isRestart) =>
+      this.#duties.all.length === 0 ? undefined : this.#duties.savedState(this.#leases.now(), isRestart),
+    );
+    const duties = new Duties(startedAt, rules, rules.length === 0 ? undefined : store.initial, {
+      random: host.random,
+      send: (member, topic, payload) => this.#messages?.send(member, topic, payload),
     });
-    this.#leases = new LeaseDriver({
-      duties: this.#duties,
-      evaluate: () => this.#evaluate(),
-      logError: (text) => log.write('ERR', 'agent', oneLine(text)),
-      signal: this.#abortController.signal,
-    });
-    this.#announce();
+    this.#duties = duties;
+    const evaluate = (): void => this.#evaluate();
+    const logError = (text: string): void => log.write('ERR', 'agent', oneLine(text));
+    const parts = { clock, duties, evaluate, logError };
+    this.#leases = new LeaseDriver({ ...parts, signal: this.#abortController.signal });
+    this.#announcer = new DutyAnnouncer({ ...parts, tags, save: store.save });
+    this.#announcer.announce();
   }
 
   start(running: Running): void {
     this.#running = running;
-    const { cluster, direct, history } = running.host;
-    const leaseOf = ({ rule }: Duty) => this.#duties.leases.get(rule.name)?.status(performance.now());
+    const { clock, cluster, topics } = running.host;
+    this.#messages = rawMessages(topics);
+    const leaseOf = ({ rule }: Duty) => this.#duties.leases.get(rule.name)?.status(clock.now());
     this.#reporter = new DutyReporter({
+      clock,
       cluster,
-      direct,
+      topics,
+      probePort: running.probePort,
       local: () => this.#duties.all.map((duty) => ({ duty, lease: leaseOf(duty) })),
       evaluate: () => this.#evaluate(),
-      record: (name, text) => history.duty(name, text),
+      record: (name, text) => this.#host.history.duty(name, text),
       signal: this.#abortController.signal,
     });
-    direct.onMessage(RANK_TOPIC, (from, payload) => this.#receiveRank(from, payload));
-    this.#leases.listen(direct);
+    this.#messages.onMessage(RANK_TOPIC, (from, payload) => this.#receiveRank(from, payload));
+    this.#leases.listen(this.#messages);
     this.#startPolling();
     this.#evaluate();
   }
@@ -135,7 +129,7 @@ export class DutyManager implements Feature {
   #startPolling(): void {
     if (this.#isPolling || this.#running === undefined || this.#duties.all.length === 0) return;
     this.#isPolling = true;
-    repeat(() => this.#evaluate(), POLL_INTERVAL_MS, this.#abortController.signal);
+    repeat(this.#host.clock, POLL_INTERVAL_MS, () => this.#evaluate(), this.#abortController.signal);
   }
 
   onMembersChanged(): void {
@@ -147,12 +141,10 @@ export class DutyManager implements Feature {
     if (this.#running === undefined || this.#duties.all.length === 0 || this.#abortController.signal.aborted)
       return;
     const { host, checks } = this.#running;
-    const { cluster, now } = host;
-    const { name: self } = cluster.localMember();
     this.#duties.evaluate(this.#leases.now(), {
       ...clusterFacts(host),
-      self,
-      wall: now().getTime(),
+      self: this.#host.nodeName,
+      wall: host.clock.wall(),
       verdictOf: (check) => checks().find(({ name }) => name === check)?.verdict ?? undefined,
     });
     this.#follow();
@@ -162,14 +154,14 @@ export class DutyManager implements Feature {
     const message = decodeRankMessage(payload);
     const duty = message && this.#duties.get(message.duty);
     if (message === undefined || duty === undefined) return;
-    duty.election.receive(performance.now(), from, message);
+    duty.election.receive(this.#host.clock.now(), from, message);
     // The request may start `rank`, so first confirm that the duty is still vacant.
     this.#evaluate();
   }
 
-  reload(config: AgentConfig): void {
+  reload(config: DutiesConfig): void {
     if (this.#released !== undefined) return;
-    this.#duties.configure(performance.now(), this.#read(config));
+    this.#duties.configure(this.#host.clock.now(), this.#read(config));
     this.#startPolling();
     this.#evaluate();
   }
@@ -182,7 +174,7 @@ export class DutyManager implements Feature {
     const duty = this.#duties.get(name);
     const node = this.#running?.host.cluster.localMember().name;
     if (duty === undefined || node === undefined) return [];
-    const others = this.#duties.leases.get(name)?.holders.reports(performance.now()) ?? [];
+    const others = this.#duties.leases.get(name)?.holders.reports(this.#host.clock.now()) ?? [];
     return [...others, { node, epoch: duty.epoch, isOwning: duty.phase === 'owning' }];
   }
 
@@ -194,25 +186,18 @@ export class DutyManager implements Feature {
    * Extends the leases for a restart. Also runs `verify`, so that the script can renew anything that would expire
    * during the restart, such as the lifetime of a virtual IP.
    */
-  async prepareRestart(): Promise<RestartState> {
+  async prepareRestart(): Promise<void> {
     await this.#leases.extend();
     const leased = [...this.#entries].filter(([{ rule }]) => rule.leaseMs > 0);
-    await within(RESTART_VERIFY_MS, Promise.all(leased.map(([, { programs }]) => programs.verifyNow())));
-    return {};
+    await within(
+      this.#host.clock,
+      RESTART_VERIFY_MS,
+      Promise.all(leased.map(([, { programs }]) => programs.verifyNow())),
+    );
   }
 
   cancelRestart(): void {
     this.#leases.cancelExtension();
-  }
-
-  /**
-   * Stops without releasing the duties, and returns their state. The restarted agent continues the leases, so this
-   * process must not act again.
-   */
-  finalRestartState(): RestartState {
-    this.stop();
-    this.#released ??= Promise.resolve();
-    return { duties: restartJson(this.#duties.savedState(this.#leases.now(), true), this.#host.now()) };
   }
 
   /**
@@ -236,8 +221,9 @@ export class DutyManager implements Feature {
     const why = this.#duties.take(name);
     if (why !== undefined) throw new CodedError('ERR_DUTY', why);
     this.#follow();
-    if (this.#unseen === '') return;
-    const text = `cannot announce the claim to other members: ${this.#unseen}`;
+    const { overflow } = this.#announcer;
+    if (overflow === undefined) return;
+    const text = `cannot announce the claim to other members: ${overflow}`;
     // Withdraw the claim, because the owner cannot see it. Otherwise, the claim could take effect unexpectedly later.
     this.#duties.get(name)?.withdraw(text);
     this.#follow();
@@ -272,14 +258,14 @@ export class DutyManager implements Feature {
     const given = async (): Promise<void> => {
       const isBusy = ({ phase, rule }: Duty): boolean =>
         phase !== 'free' || this.#duties.leases.get(rule.name)?.isQuiet === false;
-      while (!signal.aborted && all.some(isBusy)) await sleep(RELEASE_POLL_MS, { signal });
+      while (!signal.aborted && all.some(isBusy)) await sleep(this.#host.clock, RELEASE_POLL_MS, signal);
       await this.#host.tags.flush().catch(() => undefined);
     };
-    await within(RELEASE_MS, given());
+    await within(this.#host.clock, RELEASE_MS, given());
     this.stop();
   }
 
-  #read({ duties }: AgentConfig) {
+  #read({ duties }: DutiesConfig) {
     for (const spec of duties) this.#specs.set(spec.rule.name, spec);
     return duties.map(({ rule }) => rule);
   }
@@ -288,63 +274,32 @@ export class DutyManager implements Feature {
   #follow(): void {
     if (this.#running === undefined) return;
     const { all } = this.#duties;
-    // Save the state first, so that a claim is persisted before the claim has any effect.
-    this.#saveState();
+    this.#announcer.save();
     for (const duty of all) {
       const entry = this.#entries.get(duty) ?? this.#newEntry(duty, this.#running);
       recordChange(duty, entry, { log: this.#info, history: this.#host.history });
       entry.programs.wake();
     }
     for (const duty of this.#entries.keys()) if (!all.includes(duty)) this.#entries.delete(duty);
-    this.#announce();
+    this.#announcer.announce();
     this.#leases.schedule();
     this.#reporter?.schedule();
   }
 
   #newEntry(duty: Duty, { host, handlers }: Running): DutyEntry {
     const programs = new DutyPrograms({
+      clock: host.clock,
       duty,
       handlers,
       spec: () => this.#specs.get(duty.rule.name),
       cluster: host.cluster,
-      leaseMs: () => this.#duties.leases.get(duty.rule.name)?.heldLengthMs(performance.now()) ?? 0,
-      send: (member, topic, payload) => host.direct.send(member, topic, payload),
-      log: (level, text) => host.log.write(level, 'agent', oneLine(text)),
+      leaseMs: () => this.#duties.leases.get(duty.rule.name)?.heldLengthMs(this.#host.clock.now()) ?? 0,
+      send: (member, topic, payload) => this.#messages?.send(member, topic, payload),
+      log: (level, text) => this.#host.log.write(level, 'agent', oneLine(text)),
       evaluate: () => this.#evaluate(),
     });
     const entry: DutyEntry = { programs, phase: 'free' };
     this.#entries.set(duty, entry);
     return entry;
-  }
-
-  #saveState(): void {
-    const now = performance.now();
-    const memory = this.#duties.savedState(now);
-    const held = JSON.stringify([...memory.held, ...(memory.leases ?? [])]);
-    if (held === this.#written && now - this.#writtenAt < SAVE_INTERVAL_MS) return;
-    this.#written = held;
-    this.#writtenAt = now;
-    this.#file.write(memory, this.#duties.hasLease);
-  }
-
-  #keepTags(): void {
-    try {
-      this.#host.tags.keep(TAG_OWNER, this.#duties.tags);
-    } catch {
-      this.#host.tags.keep(TAG_OWNER, this.#duties.shortTags);
-    }
-  }
-
-  #announce(): void {
-    try {
-      this.#keepTags();
-      this.#unseen = '';
-    } catch (error) {
-      const isKnown = this.#unseen !== '';
-      this.#unseen = messageOf(error);
-      if (isKnown) return;
-      const text = `Cannot announce the duties of this node to other members: ${this.#unseen}`;
-      this.#host.log.write('ERR', 'agent', oneLine(text));
-    }
   }
 }

@@ -1,7 +1,7 @@
-import { uptime } from 'node:os';
 import type { DirectMessages } from '../base/direct.ts';
 import { CodedError } from '../base/errors.ts';
-import { sleep, startTimer, type Timer } from '../system/timers.ts';
+import { type Clock, sleep } from '../platform/clock.ts';
+import { Driver } from '../platform/driver.ts';
 import type { Duties } from './core/duties.ts';
 import { LEASE_TOPICS } from './core/leased/leases.ts';
 
@@ -15,6 +15,7 @@ const MAX_EXTEND_MS = 2_000;
 const EXTEND_POLL_MS = 10;
 
 export interface LeaseDriverParts {
+  readonly clock: Clock;
   readonly duties: Duties;
   /** Evaluates the duties again and performs their side effects. This function must call `schedule`. */
   readonly evaluate: () => void;
@@ -22,19 +23,24 @@ export interface LeaseDriverParts {
   readonly signal: AbortSignal;
 }
 
-/** Runs the leases on the real clock and the direct channel, with a single timer. */
+/** Runs the leases on the agent's clock and the direct channel, with a single timer. */
 export class LeaseDriver {
   readonly #parts: LeaseDriverParts;
-  #timer: Timer | undefined;
-  #timerAt = Number.POSITIVE_INFINITY;
+  readonly #driver: Driver;
   /** How far the wall clock and the system's uptime are ahead of the monotonic clock. */
-  #offsets = clockOffsets();
+  #offsets: ClockOffsets;
   /** The duties for which the agent has already logged that the lease ended before the `lost` script had finished. */
   readonly #overruns = new Set<string>();
 
   constructor(parts: LeaseDriverParts) {
     this.#parts = parts;
-    parts.signal.addEventListener('abort', () => clearTimeout(this.#timer), { once: true });
+    this.#offsets = clockOffsets(parts.clock);
+    const { leases } = parts.duties;
+    this.#driver = new Driver(parts.clock, {
+      tick: () => this.#step((now) => leases.tick(now)),
+      nextDeadline: () => leases.nextDeadline,
+    });
+    parts.signal.addEventListener('abort', () => this.#driver.stop(), { once: true });
   }
 
   listen(direct: Pick<DirectMessages, 'onMessage'>): void {
@@ -51,9 +57,10 @@ export class LeaseDriver {
    * jump.
    */
   now(): number {
-    const [now, before] = [performance.now(), this.#offsets];
-    if (Math.abs(Date.now() - now - before.wall) < MIN_SUSPEND_MS) return now;
-    this.#offsets = clockOffsets();
+    const { clock } = this.#parts;
+    const [now, before] = [clock.now(), this.#offsets];
+    if (Math.abs(clock.wall() - now - before.wall) < MIN_SUSPEND_MS) return now;
+    this.#offsets = clockOffsets(clock);
     if (this.#offsets.uptime - before.uptime >= MIN_SUSPEND_MS)
       for (const lease of this.#parts.duties.leases.all) lease.recordSuspend(now);
     return now;
@@ -61,18 +68,8 @@ export class LeaseDriver {
 
   /** Sets the timer for the next deadline. Call this method after every change to the duties. */
   schedule(): void {
-    const { duties, signal } = this.#parts;
     this.#logOverruns();
-    const at = duties.leases.nextDeadline;
-    if (at === this.#timerAt || signal.aborted) return;
-    clearTimeout(this.#timer);
-    this.#timerAt = at;
-    if (at === Number.POSITIVE_INFINITY) return;
-    const fire = (): void => {
-      this.#timerAt = Number.POSITIVE_INFINITY;
-      this.#step((now) => duties.leases.tick(now));
-    };
-    this.#timer = startTimer(fire, Math.max(1, at - performance.now())).unref();
+    this.#driver.schedule();
   }
 
   /**
@@ -81,12 +78,12 @@ export class LeaseDriver {
    * @throws CodedError `ERR_DUTY` if the voters do not extend a lease
    */
   async extend(): Promise<void> {
-    const { duties, signal } = this.#parts;
+    const { clock, duties, signal } = this.#parts;
     const pending = () => duties.all.find(({ rule }) => duties.leases.get(rule.name)?.isExtending);
     this.#forEachLease('prepareRestart');
-    const until = performance.now() + MAX_EXTEND_MS;
-    while (pending() !== undefined && performance.now() < until && !signal.aborted)
-      await sleep(EXTEND_POLL_MS, { signal });
+    const until = clock.now() + MAX_EXTEND_MS;
+    while (pending() !== undefined && clock.now() < until && !signal.aborted)
+      await sleep(clock, EXTEND_POLL_MS, signal);
     const name = pending()?.rule.name;
     if (name === undefined) return;
     this.cancelExtension();
@@ -131,10 +128,10 @@ export class LeaseDriver {
   }
 
   #logOverruns(): void {
-    const { duties, logError } = this.#parts;
+    const { clock, duties, logError } = this.#parts;
     for (const { rule } of duties.all) {
       const { name } = rule;
-      if (duties.leases.get(name)?.isOverrun(performance.now()) !== true) this.#overruns.delete(name);
+      if (duties.leases.get(name)?.isOverrun(clock.now()) !== true) this.#overruns.delete(name);
       else if (!this.#overruns.has(name)) {
         this.#overruns.add(name);
         logError(
@@ -145,7 +142,12 @@ export class LeaseDriver {
   }
 }
 
-function clockOffsets(): { readonly wall: number; readonly uptime: number } {
-  const now = performance.now();
-  return { wall: Date.now() - now, uptime: uptime() * 1_000 - now };
+interface ClockOffsets {
+  readonly wall: number;
+  readonly uptime: number;
+}
+
+function clockOffsets(clock: Clock): ClockOffsets {
+  const now = clock.now();
+  return { wall: clock.wall() - now, uptime: clock.uptime() - now };
 }

@@ -1,9 +1,9 @@
+import { type Clock, sleep } from '../platform/clock.ts';
 import type { ProgramRun } from '../process/outcome.ts';
 import { lastLine, type SupervisedWork } from '../process/program.ts';
 import { backoffAfter } from '../process/retry.ts';
 import type { ProgramRunner } from '../process/runner.ts';
 import type { NamedProgram } from '../process/spec.ts';
-import { sleep } from '../system/timers.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
 
 /** After this many failed `lost` notifications the duty is released anyway, so that another member can take over. */
@@ -20,6 +20,7 @@ const WARNING = /^: Warning: (.+)/;
 const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 };
 
 export interface NotifierParts {
+  readonly clock: Clock;
   readonly duty: Duty;
   readonly work: (transition: DutyTransition) => SupervisedWork;
   /** Returns the length of the lease that is in effect, or 0 if no lease is in effect. */
@@ -126,7 +127,7 @@ export class DutyNotifier {
   async #backOff(transition: DutyTransition, failures: number): Promise<void> {
     this.#wake = new AbortController();
     this.#backoffFor = transition;
-    await sleep(backoffAfter(failures, RETRY, 0.5), { signal: this.#wake.signal, ref: false });
+    await sleep(this.#parts.clock, backoffAfter(failures, RETRY, 0.5), this.#wake.signal);
     this.#backoffFor = undefined;
   }
 }

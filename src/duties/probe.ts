@@ -1,5 +1,6 @@
 import { asBuffer } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
+import { type Clock, dateOf } from '../platform/clock.ts';
 import { plainOutcome, type RunOutcome } from '../process/outcome.ts';
 import { failureText, outcomeOf } from '../process/program.ts';
 import type { ProgramRunner } from '../process/runner.ts';
@@ -28,9 +29,11 @@ export function firstLine(output: Uint8Array): string {
  */
 export class DutyProbe {
   readonly #handlers: ProbeRunner;
+  readonly #clock: Clock;
   #running: { readonly abort: AbortController; readonly done: Promise<unknown> } | undefined;
 
-  constructor(handlers: ProbeRunner) {
+  constructor(handlers: ProbeRunner, clock: Clock) {
+    this.#clock = clock;
     this.#handlers = handlers;
   }
 
@@ -51,7 +54,7 @@ export class DutyProbe {
     onEnd: (outcome?: RunOutcome) => void,
   ): void {
     const abort = new AbortController();
-    const at = new Date();
+    const at = dateOf(this.#clock);
     const done = this.#handlers
       .runQuietly(spec, variables, abort.signal, INTERRUPT_GRACE_MS)
       .then((result) => outcomeOf(result, failureText(result, spec.timeoutMs, spec.command.join(' '))))

@@ -1,10 +1,10 @@
 import { dutyStatusesOf } from '../api/duties.ts';
 import { ipText } from '../base/address.ts';
 import type { MemberInfo } from '../events/event.ts';
+import type { Cancel, Clock } from '../platform/clock.ts';
 import type { RunOutcome } from '../process/outcome.ts';
 import { lastLine } from '../process/program.ts';
 import type { ProgramRunner } from '../process/runner.ts';
-import { startTimer, type Timer } from '../system/timers.ts';
 import type { DutySpec } from './config.ts';
 import type { Duty } from './core/duty.ts';
 import { MIN_RESEND_MS } from './core/rank-election.ts';
@@ -16,6 +16,7 @@ import { type DutyCall, dutyWork } from './program-input.ts';
 export type DutyRunner = Pick<ProgramRunner, 'begin'> & ProbeRunner;
 
 export interface ProgramsParts {
+  readonly clock: Clock;
   readonly duty: Duty;
   readonly handlers: DutyRunner;
   /** Returns the duty's programs from the current configuration. */
@@ -41,15 +42,16 @@ export class DutyPrograms {
   #probing: 'verify' | 'rank' = 'verify';
   /** The time when `verify` last started, or when `acquired` succeeded. Undefined while there is nothing to verify. */
   #verifiedAt: number | undefined;
-  #timer: Timer | undefined;
+  #cancelTimer: Cancel | undefined;
   #fingerprint = '';
   #isAbandoned = false;
 
   constructor(parts: ProgramsParts) {
-    const { duty, handlers, spec, leaseMs, log, evaluate } = parts;
+    const { clock, duty, handlers, spec, leaseMs, log, evaluate } = parts;
     this.#parts = parts;
-    this.#probe = new DutyProbe(handlers);
+    this.#probe = new DutyProbe(handlers, clock);
     this.#notifier = new DutyNotifier({
+      clock,
       duty,
       handlers,
       leaseMs,
@@ -68,7 +70,7 @@ export class DutyPrograms {
     for (const { to, message } of duty.election.takeMessages())
       send(to, RANK_TOPIC, encodeRankMessage(message));
     const isActive = duty.phase === 'owning' && duty.pendingTransition === undefined;
-    const now = performance.now();
+    const now = this.#parts.clock.now();
     this.#verifiedAt = isActive ? (this.#verifiedAt ?? now) : undefined;
     const intervalMs = spec()?.verify?.intervalMs ?? Number.POSITIVE_INFINITY;
     const verifyAt = (this.#verifiedAt ?? Number.POSITIVE_INFINITY) + intervalMs;
@@ -99,16 +101,16 @@ export class DutyPrograms {
   /** Terminates the running program without waiting for it to exit, and prevents further programs from starting. */
   abandon(): void {
     this.#isAbandoned = true;
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     this.#probe.interrupt();
     this.#notifier.abandon();
   }
 
   #wakeAt(time: number): void {
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     // Evaluate the duty first when the timer fires. An agent that was paused may have lost the duty in the meantime.
-    if (time < Infinity)
-      this.#timer = startTimer(this.#parts.evaluate, Math.max(1, time - performance.now())).unref();
+    const { clock, evaluate } = this.#parts;
+    if (time < Infinity) this.#cancelTimer = clock.after(Math.max(1, time - clock.now()), evaluate);
   }
 
   #noticeReload(): void {
@@ -125,7 +127,7 @@ export class DutyPrograms {
     const { program } = spec()?.verify ?? {};
     if (program === undefined) return;
     this.#probing = 'verify';
-    this.#verifiedAt = performance.now();
+    this.#verifiedAt = this.#parts.clock.now();
     this.#probe.start(program, this.#work('verify').about, (outcome) => {
       if (outcome?.ok === true) duty.supervision.record('verify', undefined);
       else if (outcome !== undefined) {
@@ -147,7 +149,10 @@ export class DutyPrograms {
         const error = rankError(outcome);
         if (error === undefined) duty.supervision.record('rank', undefined);
         else this.#recordFailure('rank', error, `'rank' declared this node unfit to own the duty: ${error}`);
-        duty.election.endRun(performance.now(), error === undefined ? firstLine(outcome.output) : undefined);
+        duty.election.endRun(
+          this.#parts.clock.now(),
+          error === undefined ? firstLine(outcome.output) : undefined,
+        );
       }
       evaluate();
     });

@@ -1,20 +1,17 @@
 import { DUTY_ANSWER, type DutyAnswer, type DutyList } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
-import * as s from '../api/schema.ts';
 import { ipText } from '../base/address.ts';
-import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { isUnsupported } from '../base/direct.ts';
 import { CodedError } from '../base/errors.ts';
-import { jsonIn } from '../base/text.ts';
+import type { Address } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { DirectChannel } from '../system/direct-channel.ts';
-import { probePort } from '../system/tcp-probe.ts';
-import { startTimer, type Timer } from '../system/timers.ts';
+import type { Cancel, Clock } from '../platform/clock.ts';
+import { type Requests, TEXT, type Topics } from '../platform/topics.ts';
 import { DutyMonitor, localFailoverMs, localStatusOf } from './core/report/monitor.ts';
 import { type LocalDuty, surveyDuties } from './core/report/survey.ts';
 
 /** The direct channel topic on which an agent asks another member for a duty's status. See docs/protocol/duty-rank.md. */
-const STATUS_TOPIC = 'duty-status';
+const REQUESTS = { 'duty-status': { request: TEXT, reply: DUTY_ANSWER } };
 const MAX_ANSWER_MS = 2_000;
 const MAX_PROBE_MS = 250;
 /** Membership changes within this time are batched into one update, because each update reads the tags of all members. */
@@ -22,7 +19,10 @@ const UPDATE_DELAY_MS = 500;
 
 export interface ReporterParts {
   readonly cluster: { localMember(): MemberInfo; members(): readonly MemberInfo[] };
-  readonly direct: Pick<DirectChannel, 'support' | 'request' | 'onRequest'>;
+  readonly clock: Clock;
+  readonly topics: Pick<Topics, 'support' | 'requests'>;
+  /** Tries to open a TCP connection, for at most `limitMs`. */
+  readonly probePort: (address: Address, limitMs: number) => Promise<'accepts' | 'refused' | 'silent'>;
   /** Returns this node's duties as they were at the last evaluation. */
   readonly local: () => readonly LocalDuty[];
   /** Evaluates this node's duties again. */
@@ -35,7 +35,8 @@ export interface ReporterParts {
 export class DutyReporter {
   readonly #parts: ReporterParts;
   readonly #monitor: DutyMonitor;
-  #timer: Timer | undefined;
+  readonly #requests: Requests<typeof REQUESTS>;
+  #cancelUpdate: Cancel | undefined;
 
   constructor(parts: ReporterParts) {
     this.#parts = parts;
@@ -44,19 +45,18 @@ export class DutyReporter {
       askFailoverMs: (name, member, onAnswer) =>
         void this.ask(name, member).then(({ failover_ms: ms }) => ms !== undefined && onAnswer(ms)),
     });
-    parts.direct.onRequest(STATUS_TOPIC, (_from, name) =>
-      bytesOfText(JSON.stringify(this.#answer(textOfBytes(name)))),
-    );
-    parts.signal.addEventListener('abort', () => clearTimeout(this.#timer), { once: true });
+    this.#requests = parts.topics.requests(REQUESTS);
+    this.#requests.serve('duty-status', (_from, name) => this.#answer(name));
+    parts.signal.addEventListener('abort', () => this.#cancelUpdate?.(), { once: true });
   }
 
   /** Schedules an update, so that the start and end of problems are recorded even if no client asks for a report. */
   schedule(): void {
-    if (this.#timer !== undefined || this.#parts.signal.aborted) return;
-    this.#timer = startTimer(() => {
-      this.#timer = undefined;
+    if (this.#cancelUpdate !== undefined || this.#parts.signal.aborted) return;
+    this.#cancelUpdate = this.#parts.clock.after(UPDATE_DELAY_MS, () => {
+      this.#cancelUpdate = undefined;
       this.#update();
-    }, UPDATE_DELAY_MS).unref();
+    });
   }
 
   list(): DutyList {
@@ -73,12 +73,10 @@ export class DutyReporter {
    * not distinguish a claim from ownership, and tags remain visible after the member has failed.
    */
   async ask(name: string, member: string): Promise<DutyAnswer> {
-    const { cluster, direct, signal } = this.#parts;
+    const { cluster, signal } = this.#parts;
     if (member === cluster.localMember().name) return this.#answer(name);
     try {
-      const options = { timeoutMs: MAX_ANSWER_MS, signal };
-      const reply = await direct.request(member, STATUS_TOPIC, bytesOfText(name), options);
-      return s.parse(DUTY_ANSWER, jsonIn(textOfBytes(reply))) ?? { result: 'silent' };
+      return await this.#requests.ask(member, 'duty-status', name, { timeoutMs: MAX_ANSWER_MS, signal });
     } catch (error) {
       if (isUnsupported(error)) return { result: 'unsupported' };
       const code = error instanceof CodedError ? error.code : undefined;
@@ -92,7 +90,7 @@ export class DutyReporter {
     const found = this.#parts.cluster.members().find(({ name }) => name === member);
     const ip = found && ipText(found.addr);
     if (found === undefined || ip === undefined) return false;
-    return (await probePort({ ip, port: found.port }, MAX_PROBE_MS)) === 'refused';
+    return (await this.#parts.probePort({ ip, port: found.port }, MAX_PROBE_MS)) === 'refused';
   }
 
   #answer(name: string): DutyAnswer {
@@ -103,11 +101,11 @@ export class DutyReporter {
   }
 
   #update(): DutyList {
-    const { cluster, direct, local } = this.#parts;
+    const { clock, cluster, topics, local } = this.#parts;
     const { name: self } = cluster.localMember();
-    const canVote = (member: string): boolean => direct.support(member) !== 'no';
+    const canVote = (member: string): boolean => topics.support(member) !== 'no';
     const surveys = surveyDuties({ self, members: cluster.members(), local: local(), canVote });
-    const duties = this.#monitor.update(performance.now(), surveys);
+    const duties = this.#monitor.update(clock.now(), surveys);
     if (this.#monitor.isWaiting) this.schedule();
     return { node: self, duties };
   }

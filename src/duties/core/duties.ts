@@ -69,10 +69,6 @@ export class Duties {
     return [...this.#duties.values()];
   }
 
-  get hasLease(): boolean {
-    return this.all.some(({ rule }) => rule.leaseMs > 0);
-  }
-
   get(name: string): Duty | undefined {
     return this.#duties.get(name);
   }

@@ -20,7 +20,7 @@ import { Supervision } from './supervision.ts';
 export type DutyTransition = 'acquired' | 'lost';
 
 /** The delay between announcing a claim and the claim taking effect. Competing claims can arrive during this delay. */
-const CLAIM_MS: Millis = 1_000;
+const CLAIM_GOSSIP_MS: Millis = 1_000;
 
 /** Whether a node can trust its view of the cluster. */
 export interface ViewConfidence {
@@ -297,7 +297,7 @@ export class Duty {
    */
   #confirmClaim(cluster: ClusterState, ownership: Ownership, settledAt: Millis): void {
     if (!ownership.isAnnounced) this.#since = cluster.now;
-    const isKnown = cluster.now - Math.max(this.#since, settledAt) >= CLAIM_MS;
+    const isKnown = cluster.now - Math.max(this.#since, settledAt) >= CLAIM_GOSSIP_MS;
     if (this.confirmFitness(cluster, this.#hasVacancy(ownership)) && isKnown)
       this.enter('owning', this.#epoch);
   }

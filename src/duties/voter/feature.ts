@@ -1,39 +1,39 @@
-import type { HealthProblem } from '../../api/health.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
-import { oneLine } from '../../log/log-rate-limit.ts';
-import { VoterService } from '../core/lease/voter-service.ts';
-import { parseVoterState, VoterStateFile } from './state-file.ts';
+import { MAX_LEASE_MS } from '../core/paxos-lease/messages.ts';
+import { VoterService } from '../core/paxos-lease/voter-service.ts';
+import { rawMessages } from '../messages.ts';
+import { parseVoterState } from './state.ts';
 
 /**
  * Lets this agent vote on the lease of any duty whose `voters` include this agent. Voting needs no configuration and no
  * timers.
  */
 export function voterFeature({
-  direct,
-  log,
-  config,
-  restartState,
-}: Pick<FeatureHost, 'direct' | 'log' | 'config' | 'restartState'>) {
-  const file = new VoterStateFile(config().values.state_dir, (text) =>
-    log.write('WARN', 'agent', oneLine(text)),
-  );
-  const service = new VoterService(direct, () => performance.now(), {
-    // The previous agent process must have stopped voting by now, because this process has bound the gossip port.
-    startedAt: performance.now(),
-    state: parseVoterState(restartState?.['voter']) ?? file.read(),
-    save: (state) => file.write(state),
+  clock,
+  stores,
+  topics,
+}: Pick<FeatureHost<unknown>, 'clock' | 'stores' | 'topics'>) {
+  const store = stores.open({
+    file: 'votes.json',
+    restartKey: 'voter',
+    what: 'voter',
+    subject: 'its votes',
+    consequence: 'it refuses to vote for new lease holders',
+    ifUnreadable: `This agent does not vote on leases during its first ${MAX_LEASE_MS / 1_000} seconds, and then replaces the file.`,
+    parse: parseVoterState,
+    current: (isRestart) => (isRestart ? service.stop() : service.durableState()),
+  });
+  // The previous agent process must have stopped voting by now, because this process has bound the gossip port.
+  const service: VoterService = new VoterService({
+    direct: rawMessages(topics),
+    now: () => clock.now(),
+    state: store.initial,
+    save: (onEnd) => void store.save().then((unsaved) => onEnd(unsaved === undefined)),
   });
   return {
     operations: {},
-    problems: (): readonly HealthProblem[] => {
-      const next = 'make the state directory writable, or free space on its disk';
-      return file.problem === undefined
-        ? []
-        : [{ what: 'voter', severity: 'warning', text: file.problem, next }];
-    },
     counters: () => service.counters.values,
-    finalRestartState: () => ({ voter: service.stop() }),
     stop: () => void service.stop(),
-  } satisfies Feature;
+  } satisfies Feature<unknown>;
 }

@@ -5,9 +5,9 @@ import {
   encodeLeaseReply,
   encodeLeaseRequest,
   type LeaseRequest,
-} from '../../../src/duties/core/lease/messages.ts';
-import { Proposer } from '../../../src/duties/core/lease/proposer.ts';
-import { Voter } from '../../../src/duties/core/lease/voter.ts';
+} from '../../../src/duties/core/paxos-lease/messages.ts';
+import { Proposer } from '../../../src/duties/core/paxos-lease/proposer.ts';
+import { steppedVoter } from '../../support/voter.ts';
 import { hold, type Target } from '../target.ts';
 
 const GRANTED: LeaseRequest = {
@@ -27,19 +27,26 @@ export const LEASE_TARGETS: readonly Target[] = [
     seeds: () => [
       encodeLeaseRequest(GRANTED),
       encodeLeaseRequest({ ...GRANTED, type: 'release', replaces: 1 }),
-      encodeLeaseReply({ ...GRANTED, vote: 'accepted', highestEpoch: 5, holder: 'a', remainingMs: 9 }),
+      encodeLeaseReply({
+        ...GRANTED,
+        vote: 'accepted',
+        highestEpoch: 5,
+        holder: 'a',
+        remainingMs: 9,
+        isReserved: true,
+      }),
     ],
     run: (input) => {
-      const voter = new Voter({ startedAt: 0, state: { votes: [], evictedEpoch: 0 }, save: () => true });
-      voter.receive(0, 'a', GRANTED);
+      const voter = steppedVoter();
+      voter.ask(0, 'a', GRANTED);
       const request = decodeLeaseRequest(input);
-      const answer = request && voter.receive(1, 'b', request);
+      const answer = request && voter.ask(1, 'b', request);
       hold(
         answer === undefined || decodeLeaseReply(encodeLeaseReply(answer)) !== undefined,
         "a voter's reply is valid",
       );
       hold(
-        voter.receive(2, 'c', { ...GRANTED, type: 'inquire' })?.holder === 'a',
+        voter.ask(2, 'c', { ...GRANTED, type: 'inquire' })?.holder === 'a',
         'no other member can end a lease',
       );
 

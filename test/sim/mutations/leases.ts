@@ -1,8 +1,8 @@
 import type { Mutation } from './mutation.ts';
 
-const VOTER = 'src/duties/core/lease/voter.ts';
-const PROPOSER = 'src/duties/core/lease/proposer.ts';
-const GRANTS = 'src/duties/core/lease/grants.ts';
+const VOTER = 'src/duties/core/paxos-lease/voter.ts';
+const PROPOSER = 'src/duties/core/paxos-lease/proposer.ts';
+const GRANTS = 'src/duties/core/paxos-lease/grants.ts';
 const LEASED = 'src/duties/core/leased';
 
 const BUGS: readonly Mutation[] = [

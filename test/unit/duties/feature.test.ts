@@ -4,9 +4,10 @@ import { DutyManager } from '../../../src/duties/feature.ts';
 import type { DutyRunner } from '../../../src/duties/programs.ts';
 import { AgentTags } from '../../../src/feature/agent-tags.ts';
 import type { FeatureHost } from '../../../src/feature/host.ts';
-import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { sleep } from '../../../src/platform/clock.ts';
+import { Topics } from '../../../src/platform/topics.ts';
 import { reachabilitySweep } from '../../support/member.ts';
-import { host, rule } from './samples.ts';
+import { FAKE_CLOCK, host, rule } from './samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -14,6 +15,7 @@ afterEach(() => void vi.useRealTimers());
 /** An agent that offers `vip`, which another member owns; `given` are the tags that people have set. */
 function rig(given: Record<string, string>, duties = [{ rule: rule(), program: undefined }]) {
   const log: string[] = [];
+  const disk = { write: () => Promise.resolve() };
   const values = { state_dir: '', start_join: [], retry_join: [], anchors: [], discover: '' };
   const config = {
     values,
@@ -21,7 +23,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     duties,
   } as unknown as AgentConfig;
   const tags = new AgentTags({
-    clock: SYSTEM_CLOCK,
+    clock: FAKE_CLOCK,
     tags: new Map(Object.entries(given)),
     protocolVersion: 5,
     file: '',
@@ -29,7 +31,9 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
   });
   const self = () => host('me', Object.fromEntries(tags.current));
   const context = {
-    now: () => new Date(),
+    nodeName: 'me',
+    clock: FAKE_CLOCK,
+    stores: { open: () => ({ save: () => disk.write() }) },
     tags,
     log: { write: (level: string, _source: string, text: string) => log.push(`${level} ${text}`) },
     history: { duty: () => undefined },
@@ -41,23 +45,40 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
       counters: () => new Map([['exchanges', 1]]),
       remembered: () => [],
     },
-    direct: { onRequest: () => undefined, onMessage: () => undefined },
+    topics: new Topics({ onRequest: () => undefined, onMessage: () => undefined } as never),
     reachability: reachabilitySweep(),
   } as unknown as FeatureHost;
   const keeper = new DutyManager(context);
-  keeper.start({ host: context, handlers: {} as DutyRunner, checks: () => [] });
-  return { keeper, tags, log, config };
+  keeper.start({
+    host: context,
+    handlers: {} as DutyRunner,
+    checks: () => [],
+    probePort: async () => 'silent',
+  });
+  return { keeper, tags, log, config, disk };
 }
 
 describe('a duty that is taken manually', () => {
-  it('is claimed', async () => {
-    const { keeper, tags } = rig({ role: 'web' });
-    await vi.advanceTimersByTimeAsync(40_000);
-    keeper.take('vip');
-    expect(keeper.list().duties[0]?.here?.phase).toBe('claiming');
-    expect(tags.current.get('duty.vip')).toMatch(/^\d{13}$/);
-    keeper.stop();
-  });
+  it.each([
+    { writeMs: 300, announcedMs: 300 },
+    { writeMs: 60_000, announcedMs: 1_000 },
+  ])(
+    'is announced after $announcedMs ms if saving the claim takes $writeMs ms',
+    async ({ writeMs, announcedMs }) => {
+      const { keeper, tags, disk } = rig({ role: 'web' });
+      await vi.advanceTimersByTimeAsync(40_000);
+      disk.write = () => sleep(FAKE_CLOCK, writeMs);
+      keeper.take('vip');
+      await vi.advanceTimersByTimeAsync(announcedMs - 1);
+      expect([keeper.list().duties[0]?.here?.phase, tags.current.has('duty.vip')]).toEqual([
+        'claiming',
+        false,
+      ]);
+      await vi.advanceTimersByTimeAsync(1);
+      expect(tags.current.get('duty.vip')).toMatch(/^\d{13}$/);
+      keeper.stop();
+    },
+  );
 
   it('is refused and not claimed when the claim does not fit into the tags', async () => {
     const { keeper, tags, log } = rig({ note: 'x'.repeat(490) });

@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Duties } from '../../../src/duties/core/duties.ts';
 import { LeaseDriver } from '../../../src/duties/lease-driver.ts';
 import { clusterFacts } from '../../support/member.ts';
-import { host, rule } from './samples.ts';
+import { FAKE_CLOCK, host, rule } from './samples.ts';
 
-const system = vi.hoisted(() => ({ suspendedMs: 0 }));
-vi.mock('node:os', () => ({ uptime: () => (performance.now() + system.suspendedMs) / 1_000 }));
+const system = { suspendedMs: 0 };
+const clock = { ...FAKE_CLOCK, uptime: () => performance.now() + system.suspendedMs };
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -21,7 +21,7 @@ function owner(voters: readonly string[]) {
     driver.schedule();
   };
   const { signal } = new AbortController();
-  const driver = new LeaseDriver({ duties, evaluate, logError: (text) => errors.push(text), signal });
+  const driver = new LeaseDriver({ clock, duties, evaluate, logError: (text) => errors.push(text), signal });
   evaluate();
   return { driver, errors, duty: duties.get('vip') };
 }

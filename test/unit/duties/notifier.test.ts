@@ -6,7 +6,7 @@ import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { plainOutcome, type RunOutcome } from '../../../src/process/outcome.ts';
 import type { SupervisedWork } from '../../../src/process/program.ts';
 import { deferred } from '../agent/fakes.ts';
-import { host, rule, Subject } from './samples.ts';
+import { FAKE_CLOCK, host, rule, Subject } from './samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -21,6 +21,7 @@ function rig(duty = new Duty(rule(), 0)) {
   const log: string[] = [];
   const self = host('me', {}, { addr: Uint8Array.of(127, 0, 0, 1) });
   const teller: DutyNotifier = new DutyNotifier({
+    clock: FAKE_CLOCK,
     duty,
     work: (transition) => dutyWork({ name: 'vip', transition, epoch: duty.epoch, self }),
     leaseMs: () => 0,

@@ -9,7 +9,7 @@ import { plainOutcome } from '../../../src/process/outcome.ts';
 import type { ScriptResult } from '../../../src/process/script.ts';
 import { sleep } from '../../../src/system/timers.ts';
 import { clusterFacts } from '../../support/member.ts';
-import { host, rule } from './samples.ts';
+import { FAKE_CLOCK, host, rule } from './samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -57,6 +57,7 @@ function rig(spec: Omit<DutySpec, 'rule'>) {
     programs.wake();
   };
   const programs: DutyPrograms = new DutyPrograms({
+    clock: FAKE_CLOCK,
     duty,
     handlers,
     evaluate,

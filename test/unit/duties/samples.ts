@@ -1,7 +1,21 @@
 import { type ClusterView, Duties } from '../../../src/duties/core/duties.ts';
 import type { DutyRule } from '../../../src/duties/core/ownership.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
+import type { Clock } from '../../../src/platform/clock.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
+
+/** The clock that `vi.useFakeTimers` controls. */
+export const FAKE_CLOCK: Clock = {
+  now: () => performance.now(),
+  wall: () => Date.now(),
+  hostNow: () => performance.now(),
+  uptime: () => performance.now(),
+  after(ms, action) {
+    const timer = setTimeout(action, Math.max(1, ms));
+    return () => clearTimeout(timer);
+  },
+  soon: (action) => void setTimeout(action),
+};
 
 export const GRACE_MS = 5_000;
 

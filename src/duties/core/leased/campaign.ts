@@ -130,7 +130,7 @@ export class Campaign {
     const { proposer, terms } = this.#lease;
     if (proposer?.holds(now)) return this.#claim(now, proposer.epoch);
     if (proposer?.state === 'acquiring') {
-      if (now < this.#turnEndsAt) return this.#turnEndsAt;
+      if (now < this.#turnEndsAt || proposer.isAwaitingWrites(now)) return this.#turnEndsAt;
       proposer.release(now);
       this.succession.reset();
     }

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../base/machine.ts';
 import { type Duty, HANDOVER, LOST, type ViewConfidence } from '../duty.ts';
-import { type LeaseReply, MAX_LEASE_MS } from '../lease/messages.ts';
 import type { ClusterState } from '../ownership.ts';
+import { type LeaseReply, MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import { Campaign } from './campaign.ts';
 import { type Candidates, candidatesOf, missingVoters } from './candidates.ts';
 import { Heartbeats } from './heartbeats.ts';
@@ -9,7 +9,7 @@ import { Holders } from './holders.ts';
 import { type LeaseTransport, OwnLease, type SavedLease } from './own-lease.ts';
 import type { Signal } from './signals.ts';
 import { type LeaseStatus, reportedHolder, voterStatuses } from './status.ts';
-import { CLAIM_MS, type Situation, Tenure } from './tenure.ts';
+import { CLAIM_CONTEST_MS, type Situation, Tenure } from './tenure.ts';
 
 const NEVER: Millis = Number.POSITIVE_INFINITY;
 /**
@@ -315,7 +315,8 @@ export class LeasedDuty {
     if (duty.phase === 'free' && lease.basis === undefined) {
       next = this.#campaign.run(situation, this.isInEffect);
       // After a handover, the claim needs no waiting time, because no other member is about to claim the duty.
-      if (lease.basis !== undefined) this.#tenure.beginClaim(now, this.#campaign.isHandover ? 0 : CLAIM_MS);
+      if (lease.basis !== undefined)
+        this.#tenure.beginClaim(now, this.#campaign.isHandover ? 0 : CLAIM_CONTEST_MS);
     } else if (
       duty.phase === 'claiming' &&
       lease.basis === undefined &&

@@ -8,7 +8,7 @@ import {
   encodeLeaseRequest,
   LEASE_REPLY_TOPIC,
   LEASE_REQUEST_TOPIC,
-} from '../lease/messages.ts';
+} from '../paxos-lease/messages.ts';
 import { LeasedDuty } from './leased-duty.ts';
 import type { LeaseTransport, SavedLease } from './own-lease.ts';
 import { decodeSignal, encodeSignal, SIGNAL_TOPIC } from './signals.ts';

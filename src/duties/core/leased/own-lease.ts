@@ -1,9 +1,8 @@
 import type { Millis } from '../../../base/machine.ts';
 import type { Random } from '../../../base/random.ts';
-import { USABLE_LEASE_SHARE } from '../lease/grants.ts';
-import { type LeaseRequest, MAX_LEASE_MS } from '../lease/messages.ts';
-import { Proposer } from '../lease/proposer.ts';
 import type { DutyRule } from '../ownership.ts';
+import { type LeaseRequest, MAX_LEASE_MS } from '../paxos-lease/messages.ts';
+import { Proposer } from '../paxos-lease/proposer.ts';
 import { BEATS_PER_LEASE, type Signal } from './signals.ts';
 
 /**
@@ -53,8 +52,6 @@ export class OwnLease {
   #extendedUntil: Millis | undefined;
   #lostRunMs: Millis = 0;
   #lostRunSince: Millis | undefined;
-  /** The previous length of the lease, and when a reload changed that length. */
-  #previous = { leaseMs: 0, at: 0 };
 
   constructor(duty: string, transport: LeaseTransport) {
     this.#duty = duty;
@@ -88,9 +85,7 @@ export class OwnLease {
   get releaseAt(): Millis {
     if (this.#basis !== 'votes') return this.endsAt;
     // If a reload lengthened the lease, keep the previous lead time until the voters have granted the new length.
-    const { at, leaseMs: previousMs } = this.#previous;
-    const isOldGrant = previousMs > 0 && this.endsAt < at + this.#terms.leaseMs * USABLE_LEASE_SHARE;
-    const leaseMs = Math.min(this.#terms.leaseMs, isOldGrant ? previousMs : Number.POSITIVE_INFINITY);
+    const leaseMs = Math.min(this.#terms.leaseMs, this.#proposer?.grantedMs || Number.POSITIVE_INFINITY);
     const neededMs = Math.max(leaseMs * MIN_RELEASE_SHARE, this.#lostRunMs * RELEASE_TIME_FACTOR);
     return this.endsAt - Math.min(neededMs, leaseMs * MAX_RELEASE_SHARE);
   }
@@ -107,7 +102,6 @@ export class OwnLease {
   }
 
   configure(now: Millis, { leaseMs, voters }: LeaseTerms): void {
-    if (leaseMs !== this.#terms.leaseMs) this.#previous = { leaseMs: this.#terms.leaseMs, at: now };
     this.#terms = { leaseMs, voters };
     if (voters.length > 0) {
       const { random, request: send } = this.#transport;

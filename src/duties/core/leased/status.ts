@@ -1,6 +1,6 @@
 import type { Millis } from '../../../base/machine.ts';
-import type { Vote } from '../lease/messages.ts';
-import type { Proposer } from '../lease/proposer.ts';
+import type { Vote } from '../paxos-lease/messages.ts';
+import type { Proposer } from '../paxos-lease/proposer.ts';
 
 /** What this node knows about the lease of a duty that is configured on this node. */
 export interface LeaseStatus {

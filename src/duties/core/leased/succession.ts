@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/machine.ts';
-import type { Proposer } from '../lease/proposer.ts';
+import type { Proposer } from '../paxos-lease/proposer.ts';
 import { MAX_NEAR_CANDIDATES } from './heartbeats.ts';
 import { BEATS_PER_LEASE } from './signals.ts';
 

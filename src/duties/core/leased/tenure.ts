@@ -1,7 +1,7 @@
 import type { Millis } from '../../../base/machine.ts';
 import { type Duty, HANDOVER } from '../duty.ts';
-import { MAX_LEASE_MS } from '../lease/messages.ts';
 import type { ClusterState } from '../ownership.ts';
+import { MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import type { Candidates } from './candidates.ts';
 import { byPrecedence, type Holder } from './holders.ts';
 import type { OwnLease } from './own-lease.ts';
@@ -10,7 +10,7 @@ import type { OwnLease } from './own-lease.ts';
  * The delay between announcing a claim and the claim taking effect, for a duty without voters. An existing owner can
  * contest the claim during this delay.
  */
-export const CLAIM_MS: Millis = 50;
+export const CLAIM_CONTEST_MS: Millis = 50;
 
 /** What this node knows about the other candidates at one moment. */
 export interface Situation {

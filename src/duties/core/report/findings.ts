@@ -1,8 +1,8 @@
 import { EXCLUSION_TEXTS, type VoterState } from '../../../api/duties.ts';
 import type { HealthProblem } from '../../../api/health.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { MAX_LEASE_MS } from '../lease/messages.ts';
 import type { DutyRule } from '../ownership.ts';
+import { MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import type { DutySurvey } from './survey.ts';
 
 /** A condition that becomes a health problem once it has lasted for `delayMs`. */

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import { type Random, shuffle } from '../../../../src/base/random.ts';
-import { MAX_LEASE_MS } from '../../../../src/duties/core/lease/messages.ts';
+import { MAX_LEASE_MS } from '../../../../src/duties/core/paxos-lease/messages.ts';
 import {
   blockInbound,
   blockOutbound,
@@ -98,6 +98,12 @@ export const FAULTS = {
     host.isDiskBroken = true;
     world.after(forMs, () => {
       host.isDiskBroken = false;
+    });
+  },
+  'slow disk': ({ world, random }, host, forMs) => {
+    host.writeMs = pick(random, [100, 1_000, 6_000]);
+    world.after(forMs, () => {
+      host.writeMs = 1;
     });
   },
   move: (_stage, host) => host.candidate?.move(),

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { Random } from '../../../../src/base/random.ts';
-import type { VoterState } from '../../../../src/duties/core/lease/voter.ts';
-import { VoterService } from '../../../../src/duties/core/lease/voter-service.ts';
+import type { VoterState } from '../../../../src/duties/core/paxos-lease/voter.ts';
+import { VoterService } from '../../../../src/duties/core/paxos-lease/voter-service.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import type { World } from '../../../../src/sim/world/world.ts';
 import type { BareNode } from './bare-node.ts';
@@ -42,6 +42,8 @@ export class Host {
   isUpgraded = true;
   wallErrorMs: Millis = 0;
   isDiskBroken = false;
+  /** The longest time that a write of the votes takes. */
+  writeMs: Millis = 1;
   /** Adds a line to the trace. */
   note: ((text: string) => void) | undefined;
   /** Called after each start of the agent. */
@@ -108,12 +110,16 @@ export class Host {
 
   start(restartState?: VoterState): void {
     if (!this.node.isRunning) this.node.boot();
-    const save = (state: VoterState): boolean => {
-      if (!this.isDiskBroken) this.#votes = state;
-      return !this.isDiskBroken;
+    const save = (onEnd: (isSaved: boolean) => void): void => {
+      const state = this.#voter?.durableState();
+      this.after(this.writeMs * this.random.float(), () => {
+        // A write that fails may still have reached the disk.
+        if (!this.isDiskBroken || this.random.below(4) === 0) this.#votes = state;
+        onEnd(!this.isDiskBroken);
+      });
     };
-    const options = { startedAt: this.now, state: restartState ?? this.#votes, save };
-    this.#voter = this.isUpgraded ? new VoterService(this.node.direct, () => this.now, options) : undefined;
+    const parts = { direct: this.node.direct, now: () => this.now, state: restartState ?? this.#votes, save };
+    this.#voter = this.isUpgraded ? new VoterService(parts) : undefined;
     this.candidate?.start();
     this.onStart?.();
   }

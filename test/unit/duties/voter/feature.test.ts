@@ -1,15 +1,14 @@
-import { mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   decodeLeaseReply,
   encodeLeaseRequest,
   type LeaseRequest,
   MAX_LEASE_MS,
-} from '../../../../src/duties/core/lease/messages.ts';
+} from '../../../../src/duties/core/paxos-lease/messages.ts';
 import { voterFeature } from '../../../../src/duties/voter/feature.ts';
-import type { FeatureHost, RestartState } from '../../../../src/feature/host.ts';
-import { folderOfTest } from '../../../support/folder.ts';
+import type { RestartState } from '../../../../src/platform/stores.ts';
+import { Topics } from '../../../../src/platform/topics.ts';
+import { virtualHost } from '../../../support/platform.ts';
 
 const REQUEST: LeaseRequest = {
   type: 'propose',
@@ -22,83 +21,76 @@ const REQUEST: LeaseRequest = {
   leaseMs: 2_000,
 };
 
-/** Starts a voter, and then moves its clock forward by `uptimeMs`. */
-function start(directory: string, uptimeMs: number, restartState?: RestartState) {
-  const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
-  onTestFinished(() => clock.mockRestore());
-  const warnings: string[] = [];
+type Host = ReturnType<typeof virtualHost>;
+
+/** Starts a voter, and lets `uptimeMs` pass. */
+async function start(
+  host: Host,
+  uptimeMs: number,
+  options?: { inherited?: RestartState; hasDirectory?: boolean },
+) {
+  const { clock, stores } = host.spawn(options);
   const replies: Uint8Array[] = [];
   let receive = (_from: string, _payload: Uint8Array): void => undefined;
-  const feature = voterFeature({
-    direct: {
-      send: (_to: string, _topic: string, payload: Uint8Array) => replies.push(payload),
-      onMessage: (_topic: string, listener: typeof receive) => {
-        receive = listener;
-      },
+  const topics = new Topics({
+    send: (_to: string, _topic: string, payload: Uint8Array) => replies.push(payload),
+    onMessage: (_topic: string, listener: typeof receive) => {
+      receive = listener;
     },
-    log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
-    config: () => ({ values: { state_dir: directory } }),
-    restartState,
-  } as unknown as FeatureHost);
-  clock.mockReturnValue(uptimeMs);
-  const vote = (from: string, payload = encodeLeaseRequest(REQUEST)) => {
+  } as never);
+  const feature = voterFeature({ clock, stores, topics });
+  await host.pass(uptimeMs);
+  const vote = async (from: string, payload = encodeLeaseRequest(REQUEST)) => {
     receive(from, payload);
+    await host.pass(100);
     const reply = replies.pop();
     return reply && decodeLeaseReply(reply)?.vote;
   };
-  return { feature, warnings, vote };
+  return { feature, stores, vote };
 }
 
 describe('the voter of an agent', () => {
-  it('writes nothing until it votes, and remembers its vote after a crash', () => {
-    const directory = folderOfTest();
-    const first = start(directory, MAX_LEASE_MS);
-    expect(readdirSync(directory)).toEqual([]);
-    expect(first.vote('a')).toBe('accepted');
-    const second = start(directory, 0);
-    expect([second.vote('b'), second.vote('a')]).toEqual(['held', 'accepted']);
+  it('writes nothing until it votes, and remembers its vote after a crash', async () => {
+    const host = virtualHost();
+    const first = await start(host, MAX_LEASE_MS);
+    expect(host.disk.files.size).toBe(0);
+    expect(await first.vote('a')).toBe('accepted');
+    const second = await start(host, 0);
+    expect([await second.vote('b'), await second.vote('a')]).toEqual(['held', 'accepted']);
   });
 
-  it('passes its votes to the next process without a state directory, and stops voting', () => {
-    const first = start('', MAX_LEASE_MS);
-    first.vote('a');
-    const state = JSON.parse(JSON.stringify(first.feature.finalRestartState()));
-    expect(first.vote('a')).toBeUndefined();
-    const second = start('', 0, state);
-    expect([second.vote('b'), second.vote('a')]).toEqual(['held', 'accepted']);
-    expect(start('', 0).vote('a')).toBe('abstaining');
+  it('passes its votes to the next process without a state directory, and stops voting', async () => {
+    const host = virtualHost();
+    const first = await start(host, MAX_LEASE_MS, { hasDirectory: false });
+    await first.vote('a');
+    const inherited = first.stores.restartState();
+    expect(await first.vote('a')).toBeUndefined();
+    const second = await start(host, 0, { hasDirectory: false, inherited });
+    expect([await second.vote('b'), await second.vote('a')]).toEqual(['held', 'accepted']);
   });
 
   it.each(['', '{"votes":[{"duty":"vip"}],"evictedEpoch":0}', '{"votes":[],"evictedEpoch":1e300}'])(
     'warns and abstains if its file is damaged: %j',
-    (content) => {
-      const directory = folderOfTest();
-      writeFileSync(join(directory, 'votes.json'), content);
-      const { vote, warnings } = start(directory, 0);
-      expect(vote('a')).toBe('abstaining');
-      expect(warnings).toEqual([expect.stringContaining('its content is invalid')]);
+    async (content) => {
+      const host = virtualHost();
+      host.disk.replace(new Map([['votes.json', Buffer.from(content)]]));
+      expect(await (await start(host, 0)).vote('a')).toBe('abstaining');
+      expect(host.warnings).toEqual([expect.stringContaining('does not vote on leases')]);
     },
   );
 
-  it('refuses to vote and reports a problem while its file cannot be written', () => {
-    const directory = folderOfTest();
-    const { feature, vote, warnings } = start(directory, MAX_LEASE_MS);
-    mkdirSync(join(directory, 'votes.json'));
-    expect([vote('a'), vote('a'), warnings.length]).toEqual(['unavailable', 'unavailable', 1]);
-    expect(feature.problems()).toMatchObject([{ what: 'voter' }]);
-    rmdirSync(join(directory, 'votes.json'));
-    expect([vote('a'), feature.problems()]).toEqual(['accepted', []]);
+  it('does not vote and reports a problem if a newer release wrote its file', async () => {
+    const host = virtualHost();
+    host.disk.replace(new Map([['votes.json', Buffer.from('{"version":99}')]]));
+    const { vote, stores } = await start(host, MAX_LEASE_MS);
+    expect([await vote('a'), stores.problems().length]).toEqual(['unavailable', 1]);
+    host.disk.replace(new Map());
+    expect([await vote('a'), stores.problems()]).toEqual(['accepted', []]);
   });
 
-  it('does not vote if a newer release wrote its file', () => {
-    const directory = folderOfTest();
-    writeFileSync(join(directory, 'votes.json'), '{"version":99}');
-    expect(start(directory, MAX_LEASE_MS).vote('a')).toBe('unavailable');
-  });
-
-  it('counts and drops a malformed request', () => {
-    const { feature, vote } = start('', 0);
-    expect(vote('a', Uint8Array.of(0xc1))).toBeUndefined();
+  it('counts and drops a malformed request', async () => {
+    const { feature, vote } = await start(virtualHost(), 0);
+    expect(await vote('a', Uint8Array.of(0xc1))).toBeUndefined();
     expect(feature.counters().get('lease.voter.malformed')).toBe(1);
   });
 });

@@ -1,10 +1,10 @@
 import { seededRandom } from '../../../../../src/base/random.ts';
 import { Duties, type DutyState } from '../../../../../src/duties/core/duties.ts';
 import type { Duty } from '../../../../../src/duties/core/duty.ts';
-import { LEASE_REQUEST_TOPIC } from '../../../../../src/duties/core/lease/messages.ts';
-import type { VoterState } from '../../../../../src/duties/core/lease/voter.ts';
-import { VoterService } from '../../../../../src/duties/core/lease/voter-service.ts';
 import type { DutyRule } from '../../../../../src/duties/core/ownership.ts';
+import { LEASE_REQUEST_TOPIC } from '../../../../../src/duties/core/paxos-lease/messages.ts';
+import type { VoterState } from '../../../../../src/duties/core/paxos-lease/voter.ts';
+import { VoterService } from '../../../../../src/duties/core/paxos-lease/voter-service.ts';
 import { MIN_RESEND_MS } from '../../../../../src/duties/core/rank-election.ts';
 import {
   decodeRankMessage,
@@ -72,12 +72,13 @@ export class TestAgent {
     const onMessage = (_topic: string, listener: (from: string, payload: Uint8Array) => void): void => {
       this.#vote = listener;
     };
-    const save = (state: VoterState): boolean => {
-      this.#votes = state;
-      return true;
+    const save = (onEnd: (isSaved: boolean) => void): void => {
+      this.#votes = voter.durableState();
+      this.#after(0, () => onEnd(true));
     };
-    new VoterService({ send, onMessage }, () => cluster.now, {
-      startedAt: cluster.now,
+    const voter: VoterService = new VoterService({
+      direct: { send, onMessage },
+      now: () => cluster.now,
       state: this.#votes,
       save,
     });

@@ -23,6 +23,10 @@ export class Grants {
     this.#askedAt.set(voter, Math.max(askedAt, this.#askedAt.get(voter) ?? askedAt));
   }
 
+  has(voter: string): boolean {
+    return this.#until.has(voter);
+  }
+
   /** Returns the time until which a majority of these voters has granted the lease. */
   until(voters: readonly string[]): Millis {
     return reachedByMajority(voters, (voter) => this.#until.get(voter) ?? -Infinity);

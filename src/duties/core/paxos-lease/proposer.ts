@@ -19,6 +19,11 @@ const RELEASE_COPIES = 3;
 const MAX_CONFIRMATION_TRIES = 3;
 /** The number of recent requests that are remembered. Replies to older requests are ignored. */
 const MAX_OPEN_REQUESTS = 64;
+/**
+ * How long a proposal waits for voters that are writing their grants to disk. A new claim would need new writes, so
+ * voters with slow disks could never catch up with a proposer that keeps starting again.
+ */
+const MAX_WRITE_WAIT_MS: Millis = 30_000;
 
 interface OpenRequest {
   readonly sentAt: Millis;
@@ -46,6 +51,7 @@ export class Proposer {
   #voters: readonly string[] = [];
   #leaseMs: Millis = 0;
   #extendedMs: Millis = 0;
+  #grantedMs: Millis = 0;
 
   #stage: Stage = 'idle';
   #step = 0;
@@ -101,12 +107,27 @@ export class Proposer {
     return this.#stage === 'holding' ? this.#epoch : 0;
   }
 
+  /** The lease length that a majority has last granted to this claim, or 0. */
+  get grantedMs(): Millis {
+    return this.#grantedMs;
+  }
+
   get ticket(): LeaseTicket | undefined {
     return this.#stage === 'holding' ? { epoch: this.#epoch, claim: this.#claim } : undefined;
   }
 
   holds(now: Millis): boolean {
     return now < this.#heldUntil;
+  }
+
+  /** True while a majority has either accepted the current proposal or is writing its grant to disk. */
+  isAwaitingWrites(now: Millis): boolean {
+    if (this.#stage !== 'proposing' || now - this.#preparedAt > MAX_WRITE_WAIT_MS) return false;
+    const willGrant = (voter: string): boolean => {
+      const report = this.reports.of(now, voter);
+      return report?.epoch === this.#epoch && (report.isReserved || this.#grants.has(voter));
+    };
+    return this.#voters.filter(willGrant).length > this.#voters.length / 2;
   }
 
   /** Applies a changed rule. Add or remove only one voter at a time, so that old and new majorities overlap. */
@@ -202,7 +223,7 @@ export class Proposer {
     this.#expire(now);
     this.#repeatRelease(now);
     if (now < this.#sendAt) return;
-    if (this.#stage === 'holding' || now < this.#ballotEndsAt) {
+    if (this.#stage === 'holding' || now < this.#ballotEndsAt || this.isAwaitingWrites(now)) {
       this.#send(now);
       return;
     }
@@ -253,6 +274,8 @@ export class Proposer {
     const grantedUntil = this.#grants.until(this.#voters);
     if (grantedUntil <= now) return;
     this.#stage = 'holding';
+    const isGranted = leaseMs === this.#lengthMs && grantedUntil >= sentAt + leaseMs * USABLE_LEASE_SHARE;
+    if (isGranted || this.#grantedMs === 0) this.#grantedMs = leaseMs;
     this.#heldUntil = Math.max(this.#heldUntil, grantedUntil);
     const renewedAt = this.#grants.renewedAt(this.#voters);
     if (renewedAt <= this.#changedAt) return;
@@ -263,7 +286,9 @@ export class Proposer {
     if (this.#stage === 'holding') {
       // The holder can use a higher ballot without new promises, because no other member can hold the lease now.
       if (vote === 'outbid' && ballot >= this.#ballot) this.#ballot = this.#nextBallot();
-    } else if (this.#stage === 'preparing' ? vote === 'outbid' : this.#promises.has(voter)) {
+    } else if (
+      this.#stage === 'preparing' ? vote === 'outbid' : vote !== 'unavailable' && this.#promises.has(voter)
+    ) {
       this.#ballotEndsAt = Math.min(this.#ballotEndsAt, now);
       // A proposer's first ballot is usually too low, because the proposer has not received any reply from the voters
       // yet.
@@ -277,6 +302,11 @@ export class Proposer {
   /** Sends the request of the current stage, and schedules its retransmission. */
   #send(now: Millis): void {
     this.#broadcast(now, this.#stage === 'preparing' ? 'prepare' : 'propose');
+    // Voters do not answer a proposal before it is on disk, but they answer these two requests at once. An inquiry
+    // shows whether they are writing. A renewal of the previous length keeps the lease while they store a longer one.
+    if (this.#stage === 'proposing') this.#broadcast(now, 'inquire');
+    else if (this.#grantedMs > 0 && this.#grantedMs < this.#lengthMs)
+      this.#broadcast(now, 'propose', this.#grantedMs);
     let delayMs = this.#leaseMs * RETRY_SHARE;
     if (this.#stage === 'preparing') {
       // A random, growing backoff keeps competing proposers from outbidding each other indefinitely.
@@ -292,16 +322,19 @@ export class Proposer {
     if (this.holds(now)) this.#send(now);
   }
 
-  #broadcast(now: Millis, type: LeaseRequest['type']): void {
-    const request = this.#request(type);
+  #broadcast(now: Millis, type: LeaseRequest['type'], leaseMs = this.#lengthMs): void {
+    const request = this.#request(type, leaseMs);
     const step = type === 'inquire' ? undefined : this.#step;
     this.#open.set(request.sequence, { sentAt: now, leaseMs: request.leaseMs, step });
     this.#open.delete(request.sequence - MAX_OPEN_REQUESTS);
     for (const voter of this.#voters) this.#options.send(voter, request);
   }
 
-  #request(type: LeaseRequest['type']): LeaseRequest {
-    const leaseMs = Math.min(Math.floor(Math.max(this.#leaseMs, this.#extendedMs)), MAX_LEASE_MS);
+  get #lengthMs(): Millis {
+    return Math.min(Math.floor(Math.max(this.#leaseMs, this.#extendedMs)), MAX_LEASE_MS);
+  }
+
+  #request(type: LeaseRequest['type'], leaseMs = 0): LeaseRequest {
     this.#sequence += 1;
     return {
       type,
@@ -358,6 +391,7 @@ export class Proposer {
     this.#stage = stage;
     this.#step += 1;
     this.#grants = new Grants();
+    this.#grantedMs = 0;
   }
 
   #nextBallot(): number {

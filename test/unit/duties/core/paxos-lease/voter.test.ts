@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { type LeaseRequest, MAX_LEASE_MS } from '../../../../../src/duties/core/lease/messages.ts';
-import { MAX_VOTER_DUTIES, Voter, type VoterState } from '../../../../../src/duties/core/lease/voter.ts';
+import { type LeaseRequest, MAX_LEASE_MS } from '../../../../../src/duties/core/paxos-lease/messages.ts';
+import {
+  MAX_VOTER_DUTIES,
+  MAX_WAITING_MEMBERS,
+  type VoterState,
+} from '../../../../../src/duties/core/paxos-lease/voter.ts';
+import { steppedVoter } from '../../../../support/voter.ts';
 
-const EMPTY: VoterState = { votes: [], evictedEpoch: 0 };
 const REQUEST: LeaseRequest = {
   type: 'propose',
   duty: 'vip',
@@ -15,14 +19,68 @@ const REQUEST: LeaseRequest = {
 };
 const CHALLENGE = { type: 'prepare', claim: 2, ballot: 5_000 } as const;
 
-function rig(state: VoterState | 'lost' = EMPTY) {
-  const disk = { writes: [] as VoterState[], isBroken: false };
-  const save = (next: VoterState): boolean => !disk.isBroken && disk.writes.push(next) > 0;
-  const voter = new Voter({ startedAt: 0, state: state === 'lost' ? undefined : state, save });
+function rig(state?: VoterState | 'lost') {
+  const stepped = steppedVoter(state);
   const ask = (now: number, from: string, request: Partial<LeaseRequest> = {}) =>
-    voter.receive(now, from, { ...REQUEST, ...request });
-  return { voter, disk, ask };
+    stepped.ask(now, from, { ...REQUEST, ...request });
+  return { ...stepped, ask };
 }
+
+describe('a voter with a slow disk', () => {
+  it('answers only the latest request of a member, and only when its record is on disk', () => {
+    const { ask, disk, endWrite } = rig();
+    disk.isSlow = true;
+    expect([ask(0, 'a'), ask(1, 'a', { sequence: 2 })]).toEqual([undefined, undefined]);
+    expect(ask(2, 'a', { type: 'inquire' })).toMatchObject({ vote: 'held', isReserved: true });
+    expect(ask(2, 'b', { ...CHALLENGE, type: 'inquire' })).toMatchObject({ isReserved: false });
+    expect(endWrite(3)).toMatchObject([{ vote: 'accepted', sequence: 2 }]);
+    expect(disk.isWriting).toBe(false);
+  });
+
+  it('does not count a write that began before the grant', () => {
+    const { ask, disk, endWrite } = rig();
+    disk.isSlow = true;
+    ask(0, 'a', { type: 'prepare' });
+    ask(1, 'b', { claim: 2, ballot: 2 });
+    expect(endWrite(2)).toMatchObject([{ vote: 'promised' }]);
+    expect(endWrite(3)).toMatchObject([{ vote: 'accepted', claim: 2 }]);
+  });
+
+  it('renews at once while it stores a higher ballot, a longer lease or another duty', () => {
+    const { ask, disk } = rig();
+    ask(0, 'a');
+    disk.isSlow = true;
+    expect([ask(1, 'a', { leaseMs: 10_000 }), ask(1, 'b', { duty: 'db' })]).toEqual([undefined, undefined]);
+    expect(ask(2, 'a', { ballot: 5_000 })?.vote).toBe('accepted');
+  });
+
+  it('does not grant a long lease while a shorter record is on its way to the disk', () => {
+    const { ask, disk, endWrite } = rig();
+    ask(0, 'a', { leaseMs: 10_000 });
+    disk.isSlow = true;
+    expect(ask(9_000, 'a')?.vote).toBe('accepted');
+    expect([ask(9_001, 'a', { leaseMs: 10_000 }), endWrite(9_002)]).toEqual([undefined, []]);
+    expect(endWrite(9_003)).toMatchObject([{ vote: 'accepted' }]);
+  });
+
+  it('renews at once after a planned restart only if the grant was on disk', () => {
+    const { ask, disk, voter } = rig();
+    ask(0, 'a');
+    disk.isSlow = true;
+    ask(0, 'a', { duty: 'db' });
+    const next = rig(voter.restartState(500));
+    next.disk.isSlow = true;
+    expect([next.ask(0, 'a')?.vote, next.ask(0, 'a', { duty: 'db' })]).toEqual(['accepted', undefined]);
+  });
+
+  it('refuses members beyond the limit instead of making them wait', () => {
+    const { ask, disk } = rig();
+    disk.isSlow = true;
+    const prepare = (i: number) => ask(0, `m${i}`, { type: 'prepare', claim: i, ballot: i });
+    for (let i = 1; i <= MAX_WAITING_MEMBERS; i += 1) expect(prepare(i)).toBeUndefined();
+    expect(prepare(MAX_WAITING_MEMBERS + 1)?.vote).toBe('unavailable');
+  });
+});
 
 describe('a voter', () => {
   it('refuses a challenger without promising, and reports the running lease', () => {
@@ -81,8 +139,8 @@ describe('a voter', () => {
   it('passes on only the rest of a lease for a planned restart', () => {
     const { ask, voter } = rig();
     ask(0, 'a');
-    expect(rig(voter.state(1_500)).ask(0, 'b', CHALLENGE)?.remainingMs).toBe(500);
-    expect(rig(voter.state(2_000)).ask(0, 'b', CHALLENGE)?.vote).toBe('promised');
+    expect(rig(voter.restartState(1_500)).ask(0, 'b', CHALLENGE)?.remainingMs).toBe(500);
+    expect(rig(voter.restartState(2_000)).ask(0, 'b', CHALLENGE)?.vote).toBe('promised');
   });
 
   it('keeps its promises across a restart with state', () => {
@@ -94,7 +152,7 @@ describe('a voter', () => {
   it('abstains for the longest lease after a start without state, and has no state to pass on until then', () => {
     const { ask, voter } = rig('lost');
     expect(ask(MAX_LEASE_MS - 1, 'a')).toMatchObject({ vote: 'abstaining', remainingMs: 1 });
-    expect(voter.state(MAX_LEASE_MS - 1)).toBeUndefined();
+    expect(voter.restartState(MAX_LEASE_MS - 1)).toBeUndefined();
     expect(ask(MAX_LEASE_MS, 'a')?.vote).toBe('accepted');
   });
 
@@ -102,9 +160,9 @@ describe('a voter', () => {
     const { ask, disk } = rig();
     ask(0, 'a');
     disk.isBroken = true;
-    expect(ask(1, 'a', { leaseMs: 10_000 })).toMatchObject({ vote: 'unavailable', remainingMs: 1_999 });
+    expect(ask(1, 'a', { leaseMs: 10_000 })).toMatchObject({ vote: 'unavailable' });
     expect(ask(1_000, 'a')?.vote).toBe('accepted');
-    expect(ask(3_000, 'b', CHALLENGE)?.vote).toBe('unavailable');
+    expect(ask(11_000, 'b', CHALLENGE)?.vote).toBe('unavailable');
   });
 
   it('refuses too many duties until one is unused, and keeps the epoch of the evicted duty', () => {
@@ -112,7 +170,7 @@ describe('a voter', () => {
     for (let i = 0; i < MAX_VOTER_DUTIES; i += 1) ask(0, 'a', { duty: `d${i}` });
     expect(ask(MAX_LEASE_MS - 1, 'a')?.vote).toBe('unavailable');
     expect(ask(MAX_LEASE_MS, 'a')?.vote).toBe('accepted');
-    expect(voter.state(MAX_LEASE_MS)?.votes).toHaveLength(MAX_VOTER_DUTIES);
+    expect(voter.restartState(MAX_LEASE_MS)?.votes).toHaveLength(MAX_VOTER_DUTIES);
     expect(ask(MAX_LEASE_MS, 'b', { ...CHALLENGE, duty: 'd0' })?.highestEpoch).toBe(50);
   });
 });

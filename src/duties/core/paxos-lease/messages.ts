@@ -1,7 +1,7 @@
 /** The messages of PaxosLease (Trencséni, Gazsó and Reinhardt 2012). docs/protocol/leases.md specifies them. */
 import { WireError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { decode, encode, i64, type Kind, struct, text, u32 } from '../../../wire/msgpack.ts';
+import { bool, decode, encode, i64, type Kind, struct, text, u32 } from '../../../wire/msgpack.ts';
 
 /** The topic of the direct channel on which voters receive requests. */
 export const LEASE_REQUEST_TOPIC = 'lease-request';
@@ -74,6 +74,11 @@ export interface LeaseReply {
   readonly epoch: number;
   /** The time until the holder's lease expires, or until an abstaining voter starts to vote. */
   readonly remainingMs: Millis;
+  /**
+   * True in the reply to an inquiry if the voter has reserved the lease for the inquirer's claim. Such a voter accepts
+   * the claim's proposal as soon as its record is on disk.
+   */
+  readonly isReserved: boolean;
 }
 
 /** Wraps the codec `kind`, so that decoding throws if a value fails `isValid`. */
@@ -122,6 +127,7 @@ const REPLY = struct<LeaseReply>({
   holder: ['Holder', text, 'omit-empty'],
   epoch: ['Epoch', leaseNumber, 'omit-empty'],
   remainingMs: ['Remaining', duration, 'omit-empty'],
+  isReserved: ['Reserved', bool, 'omit-empty'],
 });
 
 export function encodeLeaseRequest(request: LeaseRequest): Uint8Array {

@@ -12,6 +12,8 @@ export interface VoterReport {
   readonly epoch: number;
   /** The time when the voter can grant the lease to a new holder, unless the lease is renewed first. */
   readonly freeAt: Millis;
+  /** True if the voter has reserved the lease for the claim with which this node inquired. */
+  readonly isReserved: boolean;
 }
 
 /**
@@ -33,11 +35,11 @@ export class VoterReports {
     now: Millis,
     voter: string,
     askedAt: Millis,
-    { vote, holder, epoch, remainingMs }: LeaseReply,
+    { vote, holder, epoch, remainingMs, isReserved }: LeaseReply,
   ): void {
     if (askedAt < (this.#reports.get(voter)?.askedAt ?? -Infinity)) return;
     const freeAt = vote === 'unavailable' ? Infinity : now + remainingMs;
-    this.#reports.set(voter, { vote, askedAt, holder, epoch, freeAt });
+    this.#reports.set(voter, { vote, askedAt, holder, epoch, freeAt, isReserved });
   }
 
   /** Returns the voter's latest reply, or undefined if the voter has not answered recently. */

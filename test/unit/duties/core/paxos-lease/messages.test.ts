@@ -8,11 +8,18 @@ import {
   type LeaseReply,
   type LeaseRequest,
   MAX_LEASE_NUMBER,
-} from '../../../../../src/duties/core/lease/messages.ts';
+} from '../../../../../src/duties/core/paxos-lease/messages.ts';
 
 const SHARED = { duty: 'vip', claim: MAX_LEASE_NUMBER, sequence: 3, ballot: 4, epoch: 1_798_000_000_000 };
 const REQUEST: LeaseRequest = { ...SHARED, type: 'propose', replaces: 0, leaseMs: 2_000 };
-const REPLY: LeaseReply = { ...SHARED, vote: 'held', highestEpoch: 9, holder: 'lb1', remainingMs: 10_000 };
+const REPLY: LeaseReply = {
+  ...SHARED,
+  vote: 'held',
+  highestEpoch: 9,
+  holder: 'lb1',
+  remainingMs: 10_000,
+  isReserved: true,
+};
 
 describe('lease messages', () => {
   it('decode to what was encoded', () => {

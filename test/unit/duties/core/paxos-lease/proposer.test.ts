@@ -1,16 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../../src/base/random.ts';
-import type { LeaseRequest } from '../../../../../src/duties/core/lease/messages.ts';
-import { Proposer } from '../../../../../src/duties/core/lease/proposer.ts';
-import type { LeaseTicket } from '../../../../../src/duties/core/lease/proposer-types.ts';
-import { Voter } from '../../../../../src/duties/core/lease/voter.ts';
+import type { LeaseRequest } from '../../../../../src/duties/core/paxos-lease/messages.ts';
+import { Proposer } from '../../../../../src/duties/core/paxos-lease/proposer.ts';
+import type { LeaseTicket } from '../../../../../src/duties/core/paxos-lease/proposer-types.ts';
+import { steppedVoter } from '../../../../support/voter.ts';
 
 const NAMES = ['v1', 'v2', 'v3'];
 
 /** Three voters, and proposers whose requests wait until `deliver` is called. */
 function rig() {
-  const state = { votes: [], evictedEpoch: 0 };
-  const voters = new Map(NAMES.map((name) => [name, new Voter({ startedAt: 0, state, save: () => true })]));
+  const voters = new Map(NAMES.map((name) => [name, steppedVoter()]));
   const random = seededRandom(1);
   return (name: string) => {
     const outbox: (readonly [string, LeaseRequest])[] = [];
@@ -25,7 +24,7 @@ function rig() {
       proposer.tick(now);
       for (let next = outbox.shift(); next !== undefined; next = outbox.shift()) {
         const [to, request] = next;
-        const reply = reachable.includes(to) ? voters.get(to)?.receive(now, name, request) : undefined;
+        const reply = reachable.includes(to) ? voters.get(to)?.ask(now, name, request) : undefined;
         if (reply !== undefined) proposer.receive(now, to, reply);
         proposer.tick(now);
       }
@@ -34,9 +33,49 @@ function rig() {
       proposer.acquire(now, wall);
       deliver(now);
     };
-    return { proposer, deliver, acquire };
+    return { proposer, deliver, acquire, voters };
   };
 }
+
+describe('a proposer whose voters need 6 s for each write', () => {
+  function slowRig() {
+    const { proposer, deliver, acquire, voters } = rig()('a');
+    const slowDown = (): void => {
+      for (const name of ['v1', 'v2']) Object.assign(voters.get(name)?.disk ?? {}, { isSlow: true });
+    };
+    /** Steps through the time, and returns whether the proposer held the lease throughout. */
+    const run = (from: number, to: number): boolean => {
+      let hasHeld = true;
+      for (let now = from + 10; now <= to; now += 10) {
+        if (now % 6_000 === 0)
+          for (const [name, { endWrite }] of voters)
+            for (const reply of endWrite(now)) proposer.receive(now, name, reply);
+        deliver(now);
+        hasHeld &&= proposer.holds(now);
+      }
+      return hasHeld;
+    };
+    return { proposer, acquire, slowDown, run };
+  }
+
+  it('acquires a 2 s lease after one write for the ballot and one for the grant', () => {
+    const { proposer, acquire, slowDown, run } = slowRig();
+    slowDown();
+    acquire(0);
+    run(0, 11_990);
+    expect(proposer.state).toBe('acquiring');
+    expect(run(11_990, 60_000)).toBe(true);
+  });
+
+  it('keeps a 2 s lease while the voters store a longer one', () => {
+    const { proposer, acquire, slowDown, run } = slowRig();
+    acquire(0);
+    slowDown();
+    proposer.extend(1, 10_000);
+    expect(run(0, 7_000)).toBe(true);
+    expect(proposer.heldUntil).toBeGreaterThan(16_000);
+  });
+});
 
 describe('a proposer', () => {
   it('holds the lease only with a majority, and takes its epoch from the wall clock', () => {
