@@ -96,6 +96,16 @@ const BENCHMARKS = {
     file: 'test/bench/redis-faults.ts',
     needsBuild: true,
   },
+  chaos: {
+    summary: 'Guarantees of jobs, a leased duty, settings and services under 30 minutes of random faults',
+    file: 'test/bench/chaos/main.ts',
+    needsBuild: true,
+  },
+  'slow-disk': {
+    summary: 'A lease of 2 s while the owner and a voter need 3 s for each fsync',
+    file: 'test/bench/chaos/slow-disk.ts',
+    needsBuild: true,
+  },
   render: {
     summary: 'Integrity of a file over 1,000 rewrites while the agent is killed repeatedly',
     file: 'scripts/test.mjs',
