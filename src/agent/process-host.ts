@@ -1,6 +1,6 @@
 import type { FeatureHost } from '../feature/host.ts';
 import { isJournal } from '../log/journal.ts';
-import { type LineWriter, processWriter, writerAfter } from '../log/output.ts';
+import { type LineWriter, processWriters } from '../log/output.ts';
 import { collectWhenQuiet } from '../system/idle-gc.ts';
 import type { Environment } from '../system/programs.ts';
 import { ServiceManager } from '../system/service-manager.ts';
@@ -41,10 +41,7 @@ export interface ProcessHost {
 export type AgentContext = FeatureHost & { readonly processHost: ProcessHost };
 
 export function currentProcess(page?: ProcessHost['page'], processes?: AgentProcesses): ProcessHost {
-  const out = processWriter(process.stdout);
-  const err = writerAfter(out, processWriter(process.stderr));
-  // Also flushes the final output of an agent that crashes.
-  process.once('exit', () => void Promise.all([out.flush(), err.flush()]));
+  const { out, err } = processWriters();
   return {
     page,
     processes,

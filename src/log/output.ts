@@ -1,6 +1,9 @@
-import { fstatSync, writeSync } from 'node:fs';
+import { fstatSync, type Stats, write, writeSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { hostPort } from '../base/address.ts';
 import type { Address } from '../base/machine.ts';
+import { isSameFile } from '../system/files.ts';
+import { BackgroundFile } from './background-file.ts';
 import type { JsonLine } from './json-lines.ts';
 
 /** Writers for the agent's standard output and standard error. The writers tolerate a slow or missing reader. */
@@ -16,27 +19,45 @@ export interface LineWriter {
   flush(): Promise<void>;
 }
 
-/**
- * Creates a writer for standard output or standard error. If the output is a file, the writer bypasses the Node.js
- * stream. That stream closes after its first error, so logging through the stream would stop permanently if the disk
- * were full even briefly.
- */
-export function processWriter(stream: NodeJS.WriteStream & { readonly fd: number }): LineWriter {
-  const direct = fileWriter((bytes) => writeSync(stream.fd, bytes));
-  return isFile(stream.fd) ? direct : lineWriter(stream, direct);
+/** Creates the writers for standard output and standard error. */
+export function processWriters(): { readonly out: LineWriter; readonly err: LineWriter } {
+  const out = processWriter(process.stdout);
+  // Two writers of one file would reorder its lines.
+  const isShared = isSameFile(fileOf(process.stdout.fd), fileOf(process.stderr.fd));
+  return { out, err: isShared ? out : writerAfter(out, processWriter(process.stderr)) };
 }
 
-function isFile(descriptor: number): boolean {
+/**
+ * If the output is a file, the writer bypasses the Node.js stream. That stream blocks while the disk is stalled, and
+ * closes after its first error. The writer also passes on the final output of an agent that crashes.
+ */
+function processWriter(stream: NodeJS.WriteStream & { readonly fd: number }): LineWriter {
+  const direct = fileWriter((bytes) => writeSync(stream.fd, bytes));
+  if (fileOf(stream.fd) === undefined) {
+    const writer = lineWriter(stream, direct);
+    process.once('exit', () => void writer.flush());
+    return writer;
+  }
+  const file = new BackgroundFile(async (bytes) => (await promisify(write)(stream.fd, bytes)).bytesWritten);
+  process.once('exit', () => {
+    const rest = file.takeQueued();
+    if (rest.length > 0) direct.line(rest.subarray(0, -1).toString());
+  });
+  return file;
+}
+
+/** Returns undefined unless the descriptor refers to a regular file. */
+function fileOf(descriptor: number): Stats | undefined {
   try {
-    return fstatSync(descriptor).isFile();
+    const stats = fstatSync(descriptor);
+    return stats.isFile() ? stats : undefined;
   } catch {
-    return false;
+    return undefined;
   }
 }
 
 /**
- * Creates a `LineWriter` for a file. If the disk is full, the writer writes as much as fits, and tries again with the
- * next line.
+ * Creates a synchronous `LineWriter`. After an error, the writer tries again with the next line.
  * @param write writes bytes and returns the number of bytes written, or throws
  */
 export function fileWriter(write: (bytes: Uint8Array) => number): LineWriter {

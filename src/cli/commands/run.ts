@@ -4,6 +4,7 @@ import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { FILE_FLAGS } from '../../config/read/flags.ts';
+import { prepareExit } from '../../system/stalled-exit.ts';
 import { defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';
 import { pageFiles } from '../entry.ts';
@@ -38,7 +39,9 @@ export const command = defineCommand({
       );
     const { runAgent } = await import('../../agent/agent.ts');
     const processes = new AgentProcesses(isSingleExecutable());
-    return processes.exitCode(await runAgent(given, currentProcess(pageFiles, processes)));
+    const code = await processes.exitCode(await runAgent(given, currentProcess(pageFiles, processes)));
+    await prepareExit(code);
+    return code;
   },
 });
 
