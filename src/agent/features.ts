@@ -1,4 +1,5 @@
 import type { OperationHandlers } from '../api/operations.ts';
+import { systemProbe } from '../checks/probes/system.ts';
 import { DutyManager } from '../duties/feature.ts';
 import { voterFeature } from '../duties/voter/feature.ts';
 import type { Feature } from '../feature/feature.ts';
@@ -93,7 +94,7 @@ export async function startFeatures(
 
   const dispatched = dispatchEvents(host, all);
   duties.start({ host, handlers: runner, checks: checks.operations.checks, probePort });
-  checks.start(runner, () => host.cluster.localMember());
+  checks.start(systemProbe({ ...host, runner, self: () => host.cluster.localMember() }), runner.history);
   target.start();
   return { ...features, host, all, operations, runner, dispatched };
 }

@@ -1,6 +1,6 @@
 import type { CheckRecord, CheckResult, CheckRun } from '../api/checks.ts';
 import type { Verdict } from '../api/service.ts';
-import type { Clock } from '../policy/loop.ts';
+import { type Clock, dateOf } from '../platform/clock.ts';
 import type { CheckSpec, CheckTag } from './spec.ts';
 import { after, type CheckStatus, needed, tagsOf, UNKNOWN } from './status.ts';
 
@@ -31,11 +31,12 @@ export interface Probed extends CheckResult {
   readonly isStuck?: boolean;
 }
 
+/** Runs one probe. Never rejects, and resolves no later than shortly after a timeout or an abort. */
+export type Probe = (spec: CheckSpec, until: AbortSignal) => Promise<Probed>;
+
 export interface ChecksParts {
-  /** Runs one probe. Never rejects, and resolves no later than shortly after a timeout or an abort. */
-  readonly probe: (spec: CheckSpec, until: AbortSignal) => Promise<Probed>;
-  readonly clock: Clock;
-  readonly date: () => Date;
+  readonly probe: Probe;
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>;
   /** Returns a random number from 0 to 1. */
   readonly random: () => number;
   /** Called whenever the verdicts or the set of checks have changed. */
@@ -164,9 +165,8 @@ export class Checks {
   }
 
   #plan(entry: Entry, ms: number): void {
-    const { clock } = this.#parts;
     entry.cancel();
-    entry.cancel = clock.wakeAt(clock.now() + ms, () => this.#begin(entry));
+    entry.cancel = this.#parts.clock.after(ms, () => this.#begin(entry));
   }
 
   #begin(entry: Entry): void {
@@ -193,8 +193,7 @@ export class Checks {
         this.#startProgram();
       }),
     );
-    const { clock } = this.#parts;
-    this.#cancelGap = clock.wakeAt(clock.now() + START_GAP_MS, () => {
+    this.#cancelGap = this.#parts.clock.after(START_GAP_MS, () => {
       this.#cancelGap = undefined;
       this.#startProgram();
     });
@@ -206,9 +205,9 @@ export class Checks {
   }
 
   async #runCheck(entry: Entry): Promise<void> {
-    const { clock, date, probe, random } = this.#parts;
+    const { clock, probe, random } = this.#parts;
     const { spec, ended } = entry;
-    const at = date().toISOString();
+    const at = dateOf(clock).toISOString();
     const beganAt = clock.now();
     const rechecks = [...this.#rechecks];
     const { isStuck = false, ...result } = await probe(spec, ended.signal);

@@ -1,35 +1,20 @@
-import { uptime } from 'node:os';
-import { join } from 'node:path';
 import type { CheckRecord } from '../api/checks.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import { HEALTH_TAG, VERDICTS, type Verdict } from '../api/service.ts';
-import { ipText } from '../base/address.ts';
 import { messageOf } from '../base/errors.ts';
-import type { MemberInfo } from '../events/event.ts';
 import type { Feature } from '../feature/feature.ts';
-import type { RestartState, StartupHost } from '../feature/host.ts';
+import type { StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import type { ProgramRunner } from '../process/runner.ts';
-import { commandEnvironment } from '../system/command-environment.ts';
-import { exitText } from '../system/programs.ts';
-import { StateFile } from '../system/state-file.ts';
-import { SYSTEM_CLOCK, startTimer, type Timer } from '../system/timers.ts';
-import { Checks, type Probed } from './checks.ts';
-import { httpProbe } from './probes/http.ts';
-import { OUTPUT_BYTES, tcpProbe } from './probes/network.ts';
-import { TrustStore } from './probes/trust-store.ts';
-import { unitProbe } from './probes/unit.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Store } from '../platform/stores.ts';
+import type { RunHistory } from '../process/history.ts';
+import { Checks, type Probe } from './checks.ts';
 import { checkProblems } from './problems.ts';
 import type { CheckSpec } from './spec.ts';
 
-/**
- * The file in the state directory that stores each check's last verdict. The agent announces these verdicts after a
- * restart.
- */
-const FILE = 'checks.json';
-/** Minimum time between saves of the verdicts. Each save waits for the disk, which blocks gossip. */
-const SAVE_INTERVAL_MS = 250;
+/** The wall clock may be set back this far between two processes without invalidating the saved verdicts. */
+const MAX_CLOCK_CORRECTION_MS = 60_000;
 
 const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
 
@@ -37,35 +22,44 @@ const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
  * The agent's checks. The checks are created before the node starts, so that the node's first announcement includes the
  * status of the checks. Probing begins when the node starts.
  */
-export class AgentChecks implements Feature {
+export class AgentChecks implements Feature<unknown> {
   readonly operations = {
     checks: (): readonly CheckRecord[] => this.#checks.list(),
   } satisfies Partial<OperationHandlers>;
   readonly #checks: Checks;
-  readonly #host: StartupHost;
-  readonly #file: StateFile | undefined;
-  readonly #verdicts = new Map<string, Verdict>();
-  readonly #trust: TrustStore;
-  #saveTimer: Timer | undefined;
-  #isUnsaved = false;
-  #handlers: ProgramRunner | undefined;
-  #self: (() => MemberInfo) | undefined;
+  readonly #host: StartupHost<unknown>;
+  /** Stores each check's last verdict, which the agent announces after a restart. */
+  readonly #store: Store<Map<string, Verdict>>;
+  readonly #verdicts: Map<string, Verdict>;
+  #probe: Probe = async () => ({ verdict: 'failing', text: 'the agent is still starting', output: '' });
+  #runs: Pick<RunHistory, 'note'> | undefined;
   #onChange: (() => void) | undefined;
 
   /** @param specs the checks to run at first; `replace` changes them */
-  constructor(host: StartupHost, specs: readonly CheckSpec[]) {
-    const { state_dir: directory } = host.config().values;
+  constructor(host: StartupHost<unknown>, specs: readonly CheckSpec[]) {
+    const { clock, random, stores } = host;
     this.#host = host;
-    const warn = (text: string): void => host.log.write('WARN', 'agent', oneLine(text));
-    this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
-    this.#trust = new TrustStore(host.env);
-    const before = this.#read();
+    this.#store = stores.open({
+      file: 'checks.json',
+      restartKey: 'checks',
+      what: 'state',
+      subject: 'the results of the checks',
+      consequence: 'after a crash, this node would announce outdated results until its checks have run',
+      ifUnreadable: 'The checks count as failing until they have run.',
+      parse: (json) => verdictsIn(json, clock),
+      current: () =>
+        this.#verdicts.size === 0
+          ? undefined
+          : { at: clock.wall(), verdicts: Object.fromEntries(this.#verdicts) },
+    });
+    const before = this.#store.initial;
+    const names = new Set(specs.map(({ name }) => name));
+    this.#verdicts = new Map([...(before ?? [])].filter(([name]) => names.has(name)));
     let announcedHealth: string | undefined;
     this.#checks = new Checks(
       {
-        clock: SYSTEM_CLOCK,
-        date: host.now,
-        random: Math.random,
+        clock,
+        random: () => random.float(),
         probe: (spec, until) => this.#probe(spec, until),
         onTags: (kept) => {
           try {
@@ -86,21 +80,18 @@ export class AgentChecks implements Feature {
             output: Buffer.from(output),
             errors: Buffer.alloc(0),
           };
-          this.#handlers?.history.note(
-            { handler: spec.name, kind: 'check', about: verdict, at: new Date(at) },
-            outcome,
-          );
+          this.#runs?.note({ handler: spec.name, kind: 'check', about: verdict, at: new Date(at) }, outcome);
         },
       },
       specs,
       // A service that has not been checked yet is treated as failing.
-      (name) => before.get(name) ?? 'failing',
+      (name) => before?.get(name) ?? 'failing',
     );
   }
 
-  start(handlers: ProgramRunner, self: () => MemberInfo): void {
-    this.#self = self;
-    this.#handlers = handlers;
+  start(probe: Probe, runs: Pick<RunHistory, 'note'>): void {
+    this.#probe = probe;
+    this.#runs = runs;
     this.#checks.start();
   }
 
@@ -136,55 +127,9 @@ export class AgentChecks implements Feature {
     return checkProblems(this.#checks.list());
   }
 
-  finalRestartState(): RestartState {
-    return { checks: this.#saved() };
-  }
-
   /** Aborts running probes. The check tags stay unchanged, because the node may rejoin. */
   stop(): Promise<void> {
-    clearTimeout(this.#saveTimer);
-    if (this.#isUnsaved) this.#save();
     return this.#checks.stop();
-  }
-
-  async #probe(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
-    try {
-      if (spec.http !== undefined) return await httpProbe({ ...spec, ...spec.http }, this.#trust, until);
-      switch (spec.kind) {
-        case 'tcp':
-          return await tcpProbe(spec, until);
-        case 'unit':
-          return await unitProbe(spec, commandEnvironment(this.#host.env), until);
-        default:
-          return await this.#run(spec, until);
-      }
-    } catch (error) {
-      return { verdict: 'failing', text: messageOf(error), output: '' };
-    }
-  }
-
-  /**
-   * Runs the check's program with the user, environment and limits that apply to a handler. A timeout kills all
-   * processes of the program.
-   */
-  async #run(spec: CheckSpec, until: AbortSignal): Promise<Probed> {
-    const program = this.#host.config().checks.find((check) => check.spec.name === spec.name)?.program;
-    if (program === undefined || this.#handlers === undefined || this.#self === undefined)
-      throw new Error('the check is no longer configured');
-    const about = new Map([
-      ['REEVE_CHECK', spec.name],
-      ['REEVE_SELF_ADDR', ipText(this.#self().addr) ?? ''],
-    ]);
-    const { exit, why, output, errors } = await this.#handlers.runQuietly(program, about, until);
-    const printed = Buffer.concat([output, errors]).subarray(-OUTPUT_BYTES).toString('utf8');
-    const isStuck = exit.type === 'error' && why !== 'finished';
-    const late = why === 'timeout' ? `no result within ${spec.timeoutMs / 1_000}s` : undefined;
-    const text = late ?? exitText(exit) ?? 'exit status 0';
-    const isWarning = exit.type === 'code' && exit.code === spec.warning;
-    const isGood = exit.type === 'code' && exit.code === 0;
-    const verdict =
-      late === undefined && (isGood || isWarning) ? (isGood ? 'passing' : 'warning') : 'failing';
-    return { verdict, text, output: printed, isStuck };
   }
 
   #changed(name: string, verdict: Verdict, text: string): void {
@@ -192,60 +137,26 @@ export class AgentChecks implements Feature {
     const former = this.#verdicts.get(name);
     this.#verdicts.set(name, verdict);
     if (verdict === former) return;
-    this.#isUnsaved = true;
-    if (this.#saveTimer === undefined) this.#saveThrottled();
+    void this.#store.save();
     const level = verdict === 'failing' ? 'WARN' : 'INFO';
     log.write(level, 'agent', oneLine(`Check '${name}' is ${verdict}: ${text}`));
     history.check(name, verdict, text);
   }
+}
 
-  #saveThrottled(): void {
-    this.#saveTimer = undefined;
-    if (!this.#isUnsaved) return;
-    this.#save();
-    this.#saveTimer = startTimer(() => this.#saveThrottled(), SAVE_INTERVAL_MS).unref();
-  }
-
-  #saved(): object {
-    const known = this.#checks.verdicts();
-    const verdicts = Object.fromEntries([...this.#verdicts].filter(([name]) => known.has(name)));
-    return { at: this.#host.now().getTime(), verdicts };
-  }
-
-  #save(): void {
-    this.#isUnsaved = false;
-    try {
-      this.#file?.write(() => [this.#saved()]);
-    } catch (error) {
-      this.#host.log.write(
-        'WARN',
-        'agent',
-        oneLine(`Cannot save check results for the next start: ${messageOf(error)}`),
-      );
-    }
-  }
-
-  /**
-   * Reads the saved verdicts. Verdicts from before the host's last boot are ignored, because the services have
-   * restarted since then.
-   */
-  #read(): ReadonlyMap<string, Verdict> {
-    const none = new Map<string, Verdict>();
-    try {
-      const found = this.#host.restartState?.['checks'] ?? this.#file?.read()?.values[0];
-      const { at, verdicts } = (found ?? {}) as Readonly<Record<string, unknown>>;
-      const bootedAt = this.#host.now().getTime() - uptime() * 1_000;
-      if (typeof at !== 'number' || at < bootedAt) return none;
-      const known = Object.entries((verdicts ?? {}) as Readonly<Record<string, unknown>>).flatMap(
-        ([name, text]): [string, Verdict][] => {
-          const verdict = VERDICTS.find((one) => one === text);
-          return verdict === undefined ? [] : [[name, verdict]];
-        },
-      );
-      for (const [name, verdict] of known) this.#verdicts.set(name, verdict);
-      return new Map(known);
-    } catch {
-      return none;
-    }
-  }
+/**
+ * Parses the saved verdicts. Verdicts from before the host's last boot are ignored, because the services have restarted
+ * since then. So are verdicts from the future, whose age is unknown.
+ */
+function verdictsIn(json: unknown, clock: Clock): Map<string, Verdict> | undefined {
+  const { at, verdicts } = (json ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof at !== 'number') return undefined;
+  const ageMs = clock.wall() - at;
+  if (ageMs < -MAX_CLOCK_CORRECTION_MS || ageMs > clock.uptime()) return new Map();
+  return new Map(
+    Object.entries(verdicts ?? {}).flatMap(([name, text]): [string, Verdict][] => {
+      const verdict = VERDICTS.find((one) => one === text);
+      return verdict === undefined ? [] : [[name, verdict]];
+    }),
+  );
 }

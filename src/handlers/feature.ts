@@ -46,7 +46,7 @@ export function handlersFeature(
     restart.wakeEarly();
     renderers.wakeEarly();
   };
-  const stopWatching = watchCatalog(host.services, wakeEarly);
+  const stopWatching = watchCatalog(host.clock, host.services, wakeEarly);
   const stopWatchingSettings = host.clusterSettings?.onChange(wakeEarly);
   return {
     operations: {

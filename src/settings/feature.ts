@@ -14,17 +14,32 @@ import type { CodedError } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
-import { systemClock, systemRandom } from '../runtime/system.ts';
-import { startTimer, type Timer, within } from '../system/timers.ts';
+import { within } from '../platform/clock.ts';
+import { Driver } from '../platform/driver.ts';
+import { RAW } from '../platform/topics.ts';
 import type { Confirmations } from './core/confirmation.ts';
 import { totalSize } from './core/copy.ts';
-import { SETTINGS_TOPIC, savedCopyOf, savedJson } from './core/messages.ts';
+import { SETTINGS_TOPIC } from './core/messages.ts';
 import type { CopyChange } from './core/replica.ts';
 import { SettingsNode, type SettingsParts } from './core/settings-node.ts';
-import { changedKeys, countMembers, keysText, lossWarnings, settingRecords } from './report.ts';
+import {
+  changedKeys,
+  countMembers,
+  keysText,
+  lossWarnings,
+  settingRecords,
+  unsavedWarnings,
+} from './report.ts';
 import { SettingsStore } from './store.ts';
 
+const TOPICS = { [SETTINGS_TOPIC]: { request: RAW, reply: RAW } } as const;
+
 const REQUEST_TIMEOUT_MS: Millis = 5_000;
+/**
+ * How long the reply to a writer waits for the disk. The wait is short, because the reply occupies one of the writer's
+ * exchanges. If the disk takes longer, the writer asks again.
+ */
+const MAX_REPLY_WAIT_MS: Millis = 200;
 
 /** The maximum time for which a command waits until a newly started agent has fetched the settings. */
 const MAX_COMMAND_WAIT_MS: Millis = 3_000;
@@ -37,38 +52,36 @@ const MAX_COMMAND_WAIT_MS: Millis = 3_000;
 const GREETING_WAIT_MS: Millis = 1_000;
 
 /** Connects the settings protocol to the direct channel, the state directory, the API, the handlers and the renderers. */
-export class ClusterSettings implements Feature, SettingsSource {
+export class ClusterSettings implements Feature<unknown>, SettingsSource {
   readonly operations = {
     settings: () => this.#list(),
     'setting-set': (request) => this.#write(request, request.value),
     'setting-delete': (request) => this.#write(request, undefined),
   } satisfies Partial<OperationHandlers>;
-  readonly #host: FeatureHost;
+  readonly #host: FeatureHost<unknown>;
   readonly #store: SettingsStore;
   readonly #node: SettingsNode;
+  readonly #driver: Driver;
   readonly #listeners = new Set<() => void>();
   #values: SettingValues | undefined;
-  #timer: Timer | undefined;
   #greetingsEndAt: Millis | undefined;
-  #isStopped = false;
 
-  constructor(host: FeatureHost) {
-    const { cluster, direct, log, restartState } = host;
+  /** @param syncIntervalMs replaces the interval of anti-entropy, so that a simulation can cover months */
+  constructor(host: FeatureHost<unknown>, syncIntervalMs?: Millis) {
+    const { cluster, clock, stores, topics } = host;
     this.#host = host;
-    const directory = host.config().values.state_dir;
-    this.#store = new SettingsStore(directory, (text) => log.write('WARN', 'agent', text));
-    const inherited = savedCopyOf(restartState?.['settings']);
-    // The previous process may have had no state directory.
-    if (inherited !== undefined) this.#store.save(inherited);
-    const node = new SettingsNode(this.#parts(), inherited ?? this.#store.load());
+    this.#store = new SettingsStore(stores, () => this.#node.replica);
+    const node = new SettingsNode(this.#parts(), this.#store.initial, syncIntervalMs);
+    const driver = new Driver(clock, node);
     this.#node = node;
-    direct.onRequest(SETTINGS_TOPIC, (_from, request) => this.#run((now) => node.answer(now, request)));
+    this.#driver = driver;
+    topics.requests(TOPICS).serve(SETTINGS_TOPIC, (from, request) => this.#answer(from, request));
     cluster.attachSettings({
       announcement: () => node.announcement,
-      announced: (text) => this.#run((now) => node.announced(now, text)),
-      memberChanged: (name) => this.#run((now) => node.memberChanged(now, name)),
+      announced: (text) => driver.run((now) => node.announced(now, text)),
+      memberChanged: (name) => driver.run((now) => node.memberChanged(now, name)),
     });
-    this.#schedule();
+    driver.run((now) => node.tick(now));
   }
 
   get values(): SettingValues {
@@ -78,7 +91,7 @@ export class ClusterSettings implements Feature, SettingsSource {
 
   isAwaited(isRequired: boolean): boolean {
     const node = this.#node;
-    if (isRequired || !node.replica.copy.isEmpty) this.#run((now) => node.lookUp(now));
+    if (isRequired || !node.replica.copy.isEmpty) this.#driver.run((now) => node.lookUp(now));
     return node.lookup === 'running' || (node.lookup === 'idle' && this.#awaitsGreeting());
   }
 
@@ -95,78 +108,57 @@ export class ClusterSettings implements Feature, SettingsSource {
     return this.#node.counters.values;
   }
 
-  /** Passes this member's copy of the settings to the next process, because the agent may have no state directory. */
-  finalRestartState() {
-    const { replica } = this.#node;
-    return replica.copy.isEmpty ? {} : { settings: savedJson(replica) };
-  }
-
   stop(): void {
-    this.#isStopped = true;
-    clearTimeout(this.#timer);
+    this.#driver.stop();
   }
 
   #parts(): SettingsParts {
-    const { cluster, direct } = this.#host;
+    const { nodeName, cluster, topics, random } = this.#host;
     const { directory } = cluster;
-    const random = systemRandom();
+    const requests = topics.requests(TOPICS);
     return {
-      self: cluster.localMember().name,
+      self: nodeName,
       random,
       peers: () => directory.reevePeers(),
       isPeer: (name) => directory.isReevePeer(name),
       anyPeer: () => directory.anyReevePeer(random),
       memberCount: () => directory.size,
       request: (member, payload, settled) =>
-        void direct
-          .request(member, SETTINGS_TOPIC, payload, { timeoutMs: REQUEST_TIMEOUT_MS })
+        void requests
+          .ask(member, SETTINGS_TOPIC, payload, { timeoutMs: REQUEST_TIMEOUT_MS })
           .catch((error: CodedError) => error)
           .then((reply) => {
-            if (!this.#isStopped && cluster.state !== 'shutdown') this.#run((now) => settled(now, reply));
+            if (this.#driver.isStopped || cluster.state === 'shutdown') return;
+            this.#driver.run((now) => settled(now, reply));
           }),
-      save: (saved) => this.#store.save(saved),
+      save: () => this.#store.save(),
       changed: (change) => this.#changed(change),
       lookupFinished: () => this.#notify(),
     };
   }
 
-  #run<T>(input: (now: Millis) => T): T {
-    try {
-      return input(systemClock());
-    } finally {
-      this.#schedule();
-    }
-  }
-
-  #schedule(): void {
-    clearTimeout(this.#timer);
-    if (this.#isStopped) return;
-    this.#node.tick(systemClock());
-    const waitMs = this.#node.nextDeadline() - systemClock();
-    if (!Number.isFinite(waitMs)) return;
-    const wake = (): void => {
-      if (this.#store.failure !== undefined) this.#store.save(this.#node.replica);
-      this.#schedule();
-    };
-    this.#timer = startTimer(wake, Math.max(waitMs, 1)).unref();
+  async #answer(from: string, request: Uint8Array): Promise<Uint8Array> {
+    const answer = this.#driver.run((now) => this.#node.answer(now, from, request));
+    if (answer.awaitsDisk(this.#store.onDisk)) await this.#store.whyUnsaved(MAX_REPLY_WAIT_MS);
+    return answer.reply(this.#store.onDisk);
   }
 
   /** Calls the listeners after the protocol has handled its current input. */
   #notify(): void {
     queueMicrotask(() => {
-      for (const listener of this.#isStopped ? [] : this.#listeners) listener();
+      for (const listener of this.#driver.isStopped ? [] : this.#listeners) listener();
     });
   }
 
   #awaitsGreeting(): boolean {
-    const { cluster } = this.#host;
+    const { cluster, clock } = this.#host;
     if (this.#greetingsEndAt === undefined) {
       if (cluster.directory.reevePeers().length === 0) return false;
       const alive = cluster.members().filter(({ status }) => status === 'alive');
       const isMixed = new Set(alive.map(({ agent }) => agent)).size > 1;
-      this.#greetingsEndAt = isMixed ? systemClock() + GREETING_WAIT_MS : 0;
+      this.#greetingsEndAt = isMixed ? clock.now() + GREETING_WAIT_MS : 0;
     }
-    return systemClock() < this.#greetingsEndAt;
+    return clock.now() < this.#greetingsEndAt;
   }
 
   #changed(change: CopyChange): void {
@@ -186,7 +178,7 @@ export class ClusterSettings implements Feature, SettingsSource {
 
   /** Waits for the first lookup, so that a command does not act on a copy of the settings that is about to be replaced. */
   async #catchUp(): Promise<void> {
-    this.#run((now) => this.#node.lookUp(now));
+    this.#driver.run((now) => this.#node.lookUp(now));
     if (this.#node.lookup !== 'running') return;
     let unsubscribe = (): void => {};
     const finished = new Promise<void>((resolve) => {
@@ -194,7 +186,7 @@ export class ClusterSettings implements Feature, SettingsSource {
         if (this.#node.lookup === 'done') resolve();
       });
     });
-    await within(MAX_COMMAND_WAIT_MS, finished);
+    await within(this.#host.clock, MAX_COMMAND_WAIT_MS, finished);
     unsubscribe();
   }
 
@@ -203,34 +195,44 @@ export class ClusterSettings implements Feature, SettingsSource {
     if (this.#node.lookup === 'running') await this.#catchUp();
     const { copy } = this.#node.replica;
     return {
-      node: this.#host.cluster.localMember().name,
+      node: this.#host.nodeName,
       settings: settingRecords(copy),
       bytes: totalSize(copy.live),
-      warnings: this.#warnings(),
+      warnings: this.#warnings(this.#store.failure),
     };
   }
 
   async #write(request: RequestOf<'setting-delete'>, value: string | undefined): Promise<SettingChange> {
     const { key, by } = request;
-    const { cluster, now: date } = this.#host;
+    const { cluster, clock } = this.#host;
     const timeoutMs = Math.min(request.timeoutMs || DEFAULT_SETTING_TIMEOUT_MS, MAX_SETTING_TIMEOUT_MS);
     await this.#catchUp();
-    const confirmations = await new Promise<Confirmations>((resolve) => {
-      this.#run((now) => this.#node.write(now, { key, value, by, at: date().getTime() }, timeoutMs, resolve));
+    let confirm: (result: Confirmations) => void = () => undefined;
+    const confirmed = new Promise<Confirmations>((resolve) => {
+      confirm = resolve;
     });
+    const write = { key, value, by, at: clock.wall() };
+    const entry = this.#driver.run((now) => this.#node.write(now, write, timeoutMs, confirm));
+    const [confirmations, unsaved] = await Promise.all([confirmed, this.#store.whyUnsaved()]);
+    const isSaved = this.#store.onDisk.hasSeen(entry);
     return {
       key,
       ...(value !== undefined && { value }),
       ...countMembers(cluster.members(), confirmations),
-      warnings: this.#warnings(),
+      warnings: [...this.#warnings(isSaved ? undefined : unsaved), ...unsavedWarnings(confirmations)],
     };
   }
 
-  #warnings(): readonly string[] {
+  #warnings(unsaved: string | undefined): readonly string[] {
     const warnings = this.#troubles().map(({ text, next }) => `${text}; ${next}`);
+    if (unsaved !== undefined) {
+      warnings.push(
+        `the settings are not saved yet on this member, so it would lose the last changes in a crash: ${unsaved}; the agent keeps trying`,
+      );
+    }
     if (this.#node.lookup === 'running')
       warnings.push('this agent has not yet compared its settings with the settings of the cluster');
-    if (!this.#store.hasDirectory && !this.#node.replica.copy.isEmpty) {
+    if (!this.#host.stores.hasDirectory && !this.#node.replica.copy.isEmpty) {
       warnings.push(
         "this agent has no state directory and keeps the settings only in memory; if no agent has a state directory and all agents stop at the same time, the settings are lost; set 'state_dir'",
       );
@@ -241,12 +243,7 @@ export class ClusterSettings implements Feature, SettingsSource {
   #troubles(): readonly Pick<HealthProblem, 'text' | 'next'>[] {
     const { live } = this.#node.replica.copy;
     const bytes = totalSize(live);
-    const { failure } = this.#store;
     return [
-      failure !== undefined && {
-        text: failure,
-        next: 'check the free space and the permissions of the state directory',
-      },
       (live.length > MAX_SETTINGS || bytes > MAX_SETTINGS_BYTES) && {
         text: `concurrent changes have enlarged the cluster settings to ${live.length} keys and ${bytes} bytes, but the limits are ${MAX_SETTINGS} keys and ${MAX_SETTINGS_BYTES} bytes`,
         next: "delete keys with 'reeve setting delete'",

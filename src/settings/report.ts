@@ -7,8 +7,8 @@ import type { CopyChange } from './core/replica.ts';
 
 /** Builds the API records and the log lines for cluster settings. */
 
-/** The maximum number of keys that one log line names. */
-const MAX_LOGGED_KEYS = 10;
+/** The maximum number of keys or members that one line names. */
+const MAX_NAMED = 10;
 
 export function settingRecords(copy: Copy): readonly SettingRecord[] {
   return copy.live.map(({ key, value = '', by, node, at }) => ({
@@ -32,9 +32,21 @@ export function countMembers(
     .filter(({ status }) => status === 'alive' || status === 'failed')
     .map((member) => ({ node: member.name, state: confirmations.get(member.name) ?? whyNotAsked(member) }));
   const missing = states
-    .flatMap(({ node, state }) => (state === 'confirmed' ? [] : [{ node, reason: state }]))
+    .flatMap(({ node, state }) =>
+      state === 'confirmed' ? [] : [{ node, reason: state === 'unsaved' ? ('unconfirmed' as const) : state }],
+    )
     .sort((a, b) => compareText(a.node, b.node));
   return { members: states.length, confirmed: states.length - missing.length, missing };
+}
+
+/** Returns a warning that names the members that have a write in memory, but have not saved it in time. */
+export function unsavedWarnings(confirmations: Confirmations): readonly string[] {
+  const names = [...confirmations].flatMap(([name, state]) => (state === 'unsaved' ? [name] : [])).sort();
+  if (names.length === 0) return [];
+  const more = names.length > MAX_NAMED ? ` and ${plural(names.length - MAX_NAMED, 'other member')}` : '';
+  return [
+    `the change is in effect but not saved yet on ${names.slice(0, MAX_NAMED).join(', ')}${more}; run 'reeve health' there to see whether the disk is slow or cannot be written`,
+  ];
 }
 
 function whyNotAsked({ status, agent }: MemberInfo): MissingReason {
@@ -72,7 +84,7 @@ export function lossWarnings({ evicted, discarded }: CopyChange): readonly strin
 }
 
 export function keysText(entries: readonly { readonly key: string }[]): string {
-  const named = entries.slice(0, MAX_LOGGED_KEYS).map(({ key }) => key);
+  const named = entries.slice(0, MAX_NAMED).map(({ key }) => key);
   const more = entries.length - named.length;
   return `${named.join(', ')}${more > 0 ? ` and ${plural(more, 'other key')}` : ''}`;
 }

@@ -1,64 +1,64 @@
-import { join } from 'node:path';
-import { messageOf } from '../base/errors.ts';
-import { StateFile } from '../system/state-file.ts';
+import type { Millis } from '../base/machine.ts';
+import type { Store, Stores } from '../platform/stores.ts';
+import type { Unsaved } from '../platform/writer.ts';
+import { Copy } from './core/copy.ts';
 import { type SavedCopy, savedCopyOf, savedJson } from './core/messages.ts';
 
-const FILE = 'settings.json';
-
 /**
- * Keeps this member's copy of the settings in the state directory. The file is created when the first setting is
- * stored.
+ * Keeps this member's copy of the settings in the state directory, and knows which copy is on disk. The file is created
+ * when the first setting is stored.
  */
 export class SettingsStore {
-  readonly #file: StateFile | undefined;
-  readonly #warn: (text: string) => void;
-  #failure: string | undefined;
+  readonly #store: Store<SavedCopy>;
+  readonly #hasDirectory: boolean;
+  readonly #current: () => SavedCopy;
+  #onDisk: Copy;
 
-  /** @param directory the state directory, or an empty string if the agent has none */
-  constructor(directory: string, warn: (text: string) => void) {
-    this.#file = directory === '' ? undefined : new StateFile(join(directory, FILE), warn);
-    this.#warn = warn;
+  constructor(stores: Stores, current: () => SavedCopy) {
+    this.#hasDirectory = stores.hasDirectory;
+    this.#current = current;
+    this.#store = stores.open({
+      file: 'settings.json',
+      restartKey: 'settings',
+      what: 'settings',
+      subject: 'the cluster settings',
+      consequence: 'this member would lose the last changes in a crash, and does not confirm them',
+      ifUnreadable: 'The agent starts without settings and fetches the settings from other members.',
+      parse: savedCopyOf,
+      current: () => (current().copy.isEmpty ? undefined : savedJson(current())),
+    });
+    // The previous process may have been unable to write.
+    this.#onDisk = (stores.isRestarted ? undefined : this.initial?.copy) ?? Copy.EMPTY;
   }
 
-  get hasDirectory(): boolean {
-    return this.#file !== undefined;
+  get initial(): SavedCopy | undefined {
+    return this.#store.initial;
   }
 
-  /** Describes why the last save failed. Undefined if the last save succeeded. */
-  get failure(): string | undefined {
-    return this.#failure;
+  get failure(): Unsaved {
+    return this.#store.failure;
   }
 
-  /** Returns undefined if there is no usable file. The agent then gets the settings from other members. */
-  load(): SavedCopy | undefined {
-    let reason = 'the file is damaged';
-    try {
-      const found = this.#file?.read();
-      if (found === undefined) return undefined;
-      const saved = savedCopyOf(found.values[0]);
-      if (saved !== undefined) return saved;
-    } catch (error) {
-      reason = messageOf(error);
-    }
-    this.#warn(
-      `Cannot read the cluster settings from '${this.#file?.path}': ${reason}. The agent starts without settings and fetches the settings from other members.`,
-    );
-    return undefined;
+  /** The latest copy that is known to be on disk. Without a state directory, the copy in memory counts. */
+  get onDisk(): Copy {
+    return this.#hasDirectory ? this.#onDisk : this.#current().copy;
   }
 
-  /** Writes the copy and syncs the file to disk. Never throws. */
-  save(saved: SavedCopy): void {
-    const file = this.#file;
-    if (file === undefined) return;
-    let reason: string | undefined;
-    try {
-      if (file.write(() => [savedJson(saved)]) === undefined) reason = 'a newer release wrote the file';
-    } catch (error) {
-      reason = messageOf(error);
-    }
-    const failure = reason && `the cluster settings cannot be saved in '${file.path}': ${reason}`;
-    if (failure !== undefined && this.#failure === undefined)
-      this.#warn(`Changes may be lost in a restart, because ${failure}`);
-    this.#failure = failure;
+  save(): void {
+    this.#track(this.#store.save());
+  }
+
+  /** Waits briefly for the current copy to reach the disk. A missing state directory is not reported. */
+  async whyUnsaved(limitMs?: Millis): Promise<Unsaved> {
+    if (!this.#hasDirectory) return undefined;
+    this.#track(this.#store.saved());
+    return this.#store.whyUnsaved(limitMs);
+  }
+
+  #track(saved: Promise<Unsaved>): void {
+    const { copy } = this.#current();
+    void saved.then((unsaved) => {
+      if (unsaved === undefined) this.#onDisk = copy;
+    });
   }
 }

@@ -3,7 +3,7 @@ import { connect, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
 import type { CheckResult } from '../../api/checks.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import { systemText } from '../../system/errors.ts';
-import { startTimer } from '../../system/timers.ts';
+import { startTimeout } from '../../system/timers.ts';
 import type { CheckSpec } from '../spec.ts';
 
 /** Implements TCP checks. Also provides the name resolution and the timeout for both TCP and HTTP checks. */
@@ -53,14 +53,14 @@ export async function withTimeout(
   const deadline = new AbortController();
   const stop = (): void => deadline.abort(new Error('cancelled because the agent is stopping'));
   const expire = (): void => deadline.abort(new Error(`no answer within ${timeoutMs / 1_000}s`));
-  const timer = startTimer(expire, timeoutMs);
+  const cancel = startTimeout(expire, timeoutMs, true);
   until.addEventListener('abort', stop, { once: true });
   try {
     return await probe(deadline.signal);
   } catch (error) {
     return { verdict: 'failing', text: systemText(error), output: '' };
   } finally {
-    clearTimeout(timer);
+    cancel();
     until.removeEventListener('abort', stop);
   }
 }

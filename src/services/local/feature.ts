@@ -1,5 +1,3 @@
-import { join } from 'node:path';
-import type { AgentConfig } from '../../agent/config/config.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import {
   type LocalServiceRecord,
@@ -9,40 +7,42 @@ import {
   SERVICE_MAINT_REQUEST,
   type ServiceMaintRequest,
 } from '../../api/local-services.ts';
-import type { MaintRecord } from '../../api/maintenance.ts';
+import { type MaintRecord, unsavedMaintNotes } from '../../api/maintenance.ts';
 import type { OperationHandlers } from '../../api/operations.ts';
 import type { LocalService } from '../../api/services.ts';
 import { messageOf } from '../../base/errors.ts';
+import type { CheckConfig } from '../../checks/config.ts';
 import { AgentChecks } from '../../checks/feature.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
 import type { QueryEvent } from '../../events/event.ts';
 import type { Feature } from '../../feature/feature.ts';
-import type { RestartState, StartupHost } from '../../feature/host.ts';
+import type { StartupHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import { answerMaintQuery } from '../../maintenance/feature.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
+import type { Cancel } from '../../platform/clock.ts';
+import { MAX_EXPIRY_WAIT_MS } from '../../platform/expiry.ts';
 import { withServicesTag } from '../config.ts';
 import { checkProblem, serviceProblems, worstCheck } from './health.ts';
 import { type ConfiguredServices, expiryOf, ServiceRegistry } from './registry.ts';
 import { assignCheck, type ServiceSpec } from './spec.ts';
 import { ServiceStore } from './store.ts';
 
-/**
- * The file in the state directory that stores the registered services, and records which services are in maintenance
- * mode.
- */
-const FILE = 'registered-services.json';
-/**
- * The maximum delay of the expiry timer. Expiry times are rechecked at least this often, because the wall clock can be
- * changed.
- */
-const MAX_EXPIRY_WAIT_MS = 30_000;
+/** An expiry that is noticed later than this indicates that the agent was stalled. */
+const MAX_ON_TIME_MS = 250;
+/** After a stall, a renewal that is waiting has this long to complete its RPC handshake. */
+const STALL_GRACE_MS = 1_000;
+
+export interface ServicesConfig {
+  readonly services: readonly ServiceSpec[];
+  readonly checks: readonly CheckConfig[];
+  readonly values: { readonly protocol: number; readonly remote_maint: boolean };
+}
 
 /**
  * Manages the services of this host. Combines the configuration, registrations, checks and maintenance, and publishes
  * the result. Create this feature before the node, so that the node's first announcement includes the services.
  */
-export class HostServices implements Feature {
+export class HostServices implements Feature<ServicesConfig> {
   readonly operations = {
     'local-services': () => ({ node: this.#node, services: this.#list() }),
     'service-register': (request) => this.#register(request),
@@ -51,10 +51,10 @@ export class HostServices implements Feature {
   } satisfies Partial<OperationHandlers>;
   readonly queries = {
     [SERVICE_MAINT_QUERY]: (query: QueryEvent) =>
-      answerMaintQuery(this.#host, query, SERVICE_MAINT_REQUEST, (request) => {
+      answerMaintQuery(this.#host, query, SERVICE_MAINT_REQUEST, async (request, diskWaitMs) => {
         // Return only the first instance's record, because a query response is small. The other records differ only in
         // their ID.
-        const [first] = this.#setMaintenance(request);
+        const [first] = await this.#setMaintenance(request, diskWaitMs);
         return { ...(first as MaintRecord), service: request.service };
       }),
   };
@@ -63,41 +63,37 @@ export class HostServices implements Feature {
    * check that belongs to a service has a different effect from a check of the whole host.
    */
   readonly checks: AgentChecks;
-  readonly #host: StartupHost;
+  readonly #host: StartupHost<ServicesConfig>;
   readonly #node: string;
   readonly #store: ServiceStore;
   readonly #registry: ServiceRegistry;
-  #expiryTimer: Timer | undefined;
+  #cancelExpiry: Cancel | undefined;
+  #graceEndsAt: number | undefined;
   #publishError: string | undefined;
 
-  constructor(host: StartupHost) {
-    const config = host.config();
-    const { state_dir: directory } = config.values;
+  constructor(host: StartupHost<ServicesConfig>) {
     const log = (level: 'INFO' | 'WARN', text: string): void => host.log.write(level, 'agent', oneLine(text));
     this.#host = host;
-    this.#node = config.nodeName;
-    this.#store = new ServiceStore(directory === '' ? '' : join(directory, FILE), (text) =>
-      log('WARN', text),
-    );
-    const saved = this.#store.read(host.restartState?.['registered-services']);
+    this.#node = host.nodeName;
+    this.#store = new ServiceStore(host, () => this.#registry.saved);
     const onMaintenance = (text: string, by?: string): void => {
       log('INFO', `Maintenance ${text}`);
       host.history.maint(text, by);
     };
-    const now = (): number => host.now().getTime();
-    this.#registry = new ServiceRegistry({ now, log, onMaintenance }, configuredIn(config), saved);
-    if (saved.registrations.length + saved.maintenance.length > 0) this.#store.save(this.#registry.saved);
+    const parts = { clock: host.clock, log, onMaintenance };
+    this.#registry = new ServiceRegistry(parts, configuredIn(host.config()), this.#store.initial);
+    this.#store.save();
     this.checks = new AgentChecks(host, this.#checkSpecs());
     this.checks.onChange(() => this.#publish());
     this.#publish();
     this.#scheduleExpiry();
   }
 
-  async prepareReload(config: AgentConfig): Promise<void> {
+  async prepareReload(config: ServicesConfig): Promise<void> {
     this.#host.localServices.check(this.#withHealth(this.#registry.preview(configuredIn(config))));
   }
 
-  reload(config: AgentConfig): void {
+  reload(config: ServicesConfig): void {
     this.#registry.reconfigure(configuredIn(config));
     this.#commit();
   }
@@ -107,7 +103,7 @@ export class HostServices implements Feature {
    * maintenance mode, because an operator may have stopped those services.
    */
   recheck(until: AbortSignal): () => readonly string[] {
-    const isInService = (id: string): boolean => !this.#registry.maintenance.has(id);
+    const isInService = (id: string): boolean => this.#registry.maintenanceOf(id) === undefined;
     return this.checks.recheck(until, ({ services }) => services?.some(isInService) ?? true);
   }
 
@@ -128,16 +124,12 @@ export class HostServices implements Feature {
     return [{ what: 'service', severity: 'critical', text, next }, ...problems];
   }
 
-  finalRestartState(): RestartState {
-    return { 'registered-services': this.#registry.saved };
-  }
-
   stop(): void {
-    clearTimeout(this.#expiryTimer);
+    this.#cancelExpiry?.();
     this.#store.flush();
   }
 
-  #register(request: RegisterRequest): RegistrationRecord {
+  async #register(request: RegisterRequest): Promise<RegistrationRecord> {
     const checksBefore = this.#checkSpecs();
     const ownCheck = () => this.#registry.registrations.get(request.id ?? request.name)?.ownCheck;
     const previousCheck = ownCheck();
@@ -146,8 +138,8 @@ export class HostServices implements Feature {
       withServicesTag(services, this.#host.tags.current, protocol);
     });
     if (result.outcome === 'renewed') {
-      if (result.expires !== undefined) this.#store.saveSoon(() => this.#registry.saved);
-      return { node: this.#node, ...result, notes: [] };
+      if (result.expires !== undefined) this.#store.saveSoon();
+      return { node: this.#node, ...result, notes: await this.#unsavedNotes('registration') };
     }
     // If the check's target has changed, the check tests a different process. Discard the previous result.
     if (previousCheck !== undefined && previousCheck.target !== ownCheck()?.target)
@@ -160,35 +152,45 @@ export class HostServices implements Feature {
         ({ name }) =>
           `the check '${name}' now affects only this service; it affects the whole host again when the service is deregistered`,
       );
-    return { node: this.#node, ...result, notes: [...notes, ...this.#unsavedNotes('the registration')] };
+    if (!this.#host.stores.hasDirectory)
+      notes.push("the registration will be lost when the agent stops: there is no 'state_dir'");
+    return { node: this.#node, ...result, notes: [...notes, ...(await this.#unsavedNotes('registration'))] };
   }
 
-  #deregister(id: string): RegistrationRecord {
+  async #deregister(id: string): Promise<RegistrationRecord> {
     this.#registry.deregister(id);
     this.#commit();
-    return { node: this.#node, id, outcome: 'deregistered', notes: [] };
+    return {
+      node: this.#node,
+      id,
+      outcome: 'deregistered',
+      notes: await this.#unsavedNotes('deregistration'),
+    };
   }
 
-  #setMaintenance(request: ServiceMaintRequest): readonly MaintRecord[] {
+  async #setMaintenance(request: ServiceMaintRequest, diskWaitMs?: number): Promise<readonly MaintRecord[]> {
     const ids = this.#registry.setMaintenance(request);
     this.#commit();
-    return ids.map((id) => this.#maintRecord(id));
+    const unsaved = await this.#store.whyUnsaved(diskWaitMs);
+    return ids.map((id) => this.#maintRecord(id, unsaved));
   }
 
-  #maintRecord(id: string): MaintRecord {
-    const maintenance = this.#registry.maintenance.get(id);
-    if (maintenance === undefined) return { node: this.#node, service: id, on: false, notes: [] };
-    const { id: service, ...facts } = maintenance;
-    return { node: this.#node, service, on: true, ...facts, notes: this.#unsavedNotes('maintenance mode') };
+  #maintRecord(service: string, unsaved: string | undefined): MaintRecord {
+    const maintenance = this.#registry.maintenanceOf(service);
+    const on = maintenance !== undefined;
+    const notes = unsavedMaintNotes(on, this.#host.stores.hasDirectory, unsaved);
+    const { id: _, ...facts } = maintenance ?? { id: service };
+    return { node: this.#node, service, on, ...facts, notes };
   }
 
-  #unsavedNotes(subject: string): readonly string[] {
-    const why = this.#store.whyUnsaved;
-    return why === undefined ? [] : [`${subject} will be lost when the agent stops: ${why}`];
+  async #unsavedNotes(change: string): Promise<readonly string[]> {
+    const why = await this.#store.whyUnsaved();
+    if (why === undefined) return [];
+    return [`the ${change} is not saved yet, so a crash would undo it: ${why}; the agent keeps trying`];
   }
 
   #list(): readonly LocalServiceRecord[] {
-    const { all, registrations, maintenance } = this.#registry;
+    const { all, registrations } = this.#registry;
     const verdicts = this.checks.verdicts();
     const records = this.checks.operations.checks();
     return all.map((service): LocalServiceRecord => {
@@ -202,7 +204,7 @@ export class HostServices implements Feature {
         checks: service.checks,
         ...(problem !== undefined && { check_problem: problem }),
         ...(registration && expiryOf(registration)),
-        ...(maintenance.has(id) && { maintenance: this.#maintRecord(id) }),
+        ...(this.#registry.maintenanceOf(id) && { maintenance: this.#maintRecord(id, this.#store.failure) }),
       };
     });
   }
@@ -219,17 +221,18 @@ export class HostServices implements Feature {
    * Saves and applies a change to the registry. The services are published as a side effect of replacing the checks.
    */
   #commit(): void {
-    this.#store.save(this.#registry.saved);
+    this.#store.save();
     this.checks.replace(this.#checkSpecs());
     this.#scheduleExpiry();
   }
 
   #withHealth(services: readonly ServiceSpec[]): readonly LocalService[] {
     const verdicts = this.checks.verdicts();
-    const { maintenance } = this.#registry;
     return services.map((service) => ({
       definition: service.definition,
-      health: maintenance.has(service.definition.id) ? 'maintenance' : worstCheck(service, verdicts).verdict,
+      health: this.#registry.maintenanceOf(service.definition.id)
+        ? 'maintenance'
+        : worstCheck(service, verdicts).verdict,
     }));
   }
 
@@ -244,16 +247,25 @@ export class HostServices implements Feature {
   }
 
   #scheduleExpiry(): void {
-    clearTimeout(this.#expiryTimer);
-    const waitMs = this.#registry.nextExpiry - this.#host.now().getTime();
-    if (waitMs === Infinity) return;
-    this.#expiryTimer = startTimer(
-      () => (this.#registry.expire() ? this.#commit() : this.#scheduleExpiry()),
-      Math.max(0, Math.min(waitMs, MAX_EXPIRY_WAIT_MS)),
-    ).unref();
+    const { clock } = this.#host;
+    const { leftMs } = this.#registry;
+    this.#cancelExpiry?.();
+    if (leftMs > 0) this.#graceEndsAt = undefined;
+    if (leftMs === Infinity) return;
+    const waitMs = this.#graceEndsAt === undefined ? leftMs : this.#graceEndsAt - clock.now();
+    this.#cancelExpiry = clock.after(Math.min(waitMs, MAX_EXPIRY_WAIT_MS), () => this.#expire());
+  }
+
+  #expire(): void {
+    const isAfterStall = this.#graceEndsAt === undefined && this.#registry.leftMs < -MAX_ON_TIME_MS;
+    this.#graceEndsAt = isAfterStall ? this.#host.clock.now() + STALL_GRACE_MS : undefined;
+    if (!isAfterStall && this.#registry.expire()) this.#commit();
+    else this.#scheduleExpiry();
+    // A step of the wall clock moves the saved expiry times.
+    this.#store.saveSoon();
   }
 }
 
-function configuredIn({ services, checks }: AgentConfig): ConfiguredServices {
+function configuredIn({ services, checks }: ServicesConfig): ConfiguredServices {
   return { services, checkNames: checks.map(({ spec }) => spec.name) };
 }

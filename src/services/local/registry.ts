@@ -4,6 +4,7 @@ import { sanitizeReason } from '../../api/maintenance.ts';
 import { MAX_SERVICES } from '../../api/services.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
+import { Expiry, type ExpiryClock } from '../../platform/expiry.ts';
 import { unknownCheckProblem } from '../config.ts';
 import { type RegisteredService, registeredService } from './registration.ts';
 import type { ServiceSpec } from './spec.ts';
@@ -22,13 +23,16 @@ export interface ConfiguredServices {
 }
 
 export interface Registration extends RegisteredService {
-  /** The wall-clock time, in milliseconds, at which the TTL ends. `Infinity` if the registration has no TTL. */
-  readonly expiresAt: number;
+  /** The end of the TTL. Undefined if the registration has no TTL. */
+  readonly expiry: Expiry | undefined;
+}
+
+interface Maintenance extends Omit<ServiceMaintenance, 'until'> {
+  readonly expiry: Expiry | undefined;
 }
 
 export interface RegistryParts {
-  /** Returns the wall-clock time in milliseconds. */
-  readonly now: () => number;
+  readonly clock: ExpiryClock;
   readonly log: (level: 'INFO' | 'WARN', text: string) => void;
   /**
    * Records that maintenance mode has started or ended. `text` completes a message that begins with the word
@@ -45,7 +49,7 @@ export class ServiceRegistry {
   readonly #parts: RegistryParts;
   #configured: ConfiguredServices;
   readonly #registrations = new Map<string, Registration>();
-  readonly #maintenance = new Map<string, ServiceMaintenance>();
+  readonly #maintenance = new Map<string, Maintenance>();
 
   constructor(parts: RegistryParts, configured: ConfiguredServices, saved: SavedServices) {
     this.#parts = parts;
@@ -54,8 +58,9 @@ export class ServiceRegistry {
       try {
         const service = registeredService(request);
         this.#requireFreeSlot(service.definition.id);
-        const expiresAt = expires === undefined ? Infinity : Date.parse(expires);
-        this.#registrations.set(service.definition.id, { ...service, expiresAt });
+        // If the clock was set back, a registration must still end within its TTL.
+        const end = Math.min(Date.parse(expires ?? ''), parts.clock.wall() + (request.ttlMs ?? Infinity));
+        this.#registrations.set(service.definition.id, { ...service, expiry: this.#expiryAt(end) });
       } catch (error) {
         parts.log(
           'WARN',
@@ -63,7 +68,8 @@ export class ServiceRegistry {
         );
       }
     }
-    for (const maintenance of saved.maintenance) this.#maintenance.set(maintenance.id, maintenance);
+    for (const { until = '', ...maintenance } of saved.maintenance)
+      this.#maintenance.set(maintenance.id, { ...maintenance, expiry: this.#expiryAt(Date.parse(until)) });
     this.#endOrphanedMaintenance();
     this.expire();
   }
@@ -76,9 +82,10 @@ export class ServiceRegistry {
     return this.#registrations;
   }
 
-  /** The maintenance record of each service that is in maintenance mode, keyed by service ID. */
-  get maintenance(): ReadonlyMap<string, ServiceMaintenance> {
-    return this.#maintenance;
+  /** Returns undefined if the service is not in maintenance mode. */
+  maintenanceOf(id: string): ServiceMaintenance | undefined {
+    const maintenance = this.#maintenance.get(id);
+    return maintenance && savedMaintenance(maintenance);
   }
 
   get saved(): SavedServices {
@@ -87,16 +94,13 @@ export class ServiceRegistry {
         request: one.request,
         ...expiryOf(one),
       })),
-      maintenance: [...this.#maintenance.values()],
+      maintenance: [...this.#maintenance.values()].map(savedMaintenance),
     };
   }
 
-  /** The next time at which a registration or a maintenance period expires, or `Infinity` if nothing expires. */
-  get nextExpiry(): number {
-    return Math.min(
-      ...[...this.#registrations.values()].map(({ expiresAt }) => expiresAt),
-      ...[...this.#maintenance.values()].map(endOf),
-    );
+  /** The time until a registration or a maintenance period expires, or `Infinity` if nothing expires. */
+  get leftMs(): number {
+    return Math.min(...[...this.#registrations.values(), ...this.#maintenance.values()].map(leftMsOf));
   }
 
   /**
@@ -114,7 +118,10 @@ export class ServiceRegistry {
     const previous = this.#registrations.get(id);
     const isSame = isDeepStrictEqual(previous?.request, request);
     if (!isSame) validate([...this.all.filter((other) => other !== previous), service]);
-    const registration = { ...service, expiresAt: this.#parts.now() + (request.ttlMs ?? Infinity) };
+    const registration = {
+      ...service,
+      expiry: this.#expiryAt(this.#parts.clock.wall() + (request.ttlMs ?? Infinity)),
+    };
     this.#registrations.set(id, registration);
     const change = previous === undefined ? 'registered' : 'updated';
     if (!isSame) this.#parts.log('INFO', `Service '${id}' is ${change}, with port ${port}`);
@@ -155,14 +162,14 @@ export class ServiceRegistry {
       const known = definitions.flatMap(({ id, name }) => [name, id]);
       throw refusal(`This host has no service with the name or ID '${service}'${guess(service, known)}`);
     }
-    const now = this.#parts.now();
+    const now = this.#parts.clock.wall();
     const by = sanitizeReason(request.by) || 'an unknown user';
     const reason = sanitizeReason(request.reason);
-    const end = forMs > 0 && { until: new Date(now + Math.min(forMs, MAX_MAINTENANCE_MS)).toISOString() };
+    const expiry = this.#expiryAt(now + (forMs > 0 ? Math.min(forMs, MAX_MAINTENANCE_MS) : Infinity));
     for (const id of ids) {
       if (on) {
         const since = this.#maintenance.get(id)?.since ?? new Date(now).toISOString();
-        this.#maintenance.set(id, { id, reason, by, since, ...end });
+        this.#maintenance.set(id, { id, reason, by, since, expiry });
         this.#parts.onMaintenance(`of service '${id}' begins, by ${by}${reason && `: ${reason}`}`, by);
       } else if (this.#maintenance.delete(id))
         this.#parts.onMaintenance(`of service '${id}' ends, by ${by}`, by);
@@ -206,24 +213,23 @@ export class ServiceRegistry {
 
   /** Removes expired registrations and ends expired maintenance periods. Returns true if anything changed. */
   expire(): boolean {
-    const now = this.#parts.now();
     const before = this.#registrations.size + this.#maintenance.size;
     for (const [id, registration] of this.#registrations) {
-      // If the clock was set back, a registration must still end within its TTL.
-      const latest = now + (registration.request.ttlMs ?? Infinity);
-      if (registration.expiresAt > latest)
-        this.#registrations.set(id, { ...registration, expiresAt: latest });
-      if (registration.expiresAt > now) continue;
+      if (leftMsOf(registration) > 0) continue;
       this.#registrations.delete(id);
       this.#parts.log('WARN', `Service '${id}' is deregistered, because it was not renewed within its TTL`);
     }
     for (const [id, maintenance] of this.#maintenance) {
-      if (endOf(maintenance) > now) continue;
+      if (leftMsOf(maintenance) > 0) continue;
       this.#maintenance.delete(id);
       this.#parts.onMaintenance(`of service '${id}' ends: its duration has expired`);
     }
     this.#endOrphanedMaintenance();
     return this.#registrations.size + this.#maintenance.size < before;
+  }
+
+  #expiryAt(wall: number): Expiry | undefined {
+    return Number.isFinite(wall) ? new Expiry(this.#parts.clock, wall) : undefined;
   }
 
   #isConfigured(id: string): boolean {
@@ -252,12 +258,16 @@ export class ServiceRegistry {
 }
 
 /** Returns the `expires` field for a record, or no field if the registration has no TTL. */
-export function expiryOf({ expiresAt }: Registration): { readonly expires?: string } {
-  return Number.isFinite(expiresAt) ? { expires: new Date(expiresAt).toISOString() } : {};
+export function expiryOf({ expiry }: Registration): { readonly expires?: string } {
+  return expiry === undefined ? {} : { expires: expiry.time };
 }
 
-function endOf({ until }: ServiceMaintenance): number {
-  return until === undefined ? Infinity : Date.parse(until);
+function savedMaintenance({ expiry, ...facts }: Maintenance): ServiceMaintenance {
+  return expiry === undefined ? facts : { ...facts, until: expiry.time };
+}
+
+function leftMsOf({ expiry }: Registration | Maintenance): number {
+  return expiry?.leftMs ?? Infinity;
 }
 
 function guess(word: string, known: readonly string[]): string {

@@ -1,10 +1,11 @@
+import { isDeepStrictEqual } from 'node:util';
 import { REGISTER_REQUEST } from '../../api/local-services.ts';
 import * as s from '../../api/schema.ts';
-import { messageOf } from '../../base/errors.ts';
-import { StateFile } from '../../system/state-file.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
+import type { Cancel, Clock } from '../../platform/clock.ts';
+import type { Store, Stores } from '../../platform/stores.ts';
+import type { Unsaved } from '../../platform/writer.ts';
 
-/** The maximum delay before a renewed TTL is saved. Renewals are batched, because each save waits for the disk. */
+/** The maximum delay before a renewed TTL is saved. Renewals are batched, so that they do not keep the disk busy. */
 const MAX_SAVE_DELAY_MS = 1_000;
 
 const SERVICE_MAINTENANCE = s.object({
@@ -26,66 +27,85 @@ const NOTHING_SAVED: SavedServices = { registrations: [], maintenance: [] };
 
 /** The state file that preserves registered services and the maintenance state of services across restarts. */
 export class ServiceStore {
-  readonly #file: StateFile | undefined;
-  readonly #warn: (text: string) => void;
-  #error: string | undefined;
-  #unsaved: (() => SavedServices) | undefined;
-  #timer: Timer | undefined;
+  readonly initial: SavedServices;
+  readonly #clock: Clock;
+  readonly #hasDirectory: boolean;
+  readonly #store: Store<SavedServices>;
+  readonly #current: () => SavedServices;
+  #written: SavedServices;
+  /** The save of the latest change other than a renewal, until that change is known to be on disk. */
+  #change: Promise<Unsaved> | undefined;
+  #cancelDelay: Cancel | undefined;
 
-  /** @param path the path of the state file, or an empty string if the agent has no state directory */
-  constructor(path: string, warn: (text: string) => void) {
-    this.#file = path === '' ? undefined : new StateFile(path, warn);
-    this.#warn = warn;
+  constructor(
+    { clock, stores }: { readonly clock: Clock; readonly stores: Stores },
+    current: () => SavedServices,
+  ) {
+    this.#clock = clock;
+    this.#hasDirectory = stores.hasDirectory;
+    this.#current = current;
+    this.#store = stores.open({
+      file: 'registered-services.json',
+      restartKey: 'registered-services',
+      what: 'state',
+      subject: 'the registered services and their maintenance state',
+      consequence: 'a crash would undo the last changes',
+      ifUnreadable:
+        'This node starts without registered services and with no service in maintenance. Register the services again.',
+      parse: (json) => s.parse(SAVED_SERVICES, json),
+      current: (isRestart) => {
+        const state = current();
+        // An older release that takes over would treat a missing value as damaged.
+        return isRestart || state.registrations.length + state.maintenance.length > 0 ? state : undefined;
+      },
+    });
+    this.initial = this.#store.initial ?? NOTHING_SAVED;
+    this.#written = this.initial;
+    // The previous process may have been unable to write.
+    if (stores.isRestarted) this.#change = Promise.resolve(undefined);
   }
 
-  /** The reason why the last change was not saved. Undefined if the change was saved. */
-  get whyUnsaved(): string | undefined {
-    return this.#file === undefined ? "there is no 'state_dir'" : this.#error;
+  get failure(): Unsaved {
+    return this.#store.failure;
   }
 
-  /**
-   * @param inherited the state that the previous process passed on in a planned restart. This state overrides the file.
-   */
-  read(inherited: unknown): SavedServices {
-    try {
-      const values = inherited === undefined ? this.#file?.read()?.values : [inherited];
-      const saved = values === undefined ? NOTHING_SAVED : s.parse(SAVED_SERVICES, values[0]);
-      if (saved === undefined) throw new Error('the content is not valid');
-      return saved;
-    } catch (error) {
-      this.#warn(
-        `Cannot read '${this.#file?.path}': ${messageOf(error)}. This node starts without registered services and with no service in maintenance. Register the services again.`,
-      );
-      return NOTHING_SAVED;
-    }
+  /** Saves the current state, unless it is the state that was saved last. */
+  save(): void {
+    const change = this.#saveIfChanged();
+    if (change === undefined) return;
+    this.#change = change;
+    void change.then((unsaved) => this.#settle(change, unsaved));
   }
 
-  save(state: SavedServices): void {
-    clearTimeout(this.#timer);
-    this.#unsaved = undefined;
-    const file = this.#file;
-    if (file === undefined) return;
-    const previousError = this.#error;
-    this.#error = undefined;
-    try {
-      if (state.registrations.length + state.maintenance.length === 0) file.remove();
-      else if (file.write(() => [state]) === undefined) this.#error = `a newer release wrote '${file.path}'`;
-    } catch (error) {
-      this.#error = messageOf(error);
-      if (previousError !== undefined) return;
-      this.#warn(
-        `Cannot save registered services and their maintenance state, so changes will not survive a restart: ${this.#error}`,
-      );
-    }
+  /** Saves expiry times that have moved, after a delay. */
+  saveSoon(): void {
+    this.#cancelDelay ??= this.#clock.after(MAX_SAVE_DELAY_MS, () => this.flush());
   }
 
-  saveSoon(state: () => SavedServices): void {
-    if (this.#unsaved === undefined) this.#timer = startTimer(() => this.flush(), MAX_SAVE_DELAY_MS).unref();
-    this.#unsaved = state;
-  }
-
-  /** Completes a save that `saveSoon` has delayed. */
+  /** Begins a save that `saveSoon` has delayed. */
   flush(): void {
-    if (this.#unsaved !== undefined) this.save(this.#unsaved());
+    void this.#saveIfChanged();
+  }
+
+  /** Waits briefly for the latest `save`, but not for renewals. A missing state directory is not reported. */
+  async whyUnsaved(limitMs?: number): Promise<Unsaved> {
+    const change = this.#change;
+    if (change === undefined || !this.#hasDirectory) return undefined;
+    const unsaved = await this.#store.whyUnsaved(limitMs);
+    this.#settle(change, unsaved);
+    return this.#change === undefined ? undefined : unsaved;
+  }
+
+  #settle(change: Promise<Unsaved>, unsaved: Unsaved): void {
+    if (unsaved === undefined && this.#change === change) this.#change = undefined;
+  }
+
+  #saveIfChanged(): Promise<Unsaved> | undefined {
+    this.#cancelDelay?.();
+    this.#cancelDelay = undefined;
+    const state = this.#current();
+    if (isDeepStrictEqual(state, this.#written)) return undefined;
+    this.#written = state;
+    return this.#store.save();
   }
 }

@@ -3,14 +3,17 @@ import type { Millis } from '../../base/machine.ts';
 import type { Copy, Entry } from './copy.ts';
 import type { ExchangeResult } from './exchanges.ts';
 
+/** An `unsaved` member has the write only in memory. */
+type State = 'confirmed' | 'unsaved' | MissingReason;
+
 /** The state of one write on each member that was asked to confirm the write, including the writer. */
-export type Confirmations = ReadonlyMap<string, 'confirmed' | MissingReason>;
+export type Confirmations = ReadonlyMap<string, State>;
 
 /** Collects the members' answers for one write. */
 export class Confirmation {
   readonly deadline: Millis;
   readonly #entry: Entry;
-  readonly #states: Map<string, 'confirmed' | MissingReason>;
+  readonly #states: Map<string, State>;
   readonly #pending: Set<string>;
 
   constructor(entry: Entry, members: readonly string[], deadline: Millis) {
@@ -20,7 +23,7 @@ export class Confirmation {
     this.#pending = new Set(members);
   }
 
-  /** The members that have not answered yet. */
+  /** The members that have not answered yet, or that have not saved the write. */
   get pending(): ReadonlySet<string> {
     return this.#pending;
   }
@@ -29,12 +32,17 @@ export class Confirmation {
   exchanged(member: string, result: ExchangeResult, own: Copy): void {
     if (result === 'failed') return;
     if (result === 'unsupported') this.settle(member, result);
+    else if (result.copy.hasSeen(this.#entry)) {
+      const state = this.#stateIn(result.copy);
+      if (state === 'superseded' || (result.savedSeq ?? Infinity) >= this.#entry.seq)
+        this.settle(member, state);
+      else if (this.#pending.has(member)) this.#states.set(member, 'unsaved');
+    }
     // If this member has discarded its copy, the peer will never see the write.
-    else if (result.copy.hasSeen(this.#entry) || !own.hasSeen(this.#entry))
-      this.settle(member, this.#stateIn(result.copy));
+    else if (!own.hasSeen(this.#entry)) this.settle(member, this.#stateIn(result.copy));
   }
 
-  settle(member: string, state: 'confirmed' | MissingReason): void {
+  settle(member: string, state: State): void {
     if (this.#pending.delete(member)) this.#states.set(member, state);
   }
 

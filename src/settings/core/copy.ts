@@ -96,7 +96,12 @@ export class Copy {
   }
 
   hasSeen({ writer, seq }: Entry): boolean {
-    return (this.writers.get(writer)?.seq ?? 0) >= seq;
+    return this.seqOf(writer) >= seq;
+  }
+
+  /** The number of the writer's last write that this copy has seen, or 0. */
+  seqOf(writer: string): number {
+    return this.writers.get(writer)?.seq ?? 0;
   }
 
   /**

@@ -8,8 +8,15 @@ import type { Replica } from './replica.ts';
 
 export const MAX_CONCURRENT_EXCHANGES = 16;
 
-/** The copy that the peer has after an exchange, or the reason why the exchange failed. */
-export type ExchangeResult = { readonly copy: Copy; readonly isCurrent: boolean } | 'unsupported' | 'failed';
+/** The state of the peer after an exchange. */
+export interface PeerState {
+  readonly copy: Copy;
+  readonly isCurrent: boolean;
+  /** See `SyncMessage.savedSeq`. */
+  readonly savedSeq: number | undefined;
+}
+
+export type ExchangeResult = PeerState | 'unsupported' | 'failed';
 
 export type RequestSettled = (now: Millis, reply: Uint8Array | CodedError) => void;
 
@@ -54,10 +61,10 @@ export class Exchanges {
 
   #send(member: string, sendsCopy: boolean): void {
     const { replica, counters, isCurrent, request, receive } = this.#parts;
-    const { copy: sent, age, lastWrite } = replica;
+    const { copy: sent, age, lastWrite, writerId: writer } = replica;
     const content = sendsCopy ? { copy: sent } : { write: lastWrite };
     counters.add('settings-requests');
-    const payload = encodeMessage({ digest: sent.digest, age, isCurrent: isCurrent(), ...content });
+    const payload = encodeMessage({ digest: sent.digest, age, isCurrent: isCurrent(), writer, ...content });
     request(member, payload, (now, bytes) => {
       if (!(bytes instanceof Uint8Array)) {
         counters.add('settings-requests-failed');
@@ -73,7 +80,7 @@ export class Exchanges {
       }
       receive(now, reply);
       if (!sendsCopy && copy !== sent && copy.digest !== replica.copy.digest) this.#send(member, true);
-      else this.#finish(now, member, { copy, isCurrent: reply.isCurrent });
+      else this.#finish(now, member, { copy, isCurrent: reply.isCurrent, savedSeq: reply.savedSeq });
     });
   }
 

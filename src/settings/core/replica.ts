@@ -49,8 +49,8 @@ export interface CopyChange {
 export interface ReplicaParts {
   readonly self: string;
   readonly random: Random;
-  /** Stores the copy. A peer receives a confirmation only after this function has returned. */
-  save(saved: SavedCopy): void;
+  /** Begins to store the copy and its age. */
+  save(): void;
   changed(change: CopyChange): void;
 }
 
@@ -88,6 +88,11 @@ export class Replica {
 
   get age(): Millis {
     return this.#age;
+  }
+
+  /** Empty if this process has not written yet. */
+  get writerId(): string {
+    return this.#writer?.id ?? '';
   }
 
   /** This member's latest write, if the copy has not changed since that write. */
@@ -172,7 +177,7 @@ export class Replica {
       this.#lastWrite = undefined;
     }
     this.#savedAge = this.#age;
-    this.#parts.save({ copy: this.#copy, age: this.#age });
+    this.#parts.save();
     if (isChanged) this.#parts.changed({ before, after, evicted: [], ...notes });
   }
 }

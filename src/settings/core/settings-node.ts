@@ -3,7 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import { shuffle } from '../../base/random.ts';
 import { Confirmation, type Confirmations } from './confirmation.ts';
-import type { Entry } from './copy.ts';
+import type { Copy, Entry } from './copy.ts';
 import { type ExchangeResult, Exchanges, type RequestSettled } from './exchanges.ts';
 import { Lookup } from './lookup.ts';
 import { decodeMessage, encodeMessage, type SavedCopy, type SyncMessage } from './messages.ts';
@@ -38,6 +38,14 @@ export interface SettingsParts extends ReplicaParts {
   /** Sends a request. The implementation must call `settled` exactly once, and only after `request` has returned. */
   request(member: string, payload: Uint8Array, settled: RequestSettled): void;
   lookupFinished(): void;
+}
+
+/** A request that has been applied in memory. The reply depends on how much of the copy is on disk. */
+export interface Answer {
+  /** True if the requester may be waiting for the confirmation of a write that `onDisk` lacks. */
+  awaitsDisk(onDisk: Copy): boolean;
+  /** @throws CodedError `ERR_SETTING_UNSAVED` if the requester would mistake the reply for a confirmation */
+  reply(onDisk: Copy): Uint8Array;
 }
 
 /**
@@ -148,11 +156,11 @@ export class SettingsNode {
   }
 
   /**
-   * Answers a peer's request.
+   * Applies a peer's request.
    *
    * @throws CodedError `ERR_SETTING_MESSAGE`
    */
-  answer(now: Millis, payload: Uint8Array): Uint8Array {
+  answer(now: Millis, from: string, payload: Uint8Array): Answer {
     const request = decodeMessage(payload);
     if (request === undefined) {
       this.counters.add('drop:settings-message');
@@ -163,7 +171,18 @@ export class SettingsNode {
     const isSame = copy.digest === request.digest;
     if (isSame && request.isCurrent && !copy.isEmpty) this.#lookup.finish();
     const isCurrent = this.#lookup.state === 'done';
-    return encodeMessage({ digest: copy.digest, age, isCurrent, copy: isSame ? undefined : copy });
+    const message = { digest: copy.digest, age, isCurrent, copy: isSame ? undefined : copy };
+    const { writer } = request;
+    const writers = writer === undefined ? [...copy.writers.keys()] : [writer];
+    const awaitsDisk = (onDisk: Copy): boolean => writers.some((id) => onDisk.seqOf(id) < copy.seqOf(id));
+    const reply = (onDisk: Copy): Uint8Array => {
+      if (!awaitsDisk(onDisk)) return encodeMessage(message);
+      if (writer !== undefined) return encodeMessage({ ...message, savedSeq: onDisk.seqOf(writer) });
+      // An older release takes every reply as a confirmation. The copies still meet if this member is the requester.
+      if (!isSame) this.#exchanges.add([from]);
+      throw new CodedError('ERR_SETTING_UNSAVED', 'this member has not saved the cluster settings yet');
+    };
+    return { awaitsDisk, reply };
   }
 
   nextDeadline(): Millis {

@@ -68,7 +68,7 @@ const BUGS: readonly Mutation[] = [
   {
     name: 'the copy is not saved',
     file: REPLICA,
-    from: 'this.#parts.save({ copy: this.#copy, age: this.#age });',
+    from: 'this.#parts.save();',
     to: '',
   },
   {

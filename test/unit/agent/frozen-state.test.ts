@@ -6,6 +6,8 @@ import { DutyStateFile } from '../../../src/duties/state-file.ts';
 import { GuardStateFile } from '../../../src/feature/guard-state.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { runFile } from '../../../src/process/history-file.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { testStores } from '../../support/platform.ts';
 import { realStores } from '../../support/real-stores.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
 
@@ -16,13 +18,13 @@ function rig(release: string) {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
-  const config = { nodeName: 'web1', values };
   /** The content of a JSON file, and an agent's context at the time when it was written. */
   const open = (name: string) => {
     const { at, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
     const now = (): Date => new Date(at);
     const log = { write: (_level: string, _source: string, text: string) => warn(text) };
-    return { content, now, context: { now, log, config: () => config } as never };
+    const clock = { ...SYSTEM_CLOCK, wall: () => at };
+    return { content, now, context: { clock, log, stores: testStores(directory, warnings) } as never };
   };
   return { directory, warnings, warn, values, open };
 }

@@ -35,8 +35,7 @@ function rig(specs: readonly CheckSpec[], presumed: Verdict | undefined = undefi
   const state = { tookMs: 0, most: 0, running: 0 };
   const checks = new Checks(
     {
-      clock: { now: () => now, wakeAt },
-      date: () => new Date(now),
+      clock: { now: () => now, wall: () => now, after: (ms, action) => wakeAt(now + ms, action) },
       random: () => random,
       probe: async (spec, until) => {
         looks.push(`${spec.name}@${now}`);

@@ -1,84 +1,82 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { GuardStateFile } from '../../../src/feature/guard-state.ts';
-import { folderOfTest } from '../../support/folder.ts';
+import type { RestartState } from '../../../src/platform/stores.ts';
+import { virtualHost } from '../../support/platform.ts';
 
-let folder = '';
-let now = 0;
-let warnings: string[] = [];
+const STATE = { applied: ['a'], seen: [['a', 5]], agoMs: 0 } as const;
+
+let host: ReturnType<typeof virtualHost>;
 beforeEach(() => {
-  folder = folderOfTest();
-  now = 1_000_000;
-  warnings = [];
+  host = virtualHost();
 });
 
-const store = (stateDir = folder): GuardStateFile =>
-  new GuardStateFile(
-    {
-      now: () => new Date(now),
-      log: { write: (_level: string, _source: string, text: string) => warnings.push(text) },
-      config: () => ({ values: { state_dir: stateDir } }),
-    } as unknown as ConstructorParameters<typeof GuardStateFile>[0],
-    'renderer',
-  );
+function start(options: { inherited?: RestartState; hasDirectory?: boolean } = {}) {
+  const { clock, stores } = host.spawn(options);
+  const log = { write: (_level: string, _source: string, text: string) => host.warnings.push(text) };
+  return { stores, guards: new GuardStateFile({ clock, stores, log } as never, 'renderer') };
+}
+
+const store = (text: string): void =>
+  host.disk.replace(new Map([['guards/renderer-lb.json', Buffer.from(text)]]));
 
 describe('the saved state of guards', () => {
-  it('is restored at the next run, with ages increased by the downtime', () => {
+  it('is restored at the next run, with ages increased by the downtime', async () => {
     const foreign = { target: '/etc/hosts', lines: 3 };
-    store().keep('lb', { applied: ['a', 'b'], seen: [['a', 5]], agoMs: 0, foreign });
-    now += 1_000;
-    const older = { applied: ['a', 'b'], seen: [['a', 1_005]], agoMs: 1_000, foreign };
-    expect(store().restore('lb')).toEqual(older);
-    const path = join(folder, 'guards/renderer-lb.json');
-    expect(statSync(path).mode & 0o777).toBe(0o600);
-    expect(readdirSync(join(folder, 'guards'))).toEqual(['renderer-lb.json']);
+    start().guards.keep('lb', { ...STATE, foreign });
+    await host.pass(1_000);
+    expect(start().guards.restore('lb')).toEqual({
+      applied: ['a'],
+      seen: [['a', 1_005]],
+      agoMs: 1_000,
+      foreign,
+    });
+    expect([...host.disk.files.keys()]).toEqual(['guards/renderer-lb.json']);
   });
 
-  it('does not reduce ages when the clock is set back', () => {
-    store().keep('lb', { applied: ['a'], seen: [['a', 5]], agoMs: 0 });
-    now -= 500_000;
-    expect(store().restore('lb')).toEqual({ applied: ['a'], seen: [['a', 5]], agoMs: 0 });
+  it('does not reduce ages when the clock is set back', async () => {
+    start().guards.keep('lb', STATE);
+    await host.pass(10);
+    host.machine.wallErrorMs = -500_000;
+    expect(start().guards.restore('lb')).toEqual(STATE);
   });
 
-  it('is empty without a state directory, before the first success, or if nothing was saved', () => {
-    store('').keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
-    store().keep('lb', undefined);
-    expect([store('').restore('lb'), store().restore('lb'), warnings]).toEqual([undefined, undefined, []]);
-    expect(readdirSync(folder)).toEqual([]);
+  it('is empty before the first success', async () => {
+    start().guards.keep('lb', undefined);
+    await host.pass(10);
+    expect([start().guards.restore('lb'), host.warnings, host.disk.files.size]).toEqual([undefined, [], 0]);
   });
 
-  it('keeps names of any spelling apart, in files of this directory', () => {
-    store().keep('../x', { applied: ['a'], seen: [], agoMs: 0 });
-    expect(readdirSync(join(folder, 'guards'))).toEqual(['renderer-..%2Fx.json']);
-    expect(store().restore('../x')?.applied).toEqual(['a']);
+  it.each([true, false])(
+    'survives a planned restart without being written (state directory: %s)',
+    (hasDirectory) => {
+      host.disk.isReadOnly = true;
+      const { guards, stores } = start({ hasDirectory });
+      guards.keep('lb', STATE);
+      expect(start({ hasDirectory, inherited: stores.restartState() }).guards.restore('lb')).toEqual(STATE);
+    },
+  );
+
+  it('keeps names of any spelling apart, in files of this directory', async () => {
+    start().guards.keep('../x', STATE);
+    await host.pass(10);
+    expect([...host.disk.files.keys()]).toEqual(['guards/renderer-..%2Fx.json']);
+    expect(start().guards.restore('../x')?.applied).toEqual(['a']);
   });
 
   it.each(['', 'null', '[]', '{"at":"x"}', '{"at":1,"applied":[1],"seen":'])(
     'starts empty and logs it if the file is %j',
     (text) => {
-      store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
-      writeFileSync(join(folder, 'guards/renderer-lb.json'), text);
-      expect(store().restore('lb')).toBeUndefined();
-      expect(warnings[0]).toContain('guards start without the state of the previous run');
+      store(text);
+      expect(start().guards.restore('lb')).toBeUndefined();
+      expect(host.warnings[0]).toContain('guards start without the state of the previous run');
     },
   );
 
   it('skips entries that are not names', () => {
-    store().keep('lb', { applied: ['a'], seen: [], agoMs: 0 });
-    writeFileSync(
-      join(folder, 'guards/renderer-lb.json'),
-      '{"at":0,"applied":["a",1],"seen":[["a"],["b",2],3]}',
-    );
-    expect(store().restore('lb')).toMatchObject({ applied: ['a'], seen: [['b', now + 2]] });
-  });
-
-  it('that cannot be written is logged once', () => {
-    writeFileSync(join(folder, 'file'), '');
-    const broken = store(join(folder, 'file'));
-    broken.keep('lb', { applied: [], seen: [], agoMs: 0 });
-    broken.keep('lb', { applied: [], seen: [], agoMs: 0 });
-    expect(warnings.length).toBe(1);
-    expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('');
+    store('{"at":0,"applied":["a",1],"seen":[["a"],["b",2],3]}');
+    expect(start().guards.restore('lb')).toMatchObject({
+      applied: ['a'],
+      seen: [['b', host.machine.wall + 2]],
+    });
   });
 });

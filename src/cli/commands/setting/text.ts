@@ -17,7 +17,7 @@ const MAX_VALUE_WIDTH = 60;
 const MAX_NAMED_MEMBERS = 20;
 
 const EXPLANATIONS: Readonly<Record<MissingReason, string>> = {
-  unconfirmed: 'No answer in time (these members receive the change as soon as they are reachable)',
+  unconfirmed: 'Not confirmed in time (these members store the change as soon as they can)',
   failed: 'Failed (these members receive the change when they return)',
   unsupported: 'Cannot store settings (Serf or an older release of reeve)',
   superseded: 'Already overwritten by a later change to the same key',

@@ -86,8 +86,8 @@ export class SettingsCluster {
             settled(now, reply);
             host.wake();
           }),
-        save: (saved) => {
-          if (host.hasDisk) host.disk = JSON.stringify(savedJson(saved));
+        save: () => {
+          if (host.hasDisk) host.disk = JSON.stringify(savedJson(node.replica));
         },
         changed: (change) => this.onChange(host, change),
         lookupFinished: () => {},
@@ -167,7 +167,9 @@ export class SettingsCluster {
     transmit(() => {
       const reply = to.isOld
         ? new CodedError('ERR_DIRECT_TOPIC', 'unknown topic')
-        : (to.node as SettingsNode).answer(time.now, payload);
+        : (to.node as SettingsNode)
+            .answer(time.now, from.name, payload)
+            .reply((to.node as SettingsNode).replica.copy);
       to.wake();
       transmit(() => settle(time.now, reply));
     });

@@ -1,24 +1,29 @@
-import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { systemHost } from '../../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../../src/agent/config/load.ts';
+import type { RegisterRequest, ServiceMaintRequest } from '../../../../src/api/local-services.ts';
 import type { LocalService } from '../../../../src/api/services.ts';
 import { AgentTags } from '../../../../src/feature/agent-tags.ts';
-import type { RestartState } from '../../../../src/feature/host.ts';
+import type { RestartState } from '../../../../src/platform/stores.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { HostServices } from '../../../../src/services/local/feature.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { givenFlags } from '../../../support/given-flags.ts';
+import { virtualHost } from '../../../support/platform.ts';
+
+const FILE = 'registered-services.json';
+const HOUR = 3_600_000;
 
 let folder = '';
+let host: ReturnType<typeof virtualHost>;
+let running: ReturnType<typeof host.spawn> | undefined;
 beforeEach(() => {
   folder = folderOfTest();
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
+  host = virtualHost();
+  host.disk.syncMs = 0;
 });
-afterEach(() => void vi.useRealTimers());
 
 const UP = { tcp: '127.0.0.1:1' };
 const MAINT = { on: true, reason: 'deploy', by: 'root', forMs: 0 };
@@ -33,11 +38,18 @@ async function configOf(config: object) {
   return (await loadConfig(givenFlags([`-config-file=${path}`]), {}, systemHost)).config;
 }
 
-/** Creates the feature. Checks do not run, but start with the given verdicts, as after a planned restart. */
+/** Kills the previous agent and creates the feature. Checks start with the given verdicts, as after a planned restart. */
 async function start(given: object, verdicts: object = {}, inherited: RestartState = {}) {
   let config = await configOf(given);
+  await host.pass(0);
+  running?.process.kill();
+  running = host.spawn({
+    hasDirectory: config.values.state_dir !== '',
+    inherited: { ...inherited, checks: { at: host.machine.wall, verdicts } },
+  });
+  const { clock, random, stores } = running;
   let published: readonly LocalService[] = [];
-  const log: string[] = [];
+  const log = host.warnings;
   const tags = new AgentTags({
     clock: SYSTEM_CLOCK,
     tags: config.tags,
@@ -49,21 +61,23 @@ async function start(given: object, verdicts: object = {}, inherited: RestartSta
     published = services;
   };
   const feature = new HostServices({
-    env: {},
-    now: () => new Date(),
+    nodeName: 'a',
+    clock,
+    random,
+    stores,
     log: { write: (_level: string, _source: string, text: string) => log.push(text) },
     history: { maint: () => {}, check: () => {} },
     tags,
     localServices: { publish, check: () => {} },
     config: () => config,
-    restartState: { checks: { at: Date.now(), verdicts }, ...inherited },
   } as never);
   return {
     feature,
     log,
-    register: feature.operations['service-register'],
-    deregister: (id: string) => feature.operations['service-deregister']({ id }),
-    maint: feature.operations['service-maint'],
+    stores,
+    register: (request: RegisterRequest) => host.finish(feature.operations['service-register'](request)),
+    deregister: (id: string) => host.finish(feature.operations['service-deregister']({ id })),
+    maint: (request: ServiceMaintRequest) => host.finish(feature.operations['service-maint'](request)),
     tags: () => Object.fromEntries(tags.current),
     health: () => Object.fromEntries(published.map(({ definition, health }) => [definition.id, health])),
     async reload(changed: object) {
@@ -93,7 +107,7 @@ describe('the services key', () => {
   it('publishes 128 services and refuses to register another', async () => {
     const { health, register } = await start({ services: manyServices(128) });
     expect(Object.keys(health())).toHaveLength(128);
-    expect(() => register(WEB)).toThrow(/already has 128 services/);
+    await expect(register(WEB)).rejects.toThrow(/already has 128 services/);
   });
 });
 
@@ -133,16 +147,16 @@ describe('checks of services', () => {
   });
 
   it('keep a registered service failing until the first result, also when its check gets a new target', async () => {
-    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close());
-    await once(server, 'listening');
-    const request = { ...WEB, checkTcp: `127.0.0.1:${(server.address() as AddressInfo).port}` };
-    const { health, tags, register } = await start({});
-    register(request);
+    const request = { ...WEB, checkTcp: '127.0.0.1:2' };
+    const { health, tags, register, feature } = await start({});
+    feature.checks.start(async () => ({ verdict: 'passing', text: 'connected', output: '' }), {
+      note: () => {},
+    });
+    await register(request);
     expect(health()).toEqual({ web: 'failing' });
-    vi.advanceTimersByTime(1_001);
-    await vi.waitFor(() => expect([health(), tags()]).toEqual([{ web: 'passing' }, {}]), 15_000);
-    register({ ...request, checkTcp: UP.tcp });
+    await host.pass(1_001);
+    expect([health(), tags()]).toEqual([{ web: 'passing' }, {}]);
+    await register({ ...request, checkTcp: UP.tcp });
     expect(health()).toEqual({ web: 'failing' });
   });
 });
@@ -157,54 +171,127 @@ describe('registration', () => {
     [{ id: 'db' }, /configuration already defines/],
   ])('refuses %j and changes nothing', async (change, message) => {
     const { health, register } = await start({ services: { db: { port: 1 } } });
-    expect(() => register({ ...WEB, ...change })).toThrow(message);
+    await expect(register({ ...WEB, ...change })).rejects.toThrow(message);
     expect(health()).toEqual({ db: 'passing' });
   });
 
   it('is refused if the tag does not fit', async () => {
     const { health, register } = await start({ tags: { big: 'x'.repeat(480) } });
-    expect(() => register(WEB)).toThrow(/no room/);
+    await expect(register(WEB)).rejects.toThrow(/no room/);
     expect(health()).toEqual({});
   });
 
   it('expires one TTL after the last renewal, even if the agent restarts in between', async () => {
     const first = await start({});
-    first.register({ ...WEB, ttlMs: 10_000 });
-    vi.advanceTimersByTime(9_000);
-    expect(first.register({ ...WEB, ttlMs: 10_000 }).outcome).toBe('renewed');
+    await first.register({ ...WEB, ttlMs: 10_000 });
+    await host.pass(9_000);
+    expect((await first.register({ ...WEB, ttlMs: 10_000 })).outcome).toBe('renewed');
     first.feature.stop();
     const second = await start({});
-    vi.advanceTimersByTime(9_999);
+    await host.pass(9_999);
     expect(second.health()).toEqual({ web: 'passing' });
-    vi.advanceTimersByTime(1);
-    expect([second.health(), existsSync(join(folder, 'registered-services.json'))]).toEqual([{}, false]);
+    await host.pass(2);
+    expect([second.health(), host.disk.files.has(FILE)]).toEqual([{}, false]);
   });
 
   it('survives a planned restart without a state directory, and warns about other restarts', async () => {
     const first = await start({ state_dir: '' });
-    expect(first.register(WEB).notes).toEqual([expect.stringContaining('state_dir')]);
-    const second = await start({ state_dir: '' }, {}, first.feature.finalRestartState());
+    expect((await first.register(WEB)).notes).toEqual([expect.stringContaining('state_dir')]);
+    const second = await start({ state_dir: '' }, {}, first.stores.restartState());
     expect(second.health()).toEqual({ web: 'passing' });
   });
 
+  it.each([400 * HOUR, -400 * HOUR])(
+    'keeps its TTL if the wall clock steps by %i ms, also across a crash',
+    async (stepMs) => {
+      await (await start({})).register({ ...WEB, ttlMs: HOUR });
+      host.machine.wallErrorMs += stepMs;
+      await host.pass(HOUR / 2);
+      const { health } = await start({});
+      host.machine.wallErrorMs -= stepMs;
+      await host.pass(HOUR / 2 - 1_000);
+      expect(health()).toEqual({ web: 'passing' });
+      await host.pass(2_000);
+      expect(health()).toEqual({});
+    },
+  );
+
+  it.each([true, false])(
+    'waits for a renewal after a stall, but not for long (renewed: %s)',
+    async (isRenewed) => {
+      const request = { ...WEB, ttlMs: 3_000 };
+      const { health, register } = await start({});
+      await register(request);
+      running?.process.stall(5_000);
+      await host.pass(5_500);
+      if (isRenewed) expect((await register(request)).outcome).toBe('renewed');
+      await host.pass(1_000);
+      expect(health()).toEqual(isRenewed ? { web: 'passing' } : {});
+    },
+  );
+
+  it('is published before a stalled disk has finished, and a repeated request also says so', async () => {
+    host.disk.syncMs = 10_000;
+    const { health, feature, register } = await start({});
+    const reply = feature.operations['service-register'](WEB);
+    expect(health()).toEqual({ web: 'passing' });
+    const slow = [expect.stringMatching(/registration is not saved yet.*disk is slow/)];
+    expect([(await host.finish(reply)).notes, (await register(WEB)).notes]).toEqual([slow, slow]);
+    await host.pass(60_000);
+    expect((await register(WEB)).notes).toEqual([]);
+  });
+
+  it('does not make a renewal wait for the disk', async () => {
+    const { register } = await start({});
+    await register({ ...WEB, ttlMs: 10_000 });
+    host.disk.syncMs = HOUR;
+    for (let i = 0; i < 3; i += 1) {
+      await host.pass(2_000);
+      expect((await register({ ...WEB, ttlMs: 10_000 })).notes).toEqual([]);
+    }
+    expect(host.machine.world.now).toBe(6_000);
+  });
+
+  it.each(['a repair and a crash', 'a restart'])(
+    'keeps changes made on a read-only disk after %s',
+    async (next) => {
+      const { register, deregister, maint, stores } = await start({ services: { db: { port: 1 } } });
+      await register(WEB);
+      await maint({ ...MAINT, service: 'db' });
+      host.disk.isReadOnly = true;
+      const replies = [
+        await deregister('web'),
+        await register({ name: 'api', port: 2 }),
+        ...(await maint({ ...MAINT, service: 'db', on: false })),
+      ];
+      for (const { notes } of replies)
+        expect(notes).toEqual([expect.stringMatching(/not saved yet.*read-only/)]);
+      host.disk.isReadOnly = next === 'a restart';
+      await host.pass(5_000);
+      const inherited = next === 'a restart' ? stores.restartState() : {};
+      const { health } = await start({ services: { db: { port: 1 } } }, {}, inherited);
+      expect(health()).toEqual({ db: 'passing', api: 'passing' });
+    },
+  );
+
   it('gives way to a configured service with the same ID', async () => {
     const { register, deregister, reload, log } = await start({});
-    register(WEB);
+    await register(WEB);
     await reload({ services: { web: { port: 81 } } });
     expect(log.at(-1)).toMatch(/registration of 'web' is removed/);
-    expect(() => deregister('web')).toThrow(/defined in the configuration/);
+    await expect(deregister('web')).rejects.toThrow(/defined in the configuration/);
   });
 
   it('blocks a reload that removes its check or exceeds the limit', async () => {
     const { register, reload } = await start({ checks: { up: UP } });
-    register({ ...WEB, checks: ['up'] });
+    await register({ ...WEB, checks: ['up'] });
     await expect(reload({})).rejects.toThrow(/removes the check 'up'/);
     await expect(reload({ checks: { up: UP }, services: manyServices(128) })).rejects.toThrow(/limit is 128/);
     expect((await start({})).feature.problems()[0]?.text).toMatch(/'up' is not in the configuration/);
   });
 
   it('starts with a warning if the state file is damaged', async () => {
-    writeFileSync(join(folder, 'registered-services.json'), '{"registrations":7');
+    host.disk.replace(new Map([[FILE, Buffer.from('{"registrations":7')]]));
     const { health, log } = await start({ services: { db: { port: 1 } } });
     expect([health(), log]).toEqual([{ db: 'passing' }, [expect.stringMatching(/^Cannot read/)]]);
   });
@@ -217,24 +304,24 @@ describe('maintenance of a service', () => {
 
   it('selects by name or ID, survives a restart, and ends on time', async () => {
     const first = await start(config);
-    first.maint({ ...MAINT, service: 'API', forMs: 60_000 });
-    first.maint({ ...MAINT, service: 'a2', on: false });
+    await first.maint({ ...MAINT, service: 'API', forMs: 60_000 });
+    await first.maint({ ...MAINT, service: 'a2', on: false });
     first.feature.stop();
     const { health, tags, maint } = await start(config);
     expect([health(), tags()]).toEqual([{ a1: 'maintenance', a2: 'passing', web: 'passing' }, {}]);
-    vi.advanceTimersByTime(60_000);
+    await host.pass(60_001);
     expect(health()['a1']).toBe('passing');
-    expect(() => maint({ ...MAINT, service: 'wep' })).toThrow(/did you mean 'web'/);
+    await expect(maint({ ...MAINT, service: 'wep' })).rejects.toThrow(/did you mean 'web'/);
   });
 
   it('outlasts an update of the registration, and ends with the registration', async () => {
     const { health, maint, register, deregister } = await start({});
-    register(WEB);
-    maint({ ...MAINT, service: 'web' });
-    register({ ...WEB, port: 81 });
+    await register(WEB);
+    await maint({ ...MAINT, service: 'web' });
+    await register({ ...WEB, port: 81 });
     expect(health()).toEqual({ web: 'maintenance' });
-    deregister('web');
-    register(WEB);
+    await deregister('web');
+    await register(WEB);
     expect(health()).toEqual({ web: 'passing' });
   });
 });

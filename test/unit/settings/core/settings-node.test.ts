@@ -67,7 +67,7 @@ describe('the settings protocol', () => {
 
   it('counts and refuses an invalid request', () => {
     const { node } = clusterOf(1).hosts[0];
-    expect(() => node?.answer(0, Buffer.from('{"digest":1}'))).toThrow('is invalid');
+    expect(() => node?.answer(0, 'h1', Buffer.from('{"digest":1}'))).toThrow('is invalid');
     expect(node?.counters.values.get('drop:settings-message')).toBe(1);
   });
 });
