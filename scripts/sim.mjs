@@ -10,6 +10,11 @@ const TOOLS = {
     summary: 'Run many random scenarios and shrink those that fail',
     file: 'scripts/sim/randomized.ts',
   },
+  agents: {
+    summary:
+      'Run whole agents with all features under random faults, and check the guarantees of each feature',
+    file: 'test/sim/agents/run.ts',
+  },
   mutations: {
     summary: 'Mutation testing: check that random scenarios find injected bugs',
     file: 'test/sim/mutations/run.ts',

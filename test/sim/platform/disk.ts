@@ -14,6 +14,8 @@ export class SimDisk {
   /** A full disk can still remove and rename files. */
   isFull = false;
   isReadOnly = false;
+  /** If true, each `fsync` stalls the whole process, as a synchronous call does. */
+  isBlocking = false;
   /** Called when a change becomes visible. `bytes` is undefined if the file was removed. */
   onChange: ((name: string, bytes: Uint8Array | undefined) => void) | undefined;
   /** What processes see. */

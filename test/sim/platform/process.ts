@@ -65,7 +65,11 @@ export class SimProcess implements Platform {
   }
 
   disk(path: string): Disk {
-    return this.machine.disk.open(path, (ms, action) => this.later(ms, action));
+    const { disk } = this.machine;
+    return disk.open(path, (ms, action) => {
+      if (disk.isBlocking && ms > 0) this.stall(ms);
+      this.later(ms, action);
+    });
   }
 
   /** Delivers an input from outside the process, such as the exit of a script, after `ms` of virtual time. */

@@ -6,6 +6,15 @@ function microtasks(): Promise<void> {
   return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }
 
+const outsideWork = new WeakMap<World, (() => Promise<void>)[]>();
+
+/** Runs work that needs the real event loop, such as loading a module. Virtual time stands still in the meantime. */
+export function outsideOf<T>(world: World, work: () => Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    outsideWork.set(world, [...(outsideWork.get(world) ?? []), () => work().then(resolve, reject)]);
+  });
+}
+
 /**
  * Runs a world until `isDone` returns true, or for `limitMs`. As in Node.js, promise callbacks run after each event.
  * Resolves to false if the time has passed first.
@@ -14,6 +23,14 @@ export async function runUntil(world: World, isDone: () => boolean, limitMs: Mil
   const until = world.now + limitMs;
   do {
     await microtasks();
+    for (
+      let work = outsideWork.get(world)?.shift();
+      work !== undefined;
+      work = outsideWork.get(world)?.shift()
+    ) {
+      await work();
+      await microtasks();
+    }
     if (isDone()) return true;
   } while (world.step(until));
   return false;

@@ -1,0 +1,38 @@
+import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
+import { tryAgents } from './trial.ts';
+import { WORKLOADS } from './workloads.ts';
+
+/** Runs the combined simulation for a range of seeds. Exits with 1 if any seed violates an invariant. */
+
+const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
+                      --from 1           the first seed
+                      --workloads A,B    run only these of: ${Object.keys(WORKLOADS).join(', ')}
+                      --trace            print the faults, the commands and the agents' logs`;
+
+const { values } = readArguments(USAGE, {
+  seeds: { type: 'string', default: '200' },
+  from: { type: 'string', default: '1' },
+  workloads: { type: 'string' },
+  trace: { type: 'boolean', default: false },
+});
+const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 1);
+const from = wholeNumber(USAGE, 'from', values.from, 0);
+const workloads = values.workloads
+  ?.split(',')
+  .map((name) => WORKLOADS[name] ?? exitWithUsage(USAGE, `There is no workload '${name}'`));
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+const totals = new Map<string, number>();
+let violations = 0;
+for (let seed = from; seed < from + seeds; seed += 1) {
+  const { violation, counts } = await tryAgents(seed, { workloads, trace: values.trace ? print : undefined });
+  for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
+  if (violation === undefined) continue;
+  violations += 1;
+  print(`seed ${seed}: ${violation.check}: ${violation.text}`);
+}
+print('| Fault, command or situation | Count |\n|---|---|');
+for (const [name, count] of [...totals].sort()) print(`| ${name} | ${count} |`);
+print(`\n${seeds} seeds, ${violations} violations`);
+if (violations > 0) print('To replay a seed, add: --from SEED --seeds 1 --trace');
+process.exitCode = violations > 0 ? 1 : 0;

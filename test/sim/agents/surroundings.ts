@@ -1,0 +1,42 @@
+import { agentBackend } from '../../../src/agent/rpc-backend.ts';
+import type { Surroundings } from '../../../src/agent/surroundings.ts';
+import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import type { Agent } from './agent.ts';
+import { fakeRunner } from './programs.ts';
+
+const nothing = async (): Promise<void> => undefined;
+
+/** Gives an agent the simulated platform and fake scripts. It has no servers, because the simulation calls it directly. */
+export function simulatedSurroundings(agent: Agent): Surroundings {
+  const { workloads } = agent.host.stage;
+  const surroundings = {
+    platform: () => agent.process,
+    lockStateDirectory: async () => ({ release() {} }),
+    createHistory: (parts) => new HistoryRecorder({ ...parts, stores: undefined }),
+    createHostFeatures: (host, sources) => {
+      agent.problems = sources.problems;
+      const idle = { operations: {} };
+      const parts = {
+        runner: { ...fakeRunner(agent), balancers: () => [], stop: nothing, abort: nothing },
+        renderers: { ...idle, balancers: () => [], stop: nothing },
+        handlers: idle,
+        dns: idle,
+        health: idle,
+        why: idle,
+      };
+      return Object.assign(parts, ...workloads.map((one) => one.hostFeatures?.(agent, host, sources)));
+    },
+    startServers: async ({ end }, features) => {
+      agent.features = features;
+      const backend = agentBackend({
+        ...features.host,
+        features,
+        counters: () => new Map(),
+        onLeft: () => end(0),
+      });
+      return { backend, mdns: undefined, server: { close: () => agent.closeRpc() } };
+    },
+    holdPort: () => nothing,
+  };
+  return Object.assign(surroundings, ...workloads.map((one) => one.surroundings?.(agent)));
+}
