@@ -83,7 +83,7 @@ export class Topics {
       if (message !== undefined) return message as T;
       throw new CodedError(
         'ERR_DIRECT_MESSAGE',
-        `A '${topic}' message from ${from} is invalid and was ignored; check that both members run the same release of reeve`,
+        `A message from ${from} on topic '${topic}' is invalid and was ignored; check that both members run the same release of reeve`,
       );
     };
     return {
