@@ -7,6 +7,7 @@ import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { coordinatorFeature } from '../jobs/coordinator/feature.ts';
 import { drainFeature } from '../jobs/drain/feature.ts';
 import { announceJobs, targetFeature } from '../jobs/target/feature.ts';
+import { JobScripts } from '../jobs/target/scripts.ts';
 import { maintenanceFeature } from '../maintenance/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
@@ -63,7 +64,7 @@ export async function startFeatures(
     checks: services,
     balancers: () => [...renderers.balancers(), ...runner.balancers()],
   });
-  const target = add(targetFeature(host, runner.history, drain.service));
+  const target = add(targetFeature(host, new JobScripts(host, runner.history), drain.service));
   const coordinator = add(coordinatorFeature(host, { drain: drain.service, target }));
   const isJobRunning = target.isRunning;
   const restart = new Restart({ ...host, processes, isJobRunning, features: (): readonly Feature[] => all });

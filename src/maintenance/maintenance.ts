@@ -100,6 +100,11 @@ export class Maintenance {
     return this.#kept?.job !== undefined;
   }
 
+  /** The reason that was passed to `beginForJob`. Undefined unless `isKeptByJob` is true. */
+  get jobReason(): string | undefined {
+    return this.#kept?.job;
+  }
+
   get record(): MaintRecord {
     return this.#recordWith(this.#store.failure);
   }

@@ -96,6 +96,11 @@ export class StateFiles {
     return this.write(name, jsonBytes(json), report);
   }
 
+  /** True if the latest write of the file is not on disk. */
+  isPending(name: string): boolean {
+    return this.#pending.has(name);
+  }
+
   /** See `Writer.whyUnsaved`. */
   async whyUnsaved(name: string): Promise<Unsaved> {
     return this.#pending.get(name)?.writer.whyUnsaved();

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isResult, type JobPlan, type JobRequest, type TargetRecord } from '../../src/api/jobs.ts';
 import { Cluster } from '../../src/index.ts';
-import { JobLink } from '../../src/jobs/link.ts';
+import { JOB_MESSAGES, type JobMessage, type JobTopic } from '../../src/jobs/core/messages.ts';
 import { signRequest } from '../../src/jobs/signing/sign.ts';
+import { Topics } from '../../src/platform/topics.ts';
 import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfFile, folderOfTest } from '../support/folder.ts';
 import { createSshKey, NO_OPENSSH, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
@@ -88,15 +89,17 @@ describe.skipIf(NO_OPENSSH)('signed jobs', () => {
     };
   }
 
+  const ask = <T extends JobTopic>(topic: T, message: JobMessage<T>) =>
+    new Topics(stolen.direct).requests(JOB_MESSAGES).ask('web', topic, message, { timeoutMs: 10_000 });
+
   /** Sends a request directly to the target, and returns the target's result. */
   async function send(plan: JobPlan, input = ''): Promise<TargetRecord> {
-    const link = new JobLink(stolen.direct);
     const message = { ...messageOf(plan), input: btoa(input) };
     // After a restart of the target, the first attempts may fail until the sender has noticed the new process.
-    const { record } = await waitFor('a reply', () => link.ask('web', 'job-start', message));
+    const { record } = await waitFor('a reply', () => ask('job-start', message));
     if (record !== undefined && isResult(record.state)) return record;
     return waitFor('a result', async () => {
-      const { state } = await link.ask('web', 'job-read', { id: plan.request.id, want: [] });
+      const { state } = await ask('job-read', { id: plan.request.id, want: [] });
       return state.record !== undefined && isResult(state.record.state) ? state.record : undefined;
     });
   }
@@ -172,7 +175,7 @@ describe.skipIf(NO_OPENSSH)('signed jobs', () => {
     const genuine = await signedPlan();
     const { id } = genuine.request;
     const forged = { ...genuine, request: { ...genuine.request, job: 'wipe' } };
-    await new JobLink(stolen.direct).ask('web', 'job-store', { id, ...messageOf(forged) });
+    await ask('job-store', { id, ...messageOf(forged) });
     const { code, stderr } = await job(['resume', `-key=${alice.path}`, id]);
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('Job: "wipe"') });
     expect(timesRun(id)).toBe(0);

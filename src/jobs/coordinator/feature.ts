@@ -1,18 +1,21 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { DeclaredJob, JobList, RunSummary } from '../../api/jobs.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
+import { JOB_MESSAGES } from '../core/messages.ts';
 import type { DrainService } from '../drain/service.ts';
-import { JobLink } from '../link.ts';
-import type { CoordinatorHost } from './host.ts';
+import { type CoordinatorHost, RUNS_DIRECTORY } from './host.ts';
 import { RunList } from './run-list.ts';
 import type { CoordinatorService } from './service.ts';
 
-/** The directory below `state_dir` for the runs that this member coordinates. */
-const DIRECTORY = 'coordinated-runs';
+let serviceModule: Promise<typeof import('./service.ts')> | undefined;
+
+/** Loads the coordinator's code, which most agents never need. */
+export function loadCoordinator(): Promise<typeof import('./service.ts')> {
+  serviceModule ??= import('./service.ts');
+  return serviceModule;
+}
 
 export interface CoordinatorSources {
   readonly drain: Pick<DrainService, 'survey'>;
@@ -21,14 +24,14 @@ export interface CoordinatorSources {
 }
 
 /** Coordinates runs of jobs, and finds the runs of other coordinators. The code is loaded when it is first needed. */
-export function coordinatorFeature(agent: FeatureHost, { drain, target }: CoordinatorSources) {
-  const link = new JobLink(agent.direct);
-  const host = coordinatorHost(agent, link, drain);
+export function coordinatorFeature(agent: FeatureHost<unknown>, { drain, target }: CoordinatorSources) {
+  const requests = agent.topics.requests(JOB_MESSAGES);
+  const host = coordinatorHost(agent, requests, drain);
   let service: CoordinatorService | undefined;
   let loading: Promise<CoordinatorService> | undefined;
   let isStopped = false;
   const load = (): Promise<CoordinatorService> => {
-    loading ??= import('./service.ts').then(({ CoordinatorService }) => {
+    loading ??= loadCoordinator().then(({ CoordinatorService }) => {
       service = new CoordinatorService(host);
       if (isStopped) service.own.stop();
       else service.own.restore();
@@ -40,25 +43,25 @@ export function coordinatorFeature(agent: FeatureHost, { drain, target }: Coordi
     isStopped = true;
     service?.own.stop();
   };
-  if (host.directory !== undefined && existsSync(host.directory))
+  if (mayHaveRuns(host))
     load().catch((error: unknown) =>
       host.warn(`Cannot continue the saved runs of jobs: ${messageOf(error)}`),
     );
 
   // If the service has never been loaded, this member has no runs.
-  link.answer('job-report', async (from, message) => {
+  requests.serve('job-report', async (from, message) => {
     (await loading)?.answerReport(from, message);
     return {};
   });
-  link.answer('job-cancel', async (_from, message) => {
+  requests.serve('job-cancel', async (_from, message) => {
     (await loading)?.answerCancel(message);
     return {};
   });
-  link.answer(
+  requests.serve(
     'job-status',
     async (_from, message) => (await loading)?.answerStatus(message) ?? { isUnchanged: false },
   );
-  link.answer('job-input', async (_from, message) => (await loading)?.answerInput(message) ?? {});
+  requests.serve('job-input', async (_from, message) => (await loading)?.answerInput(message) ?? {});
 
   const runList = new RunList(host, async (id) => (await load()).publicStatus(id));
   const feature = {
@@ -80,23 +83,32 @@ export function coordinatorFeature(agent: FeatureHost, { drain, target }: Coordi
     // as a target that has left.
     release: async () => stop(),
     stop,
-  } satisfies Feature;
+  } satisfies Feature<unknown>;
   return { ...feature, runs: (): readonly RunSummary[] => service?.own.summaries() ?? [] };
 }
 
+function mayHaveRuns({ files }: CoordinatorHost): boolean {
+  try {
+    return files !== undefined && files.list(RUNS_DIRECTORY).length > 0;
+  } catch {
+    // The store logs the error.
+    return true;
+  }
+}
+
 function coordinatorHost(
-  agent: FeatureHost,
-  link: JobLink,
+  agent: FeatureHost<unknown>,
+  requests: CoordinatorHost['requests'],
   drain: CoordinatorSources['drain'],
 ): CoordinatorHost {
-  const { cluster, services, history, log, now } = agent;
-  const stateDir = agent.config().values.state_dir;
+  const { cluster, services, history, log, clock, random, stores } = agent;
   return {
-    self: cluster.localMember().name,
-    directory: stateDir === '' ? undefined : join(stateDir, DIRECTORY),
-    link,
+    self: agent.nodeName,
+    files: stores.hasDirectory ? stores.files : undefined,
+    clock,
+    random,
+    requests,
     services,
-    now,
     survey: (signal) => drain.survey(signal),
     members: () => cluster.members(),
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),

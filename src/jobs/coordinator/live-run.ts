@@ -1,18 +1,19 @@
 import type { RunStatus } from '../../api/jobs.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
-import { SYSTEM_CLOCK, startTimer } from '../../system/timers.ts';
+import { dateOf } from '../../platform/clock.ts';
+import { Driver } from '../../platform/driver.ts';
 import type { CoordinatorParts } from '../core/coordinator/parts.ts';
 import { RunCoordinator } from '../core/coordinator/run-coordinator.ts';
 import type { SavedRun } from '../core/coordinator/saved-run.ts';
 import type { CoordinatorHost } from './host.ts';
 import type { Peers } from './peers.ts';
-import type { RunStore } from './store.ts';
+import type { CoordinatorRunStore } from './store.ts';
 
 export interface LiveRunParts {
   readonly host: CoordinatorHost;
   readonly peers: Peers;
-  readonly store: RunStore;
+  readonly store: CoordinatorRunStore;
   /** Called once, when the run ends. */
   ended(run: LiveRun): void;
 }
@@ -24,26 +25,23 @@ export class LiveRun {
   readonly #parts: LiveRunParts;
   readonly #stopped = new AbortController();
   readonly #waiters = new Set<() => void>();
-  #timer: { readonly at: Millis; readonly cancel: () => void } | undefined;
+  readonly #driver: Driver;
   #hasEnded = false;
 
   constructor(parts: LiveRunParts, saved: SavedRun, input: string | undefined) {
     this.id = saved.run.plan.request.id;
     this.#parts = parts;
     this.coordinator = new RunCoordinator(this.#partsFor(saved.run.plan.request.job), saved, input);
+    this.#driver = new Driver(parts.host.clock, {
+      tick: (now) => this.drive(() => this.coordinator.tick(now)),
+      nextDeadline: () => this.coordinator.nextDeadline(),
+    });
   }
 
   /** Calls into the coordinator, and then sets the timer for the coordinator's next deadline. Does nothing after `stop`. */
   drive<T>(input: (now: Millis, coordinator: RunCoordinator) => T): T | undefined {
     if (this.#stopped.signal.aborted) return undefined;
-    const result = input(SYSTEM_CLOCK.now(), this.coordinator);
-    const at = this.coordinator.nextDeadline();
-    if (at !== this.#timer?.at) {
-      this.#timer?.cancel();
-      this.#timer = Number.isFinite(at)
-        ? { at, cancel: SYSTEM_CLOCK.wakeAt(at, () => this.#tick()) }
-        : undefined;
-    }
+    const result = this.#driver.run((now) => input(now, this.coordinator));
     if (!this.coordinator.isRunning && !this.#hasEnded) {
       this.#hasEnded = true;
       this.#parts.ended(this);
@@ -56,11 +54,11 @@ export class LiveRun {
     if (this.coordinator.version !== version || !this.coordinator.isRunning) return;
     await new Promise<void>((resolve) => {
       const wake = (): void => {
-        clearTimeout(timer);
+        cancel();
         this.#waiters.delete(wake);
         resolve();
       };
-      const timer = startTimer(wake, waitMs).unref();
+      const cancel = this.#parts.host.clock.after(waitMs, wake);
       this.#waiters.add(wake);
     });
   }
@@ -72,12 +70,7 @@ export class LiveRun {
   /** Stops all activity without changing the run, so that the next agent process can continue the run. */
   stop(): void {
     this.#stopped.abort();
-    this.#timer?.cancel();
-  }
-
-  #tick(): void {
-    this.#timer = undefined;
-    this.drive((now, coordinator) => coordinator.tick(now));
+    this.#driver.stop();
   }
 
   #partsFor(job: string): CoordinatorParts {
@@ -93,13 +86,14 @@ export class LiveRun {
         return services.instancesOf(member).map((instance) => instance.name);
       },
       instances: (service) => services.instances(service),
-      date: () => host.now().toISOString(),
+      date: () => dateOf(host.clock).toISOString(),
       survey: (settled) =>
         void host
           .survey(this.#stopped.signal)
           .catch((error: unknown) => new CodedError('ERR_DRAIN', messageOf(error)))
           .then((outcome) => this.drive((now) => settled(now, outcome))),
-      save: (saved) => store.save(saved),
+      save: (saved, settled) =>
+        void store.save(saved).then((error) => settled && this.drive((now) => settled(now, error))),
       changed: () => {
         for (const wake of this.#waiters) wake();
       },

@@ -2,12 +2,13 @@ import { JOBS_TAG, MAX_JOB_TARGETS, RUN_ID, type TargetRecord } from '../../api/
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
-import { SYSTEM_CLOCK } from '../../system/timers.ts';
+import type { Clock } from '../../platform/clock.ts';
 import { type Findings, inspectRun } from '../core/coordinator/inspection.ts';
 import { MAX_OPEN_REQUESTS } from '../core/coordinator/request-queue.ts';
 import { uncoordinatedRun } from '../core/coordinator/resume.ts';
 import { isInputOf, type SavedRun } from '../core/coordinator/saved-run.ts';
 import { isSupersededBy, type JobMessage, type JobReply } from '../core/messages.ts';
+import type { CoordinatorHost } from './host.ts';
 import type { OwnRuns } from './own-runs.ts';
 import { firstAnswer, type Peers } from './peers.ts';
 
@@ -42,12 +43,14 @@ export interface Located {
 /** Finds the current state of any run, whichever member coordinates the run. */
 export class Locator {
   readonly #self: string;
+  readonly #clock: Clock;
   readonly #peers: Peers;
   readonly #own: OwnRuns;
   readonly #cache = new Map<string, { readonly saved: SavedRun; readonly at: Millis }>();
 
-  constructor(self: string, peers: Peers, own: OwnRuns) {
+  constructor({ self, clock }: Pick<CoordinatorHost, 'self' | 'clock'>, peers: Peers, own: OwnRuns) {
     this.#self = self;
+    this.#clock = clock;
     this.#peers = peers;
     this.#own = own;
   }
@@ -98,7 +101,7 @@ export class Locator {
   inspect(known: KnownRun): Promise<Findings> {
     const cluster = this.#peers.clusterFor(known.run.plan.request.job);
     return new Promise((resolve) =>
-      inspectRun(SYSTEM_CLOCK.now(), cluster, known, (_now, found) => resolve(found)),
+      inspectRun(this.#clock.now(), cluster, known, (_now, found) => resolve(found)),
     );
   }
 
@@ -122,8 +125,9 @@ export class Locator {
   }
 
   /** Answers another member's request for the status of a run that this member has coordinated. */
-  answerStatus({ id, offset, known }: JobMessage<'job-status'>): JobReply<'job-status'> {
-    const saved = this.#own.find(id);
+  async answerStatus({ id, offset, known }: JobMessage<'job-status'>): Promise<JobReply<'job-status'>> {
+    const found = this.#own.find(id);
+    const saved = found && offset === 0 ? await this.#own.withSaveNote(found) : found;
     if (saved === undefined) return { isUnchanged: false };
     if (known === stampOf(saved)) return { isUnchanged: true };
     const targets = saved.targets.slice(offset, offset + STATUS_PAGE_TARGETS);
@@ -132,7 +136,7 @@ export class Locator {
 
   #recentlyRunning(id: string): SavedRun | undefined {
     const { saved, at = 0 } = this.#cache.get(id) ?? {};
-    return saved?.state === 'running' && SYSTEM_CLOCK.now() < at + RESTART_GRACE_MS ? saved : undefined;
+    return saved?.state === 'running' && this.#clock.now() < at + RESTART_GRACE_MS ? saved : undefined;
   }
 
   /** Of all the copies of a run that this member has seen, returns the copy with the latest term. */
@@ -182,7 +186,7 @@ export class Locator {
         : undefined;
     if (saved === undefined || isSupersededBy(saved.term, term)) return undefined;
     if (!isOwn) {
-      keepNewest(this.#cache, id, { saved, at: SYSTEM_CLOCK.now() }, MAX_CACHED_RUNS);
+      keepNewest(this.#cache, id, { saved, at: this.#clock.now() }, MAX_CACHED_RUNS);
       this.#own.adopt(saved);
     }
     return saved;
@@ -206,7 +210,9 @@ export class Locator {
 
 /**
  * Identifies one state of a run. The version alone is not enough, because a version number may repeat after a restart
- * or a resume.
+ * or a resume, and the note about an unsaved run is added and removed without a new version.
  */
-const stampOf = ({ term, version }: SavedRun): string =>
-  [term.epoch, term.fence ?? 0, version, term.coordinator].join(' ');
+const stampOf = ({ term, version, notes }: SavedRun): string =>
+  [term.epoch, term.fence ?? 0, version, term.coordinator, ...(notes.length > 0 ? [notes.length] : [])].join(
+    ' ',
+  );

@@ -1,13 +1,13 @@
 import type { RunSummary } from '../../api/jobs.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
-import { startTimer } from '../../system/timers.ts';
+import { within } from '../../platform/clock.ts';
 import { isInputOf, type SavedRun, summaryOf } from '../core/coordinator/saved-run.ts';
 import { isSupersededBy } from '../core/messages.ts';
 import type { CoordinatorHost } from './host.ts';
 import { LiveRun } from './live-run.ts';
 import type { Peers } from './peers.ts';
-import { RunStore } from './store.ts';
+import { CoordinatorRunStore } from './store.ts';
 
 /** The maximum number of runs that one member coordinates at the same time. */
 export const MAX_RUNNING_RUNS = 16;
@@ -20,13 +20,16 @@ const LINGER_MS = 10_000;
 /** The history lists at most this many unsuccessful targets per run. */
 const MAX_RECORDED_TARGETS = 20;
 const MAX_PREDECESSORS = 8;
+const UNSAVED_NOTE = 'Warning: The state of this run is not on disk yet';
+/** How long a command waits for a new term to be saved. After that time, the run waits for the disk in the background. */
+const MAX_BEGIN_WAIT_MS = 2_000;
 
 /** The runs that this member coordinates or has coordinated. */
 export class OwnRuns {
   readonly #host: CoordinatorHost;
   readonly #peers: Peers;
   readonly #onSuperseded: (run: SavedRun) => void;
-  readonly #store: RunStore | undefined;
+  readonly #store: CoordinatorRunStore | undefined;
   readonly #live = new Map<string, LiveRun>();
   #unsubscribe: (() => void) | undefined;
   #isStopped = false;
@@ -39,7 +42,7 @@ export class OwnRuns {
     this.#onSuperseded = onSuperseded;
     this.#host = host;
     this.#peers = peers;
-    this.#store = host.directory === undefined ? undefined : new RunStore(host.directory, host.warn);
+    this.#store = host.files && new CoordinatorRunStore(host.files, host);
   }
 
   /** Continues the runs that the previous agent process left unfinished. */
@@ -54,7 +57,7 @@ export class OwnRuns {
       }
       const cause = input === undefined ? 'has lost the input of the run' : 'has been renamed';
       const reason = `the coordinator ${cause}; run 'reeve job resume ${id}' to continue the run`;
-      this.#store?.save({ ...saved, state: 'interrupted', reason });
+      void this.#store?.save({ ...saved, state: 'interrupted', reason });
     }
   }
 
@@ -65,6 +68,26 @@ export class OwnRuns {
   /** Returns the current state of a run. For a live run, the state includes what the run is waiting for. */
   find(id: string): SavedRun | undefined {
     return this.#live.get(id)?.coordinator.view() ?? this.#store?.read(id);
+  }
+
+  /**
+   * Waits briefly until this member has saved the run, and otherwise adds a note. Progress needs no note, because a
+   * coordinator reads it from the targets again after a crash.
+   *
+   * @param isNewTerm true if the run is waiting for its term to be saved
+   */
+  async withSaveNote(saved: SavedRun, isNewTerm = false): Promise<SavedRun> {
+    const { run, term, state, cancel, notes } = saved;
+    const isDecision = isNewTerm || state === 'failed' || (state !== 'succeeded' && cancel !== undefined);
+    const isOwn = term.coordinator === this.#host.self;
+    const reason = isDecision && isOwn ? await this.#store?.whyUnsaved(run.plan.request.id) : undefined;
+    if (reason === undefined) return saved;
+    const consequence =
+      isNewTerm && cancel === undefined
+        ? 'The job starts when the run has been saved'
+        : 'If that agent crashes first, the run may continue after the restart';
+    const note = `${UNSAVED_NOTE}, because ${term.coordinator} cannot save it: ${reason}. ${consequence}. The agent keeps retrying; see 'reeve health' on ${term.coordinator}.`;
+    return { ...saved, notes: [...notes, note] };
   }
 
   /** Returns the run's input, if this member has stored the input intact. */
@@ -81,7 +104,7 @@ export class OwnRuns {
   }
 
   /** Throws unless this member can coordinate one more run. */
-  requireCapacity(): RunStore {
+  requireCapacity(): CoordinatorRunStore {
     if (this.#store === undefined) {
       throw new CodedError(
         'ERR_JOB_STATE_DIR',
@@ -97,32 +120,44 @@ export class OwnRuns {
     );
   }
 
-  /** Starts a new run or a new term of a run. `predecessor` is the coordinator of the previous term. */
-  begin(saved: SavedRun, input: Buffer | undefined, predecessor?: string): LiveRun {
+  /**
+   * Starts a new run or a new term of a run. `predecessor` is the coordinator of the previous term. Rejects, and changes
+   * nothing, if the run cannot be saved.
+   */
+  async begin(saved: SavedRun, input: Buffer | undefined, predecessor?: string): Promise<SavedRun> {
     const { id } = saved.run.plan.request;
-    const unsaved = this.requireCapacity().saveInput(id, input ?? NO_BYTES);
-    if (unsaved !== undefined) throw unsaved;
-    const former = new Set(
-      predecessor === undefined ? [] : [...(this.find(id)?.predecessors ?? []), predecessor],
-    );
+    const store = this.requireCapacity();
+    const before = this.find(id);
+    const former = new Set(predecessor === undefined ? [] : [...(before?.predecessors ?? []), predecessor]);
     former.delete(this.#host.self);
     this.#drop(this.#live.get(id));
+    store.saveInput(id, input ?? NO_BYTES);
     const run = this.#add(
       { ...saved, predecessors: [...former].slice(-MAX_PREDECESSORS) },
       input?.toString('base64'),
     );
-    const error = run.drive((now, coordinator) => {
-      const unstarted = predecessor === undefined ? coordinator.start(now) : coordinator.resume(now);
-      if (unstarted === undefined)
-        this.#host.record(run.status(), predecessor === undefined ? 'started' : 'resumed');
-      return unstarted;
+    let isAnswered = false;
+    let hasBegun = false;
+    const begun = new Promise<CodedError | undefined>((resolve) => {
+      const settled = (_now: number, error: CodedError | undefined): void => {
+        hasBegun = error === undefined;
+        if (hasBegun) {
+          this.#host.record(run.status(), predecessor === undefined ? 'started' : 'resumed');
+          if (run.coordinator.isRunning) this.#notifyPredecessors(run);
+        } else if (!isAnswered) {
+          // The failed write would be retried, although the client is told that nothing has changed.
+          this.#drop(run);
+          if (before === undefined) store.remove(id);
+          else void store.save(before);
+        }
+        resolve(error);
+      };
+      run.coordinator[predecessor === undefined ? 'start' : 'resume'](settled);
     });
-    if (error !== undefined) {
-      this.#drop(run);
-      throw error;
-    }
-    if (run.coordinator.isRunning) this.#notifyPredecessors(run);
-    return run;
+    const error = await within(this.#host.clock, MAX_BEGIN_WAIT_MS, begun);
+    isAnswered = true;
+    if (error !== undefined) throw error;
+    return this.withSaveNote(run.coordinator.view(), !hasBegun);
   }
 
   /** Replaces this member's record of a run with the final state that a later coordinator has reported. */
@@ -131,7 +166,8 @@ export class OwnRuns {
     const own = this.find(id);
     if (own === undefined || own.state === 'running' || !isSupersededBy(own.term, later.term)) return;
     this.#drop(this.#live.get(id));
-    if (later.state !== 'running' && !this.#isStopped) this.#store?.save(later);
+    const notes = later.notes.filter((note) => !note.startsWith(UNSAVED_NOTE));
+    if (later.state !== 'running' && !this.#isStopped) void this.#store?.save({ ...later, notes });
   }
 
   /** Saves the progress of all runs and stops coordinating them. */
@@ -145,7 +181,7 @@ export class OwnRuns {
   }
 
   #add(saved: SavedRun, input: string | undefined): LiveRun {
-    const store = this.#store as RunStore;
+    const store = this.#store as CoordinatorRunStore;
     const parts = { host: this.#host, peers: this.#peers, store, ended: (run: LiveRun) => this.#ended(run) };
     const run = new LiveRun(parts, saved, input);
     this.#live.set(run.id, run);
@@ -155,7 +191,7 @@ export class OwnRuns {
       isPending = true;
       // Deferring the call merges a burst of changes, and keeps the coordinator from running inside a callback of the
       // gossip protocol.
-      setImmediate(() => {
+      this.#host.clock.soon(() => {
         isPending = false;
         for (const each of this.#running()) each.drive((now, coordinator) => coordinator.clusterChanged(now));
       });
@@ -164,6 +200,7 @@ export class OwnRuns {
   }
 
   #ended(run: LiveRun): void {
+    if (this.#live.get(run.id) !== run) return;
     const status = run.status();
     const unsuccessful = status.targets.filter(
       ({ node, state }) => node !== this.#host.self && state !== 'succeeded' && state !== 'waiting',
@@ -180,12 +217,12 @@ export class OwnRuns {
   }
 
   #dropLater(reference: WeakRef<LiveRun>): void {
-    startTimer(() => {
+    this.#host.clock.after(LINGER_MS, () => {
       const run = reference.deref();
       if (run === undefined || this.#live.get(run.id) !== run) return;
       if (run.coordinator.isFinished) this.#drop(run);
       else this.#dropLater(reference);
-    }, LINGER_MS).unref();
+    });
   }
 
   /**

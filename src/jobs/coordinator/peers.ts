@@ -1,7 +1,6 @@
 import { JOBS_TAG } from '../../api/jobs.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { SYSTEM_CLOCK } from '../../system/timers.ts';
 import type { ClusterParts, MemberView } from '../core/coordinator/parts.ts';
 import { RequestQueue } from '../core/coordinator/request-queue.ts';
 import { JOB_REQUEST_TIMEOUT_MS, type SendRequest } from '../core/link.ts';
@@ -41,12 +40,12 @@ export class Peers {
   constructor(host: CoordinatorHost) {
     this.#host = host;
     const send: SendRequest = (member, topic, message, settled) => {
-      void host.link
-        .ask(member, topic, message, timeoutOf(topic, message))
+      void host.requests
+        .ask(member, topic, message as never, { timeoutMs: timeoutOf(topic, message) })
         .catch((error: unknown) =>
           error instanceof CodedError ? error : new CodedError('ERR_DIRECT_ABORTED', messageOf(error)),
         )
-        .then((outcome) => settled(SYSTEM_CLOCK.now(), outcome));
+        .then((outcome) => settled(host.clock.now(), outcome));
     };
     this.#queue = new RequestQueue(send, MAX_SHARED_REQUESTS, (now) => this.#queue.flush(now));
   }
@@ -71,7 +70,7 @@ export class Peers {
 
   readonly send: SendRequest = (member, topic, message, settled) => {
     this.#queue.add(() => this.#queue.send(member, topic, message, settled));
-    this.#queue.flush(SYSTEM_CLOCK.now());
+    this.#queue.flush(this.#host.clock.now());
   };
 
   /** Resolves to the reply or to the error. */

@@ -1,6 +1,6 @@
 import { RUN_SUMMARY, type RunSummary } from '../../api/jobs.ts';
 import { parse } from '../../api/schema.ts';
-import { within } from '../../system/timers.ts';
+import { within } from '../../platform/clock.ts';
 import type { CoordinatorHost } from './host.ts';
 
 /**
@@ -28,13 +28,13 @@ interface Lookup {
  * the state of the run in both cases.
  */
 export class RunList {
-  readonly #host: Pick<CoordinatorHost, 'self' | 'members' | 'now'>;
+  readonly #host: Pick<CoordinatorHost, 'self' | 'members' | 'clock'>;
   readonly #lookUp: (id: string) => Promise<RunSummary>;
   /** The latest lookup of each run that another member coordinates and that still seems to be active. */
   readonly #lookups = new Map<string, Lookup>();
 
   constructor(
-    host: Pick<CoordinatorHost, 'self' | 'members' | 'now'>,
+    host: Pick<CoordinatorHost, 'self' | 'members' | 'clock'>,
     lookUp: (id: string) => Promise<RunSummary>,
   ) {
     this.#host = host;
@@ -53,12 +53,13 @@ export class RunList {
     const alive = new Set(
       this.#host.members().flatMap(({ name, status }) => (status === 'alive' ? [name] : [])),
     );
-    const now = this.#host.now().getTime();
+    const now = this.#host.clock.now();
     const due = open.filter(({ id, coordinator }) => {
       const last = this.#lookups.get(id);
       return alive.has(coordinator) && (last === undefined || now - last.at >= LOOKUP_INTERVAL_MS);
     });
     await within(
+      this.#host.clock,
       MAX_LOOKUP_WAIT_MS,
       Promise.all(due.slice(0, MAX_LOOKUPS).map(({ id }) => this.#ask(id, now))),
     );

@@ -1,8 +1,8 @@
-import { randomInt } from 'node:crypto';
 import { JOB_NAME, type JobTargets, MAX_JOB_TARGETS } from '../../api/jobs.ts';
 import type { RequestOf } from '../../api/operations.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
 import { CodedError } from '../../base/errors.ts';
+import type { Random } from '../../base/random.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { Expressions } from '../../system/expressions.ts';
 import { executionOrder } from '../core/coordinator/order.ts';
@@ -17,9 +17,10 @@ export interface SelectionSource extends Pick<ClusterParts, 'self' | 'member'> {
 
 const ID_SUFFIX_CHARS = 6;
 
-export function newRunId(now: Date): string {
+export function newRunId(now: Date, random: Random): string {
   const time = now.toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-');
-  return `${time}-${randomInt(36 ** ID_SUFFIX_CHARS)
+  return `${time}-${random
+    .below(36 ** ID_SUFFIX_CHARS)
     .toString(36)
     .padStart(ID_SUFFIX_CHARS, '0')}`;
 }

@@ -11,10 +11,10 @@ import { parse } from '../../api/schema.ts';
 import { CodedError } from '../../base/errors.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { jsonIn } from '../../base/text.ts';
-import { SYSTEM_CLOCK, sleep } from '../../system/timers.ts';
+import { dateOf, sleep } from '../../platform/clock.ts';
 import { chooseWitnesses } from '../core/coordinator/order.ts';
 import { type ResumeRequest, resumedRun } from '../core/coordinator/resume.ts';
-import { newRun, statusOf } from '../core/coordinator/saved-run.ts';
+import { newRun, type SavedRun, statusOf } from '../core/coordinator/saved-run.ts';
 import { isSupersededBy, type JobMessage, type JobReply } from '../core/messages.ts';
 import { requestProblem } from '../core/target/admission.ts';
 import type { CoordinatorHost } from './host.ts';
@@ -49,31 +49,34 @@ export class CoordinatorService {
     this.#host = host;
     this.#peers = new Peers(host);
     this.own = new OwnRuns(host, this.#peers, (run) => void this.#locator.follow(run));
-    this.#locator = new Locator(host.self, this.#peers, this.own);
+    this.#locator = new Locator(host, this.#peers, this.own);
   }
 
   async targets(filters: RequestOf<'job-targets'>): Promise<JobTargets> {
     const { services } = this.#host;
-    const giveUpAt = SYSTEM_CLOCK.now() + MAX_CATALOG_WAIT_MS;
-    while (filters.services.length > 0 && services.pending().length > 0 && SYSTEM_CLOCK.now() < giveUpAt)
-      await sleep(CATALOG_POLL_MS, { ref: false });
+    const giveUpAt = this.#host.clock.now() + MAX_CATALOG_WAIT_MS;
+    while (filters.services.length > 0 && services.pending().length > 0 && this.#host.clock.now() < giveUpAt)
+      await sleep(this.#host.clock, CATALOG_POLL_MS);
     const source = { ...this.#peers.clusterFor(filters.job), members: this.#peers.members, services };
-    const now = this.#host.now();
-    return { id: newRunId(now), now: now.toISOString(), targets: selectTargets(filters, source) };
+    const now = dateOf(this.#host.clock);
+    return {
+      id: newRunId(now, this.#host.random),
+      now: now.toISOString(),
+      targets: selectTargets(filters, source),
+    };
   }
 
-  start(request: RequestOf<'job-start'>): RunStatus {
+  async start(request: RequestOf<'job-start'>): Promise<RunStatus> {
     const input = Buffer.from(request.input, 'base64');
     const plan = readPlan(request.plan, input);
     const known = this.own.find(plan.request.id);
     // A client that has lost the reply may repeat its request.
     if (known !== undefined && JSON.stringify(known.run.plan) === JSON.stringify(plan))
-      return statusOf(known);
+      return this.#statusOf(known);
     if (known !== undefined) throw invalidPlan(`run ${plan.request.id} already exists`);
     const witnesses = chooseWitnesses(plan, this.#peers.clusterFor(plan.request.job));
-    return this.own
-      .begin(newRun(plan, this.#host.self, witnesses, this.#host.now().toISOString()), input)
-      .status();
+    const saved = newRun(plan, this.#host.self, witnesses, dateOf(this.#host.clock).toISOString());
+    return statusOf(await this.own.begin(saved, input));
   }
 
   async resume({ plan: text, force }: RequestOf<'job-resume'>): Promise<RunStatus> {
@@ -93,13 +96,13 @@ export class CoordinatorService {
   }
 
   async status({ id, version, waitMs }: RequestOf<'job-status'>): Promise<RunStatus> {
-    const giveUpAt = SYSTEM_CLOCK.now() + Math.min(waitMs, MAX_STATUS_WAIT_MS);
+    const giveUpAt = this.#host.clock.now() + Math.min(waitMs, MAX_STATUS_WAIT_MS);
     for (;;) {
-      await this.own.live(id)?.changed(version, giveUpAt - SYSTEM_CLOCK.now());
+      await this.own.live(id)?.changed(version, giveUpAt - this.#host.clock.now());
       const { saved } = await this.#locate(id, version !== 0);
-      if (saved.state !== 'running' || saved.version !== version || SYSTEM_CLOCK.now() >= giveUpAt)
-        return statusOf(saved);
-      await sleep(REMOTE_POLL_MS, { ref: false });
+      if (saved.state !== 'running' || saved.version !== version || this.#host.clock.now() >= giveUpAt)
+        return this.#statusOf(saved);
+      await sleep(this.#host.clock, REMOTE_POLL_MS);
     }
   }
 
@@ -108,9 +111,9 @@ export class CoordinatorService {
     const live = this.own.live(id);
     if (live?.coordinator.isRunning === true) return live.status();
     let lookup = this.#lookups.get(id);
-    if (lookup === undefined || lookup.until < SYSTEM_CLOCK.now()) {
+    if (lookup === undefined || lookup.until < this.#host.clock.now()) {
       const located = this.#locator.locate(id, true).finally(() => {
-        started.until = SYSTEM_CLOCK.now() + SHARED_LOOKUP_MS;
+        started.until = this.#host.clock.now() + SHARED_LOOKUP_MS;
       });
       const started = { until: Number.POSITIVE_INFINITY, located };
       keepNewest(this.#lookups, id, started, MAX_SHARED_LOOKUPS);
@@ -125,9 +128,9 @@ export class CoordinatorService {
     const { state, term, run } = located.saved;
     if (state === 'interrupted')
       return this.#takeOver(located, { plan: run.plan, force: true, cancel: kill ? 'kill' : 'stop' });
-    if (state !== 'running') return statusOf(located.saved);
+    if (state !== 'running') return this.#statusOf(located.saved);
     const outcome = await this.#peers.ask(term.coordinator, 'job-cancel', { id, kill });
-    if (!(outcome instanceof CodedError)) return statusOf((await this.#locate(id, true)).saved);
+    if (!(outcome instanceof CodedError)) return this.#statusOf((await this.#locate(id, true)).saved);
     throw new CodedError(
       outcome.code,
       `Run ${id} may not have been cancelled; try again. ${outcome.message}`,
@@ -166,7 +169,7 @@ export class CoordinatorService {
       throw new CodedError('ERR_SHUTDOWN', 'the coordinator is stopping');
   }
 
-  answerStatus(message: JobMessage<'job-status'>): JobReply<'job-status'> {
+  answerStatus(message: JobMessage<'job-status'>): Promise<JobReply<'job-status'>> {
     return this.#locator.answerStatus(message);
   }
 
@@ -174,6 +177,10 @@ export class CoordinatorService {
     const saved = this.own.find(id);
     const input = saved && this.own.input(saved);
     return input === undefined ? {} : { input: input.toString('base64') };
+  }
+
+  async #statusOf(saved: SavedRun): Promise<RunStatus> {
+    return statusOf(await this.own.withSaveNote(saved));
   }
 
   /**
@@ -204,7 +211,7 @@ export class CoordinatorService {
       if (saved instanceof CodedError) throw saved;
       const input = await this.#locator.input(findings);
       if (input !== undefined || request.cancel !== undefined)
-        return this.own.begin(saved, input, findings.term.coordinator).status();
+        return statusOf(await this.own.begin(saved, input, findings.term.coordinator));
       throw new CodedError(
         'ERR_JOB_RESUME',
         `Run ${id} cannot be resumed, because no reachable member has its input; try again when ${findings.term.coordinator} is back, or start a new run`,

@@ -72,6 +72,9 @@ export type MemberState = s.Infer<typeof MEMBER_STATE>;
 
 export const MAX_INLINE_OUTPUT_BYTES = 2_048;
 
+/** How a run is cancelled. `kill` also terminates running jobs. */
+export const CANCEL = s.oneOf(['stop', 'kill']);
+
 /**
  * What a coordinator stores about a run, so that the coordinator can continue after a restart and can report the run
  * after the run has ended.
@@ -82,8 +85,8 @@ export const SAVED_RUN = s.object({
   state: s.oneOf(RUN_STATES),
   reason: s.optional(s.text),
   endedAt: s.optional(s.time),
-  /** Set once an operator has cancelled the run. `kill` also terminates running jobs. */
-  cancel: s.optional(s.oneOf(['stop', 'kill'])),
+  /** Set once an operator has cancelled the run. */
+  cancel: s.optional(CANCEL),
   /** True after `job resume -force`, which ignores the targets that an earlier coordinator has left in an unknown state. */
   isForced: s.optional(s.flag),
   /**
@@ -120,8 +123,15 @@ export const JOB_MESSAGES = {
       ledger: s.optional(LEDGER),
       /** The run's final summary, which `job list` shows on this member. */
       summary: s.optional(RUN_SUMMARY),
+      cancel: s.optional(CANCEL),
     }),
-    reply: s.object({ state: MEMBER_STATE, ledger: s.optional(LEDGER) }),
+    /** From `summary` and `cancel`, a coordinator learns what it could not save before a crash. */
+    reply: s.object({
+      state: MEMBER_STATE,
+      ledger: s.optional(LEDGER),
+      summary: s.optional(RUN_SUMMARY),
+      cancel: s.optional(CANCEL),
+    }),
   },
   /** Reads a member's state without changing it. `want` selects the larger parts that the reply also contains. */
   'job-read': {

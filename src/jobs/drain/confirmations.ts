@@ -1,5 +1,5 @@
 import { plural } from '../../base/text.ts';
-import { sleep, startTimer } from '../../system/timers.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
 import type { WaitOptions } from './service.ts';
 
@@ -19,6 +19,7 @@ const MAX_REASON_CHARS = 400;
 const NO_ANSWER = 'the member has not answered';
 
 export interface ConfirmationParts {
+  readonly clock: Clock;
   readonly send: SendDrainRequest;
   /** Returns this host's maintenance tag. Throws if the wait must fail because the maintenance state has changed. */
   readonly maintenanceTag: () => string;
@@ -39,7 +40,7 @@ export interface Confirmations {
 
 /** Polls the members until each member has applied this host's maintenance state, or until the timeout. */
 export async function collectConfirmations(
-  { send, maintenanceTag, excused }: ConfirmationParts,
+  { clock, send, maintenanceTag, excused }: ConfirmationParts,
   members: readonly string[],
   { timeoutMs, signal, onWaiting }: WaitOptions,
 ): Promise<Confirmations> {
@@ -54,9 +55,9 @@ export async function collectConfirmations(
     else obstacles.set(member, obstacle.slice(0, MAX_REASON_CHARS));
   };
   const expired = new AbortController();
-  const timer = startTimer(() => expired.abort(), timeoutMs);
+  const cancelTimeout = clock.after(timeoutMs, () => expired.abort());
   const ended = AbortSignal.any([signal, expired.signal]);
-  const beganAt = performance.now();
+  const beganAt = clock.now();
   let reported = '';
   try {
     while (!ended.aborted) {
@@ -72,11 +73,11 @@ export async function collectConfirmations(
       const text = `waiting for ${describe(obstacles)}`;
       if (text !== reported) onWaiting?.(text);
       reported = text;
-      const pauseMs = PAUSE_SHARE * (performance.now() - beganAt);
-      await sleep(Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, pauseMs)), { signal: ended });
+      const pauseMs = PAUSE_SHARE * (clock.now() - beganAt);
+      await sleep(clock, Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, pauseMs)), ended);
     }
   } finally {
-    clearTimeout(timer);
+    cancelTimeout();
   }
   signal.throwIfAborted();
   return { missing: obstacles.size === 0 ? undefined : describe(obstacles), hasLegacy, dnsTtlMs };

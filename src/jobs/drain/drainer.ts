@@ -1,8 +1,10 @@
 import { formatDuration } from '../../base/duration.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import type { Unsaved } from '../../platform/writer.ts';
 import { isInMaintenance } from '../../policy/balancer.ts';
-import { sleep } from '../../system/timers.ts';
+import { awaitSave } from '../await-save.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { SendDrainRequest } from './ask.ts';
@@ -18,6 +20,7 @@ const KEPT_BY_OPERATOR =
   'the host stays in maintenance mode, because an operator has started the maintenance';
 
 export interface DrainerParts {
+  readonly clock: Clock;
   readonly self: string;
   readonly send: SendDrainRequest;
   readonly members: () => readonly MemberInfo[];
@@ -25,8 +28,9 @@ export interface DrainerParts {
   readonly maintenanceTag: () => string;
   readonly maintenance: {
     readonly isKeptByJob: boolean;
-    beginForJob(reason: string): void;
-    endForJob(): void;
+    readonly jobReason: string | undefined;
+    beginForJob(reason: string): Promise<Unsaved>;
+    endForJob(): Promise<Unsaved>;
   };
   /**
    * Probes the checks frequently until `until` aborts. The returned function describes each check that has not passed
@@ -55,18 +59,29 @@ export class Drainer implements DrainService {
     return survey.update(this.#parts.members());
   }
 
+  isDrainedFor(runId: string, job: string): boolean {
+    return this.#parts.maintenance.jobReason === reasonOf(runId, job);
+  }
+
   async enter(runId: string, job: string): Promise<void> {
-    // The run ID comes first, because the maintenance tag has room only for the start of the reason.
-    this.#parts.maintenance.beginForJob(`run ${runId} of job ${job}`);
+    const { clock, maintenance } = this.#parts;
+    const unsaved = await awaitSave(clock, maintenance.beginForJob(reasonOf(runId, job)));
+    if (unsaved === undefined) return;
+    throw new CodedError(
+      'ERR_JOB_STORE',
+      `the host cannot save its maintenance mode (${unsaved}), so a crash or a reboot would return it to service during the job; repair the state directory, and resume the run`,
+    );
   }
 
   async leave(): Promise<void> {
-    this.#parts.maintenance.endForJob();
+    const { clock, maintenance } = this.#parts;
+    await awaitSave(clock, maintenance.endForJob());
   }
 
   async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<void> {
     const { timeoutMs, extraWaitMs, signal, onWaiting } = options;
-    const beganAt = performance.now();
+    const { clock } = this.#parts;
+    const beganAt = clock.now();
     const { missing, hasLegacy, dnsTtlMs } = await this.#confirm(
       peers,
       () => this.#requireMaintenance(),
@@ -78,7 +93,7 @@ export class Drainer implements DrainService {
         `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}`,
       );
     }
-    const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (performance.now() - beganAt) : 0;
+    const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;
     const waits = [
       [legacyMs, 'members that cannot confirm a drain'],
       [Math.max(peers.dnsTtlMs, dnsTtlMs), 'cached DNS answers to expire'],
@@ -86,7 +101,7 @@ export class Drainer implements DrainService {
     ] as const;
     for (const [ms, cause] of waits.filter(([ms]) => ms > 0)) {
       onWaiting?.(`waiting ${formatDuration(Math.ceil(ms / 100) * 100)} for ${cause}`);
-      await sleep(ms, { signal });
+      await sleep(clock, ms, signal);
       signal.throwIfAborted();
       this.#requireMaintenance();
     }
@@ -106,14 +121,15 @@ export class Drainer implements DrainService {
 
   async awaitChecks({ timeoutMs, signal, onWaiting }: WaitOptions): Promise<string | undefined> {
     if (!this.#parts.hasChecks()) return NO_CHECKS;
+    const { clock } = this.#parts;
     const ended = new AbortController();
     const unpassed = this.#parts.recheck(ended.signal);
-    const deadline = performance.now() + timeoutMs;
+    const deadline = clock.now() + timeoutMs;
     let reported = '';
     try {
       for (let problems = unpassed(); problems.length > 0; problems = unpassed()) {
         const text = problems.join('; ');
-        if (performance.now() >= deadline) {
+        if (clock.now() >= deadline) {
           throw new CodedError(
             'ERR_JOB_CHECKS',
             `the checks did not pass within ${formatDuration(timeoutMs)}: ${text}`,
@@ -121,7 +137,7 @@ export class Drainer implements DrainService {
         }
         if (text !== reported) onWaiting?.(text);
         reported = text;
-        await sleep(CHECKS_POLL_MS, { signal });
+        await sleep(clock, CHECKS_POLL_MS, signal);
         signal.throwIfAborted();
       }
       return undefined;
@@ -131,9 +147,13 @@ export class Drainer implements DrainService {
   }
 
   #confirm(peers: DrainPeers, maintenanceTag: () => string, options: WaitOptions): Promise<Confirmations> {
-    const { self, send, members } = this.#parts;
+    const { clock, self, send, members } = this.#parts;
     const excused = (): string[] => members().flatMap((member) => (isExcused(member) ? [member.name] : []));
-    return collectConfirmations({ send, maintenanceTag, excused }, [...peers.balancers, self], options);
+    return collectConfirmations(
+      { clock, send, maintenanceTag, excused },
+      [...peers.balancers, self],
+      options,
+    );
   }
 
   /** Returns this host's maintenance tag. Throws `ERR_DRAIN` if the host is no longer in maintenance mode. */
@@ -143,6 +163,9 @@ export class Drainer implements DrainService {
     throw new CodedError('ERR_DRAIN', 'an operator turned maintenance mode off during the drain');
   }
 }
+
+/** The run ID comes first, because the maintenance tag has room only for the start of the reason. */
+const reasonOf = (runId: string, job: string): string => `run ${runId} of job ${job}`;
 
 /**
  * True if a balancer no longer has to confirm the drain, because the balancer went down in maintenance mode, for

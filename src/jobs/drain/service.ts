@@ -27,12 +27,17 @@ export interface DrainService {
    * is asked only once. Rejects only if the signal is aborted.
    */
   survey(signal: AbortSignal): Promise<DrainSurvey>;
-  /** Turns maintenance mode on. The call is idempotent, and does not change maintenance that an operator has started. */
+  /**
+   * Turns maintenance mode on, and waits until that is on disk. Rejects with `ERR_JOB_STORE` if the write fails. The call
+   * is idempotent, and does not change maintenance that an operator has started.
+   */
   enter(runId: string, job: string): Promise<void>;
-  /** Ends maintenance that a job has started. Maintenance that an operator has started continues. */
+  /** Ends maintenance that a job has started. Maintenance that an operator has started continues. A failed write is retried. */
   leave(): Promise<void>;
   /** True while a job keeps this host in maintenance mode. The value survives a restart of the agent. */
   readonly isDrained: boolean;
+  /** True if this run is the last one that has drained this host, and the host is still drained. */
+  isDrainedFor(runId: string, job: string): boolean;
   /**
    * Resolves when no balancer sends new requests to this host, and the DNS TTL and `extraWaitMs` have passed. `timeoutMs`
    * limits only the wait for the balancers. Rejects with `ERR_DRAIN`, whose message names the balancer and the reason.

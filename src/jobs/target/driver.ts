@@ -1,46 +1,43 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
-import { SYSTEM_CLOCK } from '../../system/timers.ts';
+import { type Clock, dateOf } from '../../platform/clock.ts';
+import { Driver } from '../../platform/driver.ts';
+import type { Requests } from '../../platform/topics.ts';
 import type { JobSpec } from '../config.ts';
-import type { Settled } from '../core/link.ts';
-import type { JobMessage, JobReply } from '../core/messages.ts';
+import { JOB_REQUEST_TIMEOUT_MS, type Settled } from '../core/link.ts';
+import type { JOB_MESSAGES, JobMessage, JobReply } from '../core/messages.ts';
 import { JobTarget, type TargetTopic } from '../core/target/job-target.ts';
 import type { Cancel, TargetDrain, TargetParts } from '../core/target/parts.ts';
 import type { JobRules, StoreContent } from '../core/target/stored.ts';
 import type { DrainService } from '../drain/service.ts';
-import type { JobLink } from '../link.ts';
-import { readBootId } from './host-identity.ts';
-import type { JobScripts } from './scripts.ts';
-import type { RunStore } from './store.ts';
+import type { TargetRunStore } from './store.ts';
+import type { JobSystem } from './system.ts';
 
 export interface DriverParts extends Pick<TargetParts, 'self' | 'onChange'> {
   readonly jobs: () => readonly JobSpec[];
-  readonly store: RunStore;
+  readonly store: TargetRunStore;
   readonly content: StoreContent;
-  readonly scripts: JobScripts;
+  readonly system: JobSystem;
   readonly drain: DrainService;
-  readonly link: JobLink;
-  readonly now: () => Date;
+  readonly requests: Requests<typeof JOB_MESSAGES>;
+  readonly clock: Clock;
 }
 
-/** Runs a `JobTarget` on the real disk, processes, network and clock. */
+/** Connects a `JobTarget` to the agent's disk, scripts, network and clock. */
 export class TargetDriver {
   readonly target: JobTarget;
   readonly #parts: DriverParts;
-  #cancelWake: Cancel | undefined;
+  readonly #driver: Driver;
 
   constructor(parts: DriverParts) {
     this.#parts = parts;
     this.target = new JobTarget(this.#targetParts(), parts.content);
+    this.#driver = new Driver(parts.clock, this.target);
   }
 
   /** Calls the state machine, and then schedules its next tick. */
   call(action: (now: Millis) => void): void {
-    action(SYSTEM_CLOCK.now());
-    this.#cancelWake?.();
-    const at = this.target.nextDeadline();
-    const tick = (): void => this.call((now) => this.target.tick(now));
-    this.#cancelWake = Number.isFinite(at) ? SYSTEM_CLOCK.wakeAt(at, tick) : undefined;
+    this.#driver.run(action);
   }
 
   answer<T extends TargetTopic>(from: string, topic: T, message: JobMessage<T>): Promise<JobReply<T>> {
@@ -54,7 +51,7 @@ export class TargetDriver {
   }
 
   close(): void {
-    this.#cancelWake?.();
+    this.#driver.stop();
   }
 
   #settle<T>(work: Promise<T>, settled: Settled<T>): void {
@@ -68,27 +65,33 @@ export class TargetDriver {
   }
 
   #targetParts(): TargetParts {
-    const { self, onChange, jobs, store, scripts, link, now } = this.#parts;
+    const { self, onChange, jobs, store, system, requests, clock } = this.#parts;
     const specOf = (job: string): JobSpec | undefined => jobs().find(({ name }) => name === job);
     return {
       self,
       onChange,
       store: {
         save: (run, files, settled) => this.#finish(store.save(run, files), settled),
+        correct: (id, run) => store.correct(id, run),
+        isSaved: (id) => store.isSaved(id),
         read: (id, file, settled) => this.#settle(store.read(id, file), settled),
         evict: (index, ids, settled) => this.#finish(store.evict(index, ids), settled),
       },
       scripts: {
         start: (request, input, settled) => {
           // The job is still declared, because the target has checked the declaration immediately before this call.
-          const script = scripts.start(specOf(request.job) as JobSpec, request, input);
+          const script = system.start(specOf(request.job) as JobSpec, request, input);
           this.#settle(script.done, settled);
           return script;
         },
-        orphanOf: (id) => scripts.orphanOf(id),
+        orphanOf: (id) => system.orphanOf(id),
       },
       drain: this.#drain(),
-      send: (member, topic, message, settled) => this.#settle(link.ask(member, topic, message), settled),
+      send: (member, topic, message, settled) =>
+        this.#settle(
+          requests.ask(member, topic, message as never, { timeoutMs: JOB_REQUEST_TIMEOUT_MS }),
+          settled,
+        ),
       rulesOf: (job) => {
         const spec = specOf(job);
         return spec && rulesOf(spec);
@@ -96,13 +99,10 @@ export class TargetDriver {
       hasJobs: () => jobs().length > 0,
       verify: ({ request, signature }, settled) => {
         const path = specOf(request.job)?.signers ?? '';
-        const verdict = import('../signing/verify.ts').then(({ verifyRequest }) =>
-          verifyRequest(request, signature, path, now()),
-        );
-        this.#settle(verdict, settled);
+        this.#settle(system.verify(request, signature, path, dateOf(clock)), settled);
       },
-      bootId: readBootId,
-      wallClock: () => now().getTime(),
+      bootId: () => system.bootId(),
+      wallClock: () => clock.wall(),
       formatTime: (ms) => new Date(ms).toISOString(),
     };
   }
@@ -120,6 +120,7 @@ export class TargetDriver {
     };
     return {
       isDrained: () => drain.isDrained,
+      isDrainedFor: (runId, job) => drain.isDrainedFor(runId, job),
       enter: (runId, job, settled) => this.#finish(drain.enter(runId, job), settled),
       leave: (settled) => this.#finish(drain.leave(), settled),
       awaitDrained: (peers, options, settled) =>

@@ -9,60 +9,61 @@ import {
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost, StartupHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
-import type { RunHistory } from '../../process/history.ts';
-import { within } from '../../system/timers.ts';
-import { declaredJob, requireStateDirectory, tagsOfJobs } from '../config.ts';
+import { within } from '../../platform/clock.ts';
+import { declaredJob, type JobSpec, requireStateDirectory, tagsOfJobs } from '../config.ts';
+import { JOB_MESSAGES } from '../core/messages.ts';
 import { TARGET_TOPICS } from '../core/target/job-target.ts';
 import { EMPTY_STORE, type StoreContent } from '../core/target/stored.ts';
 import type { DrainService } from '../drain/service.ts';
-import { JobLink } from '../link.ts';
-import { TargetDriver } from './driver.ts';
-import { JobScripts } from './scripts.ts';
-import { RunStore } from './store.ts';
+import { type DriverParts, TargetDriver } from './driver.ts';
+import { TargetRunStore } from './store.ts';
+import type { JobSystem } from './system.ts';
 
 const TAG_OWNER = "by this node's jobs: see 'reeve job list'";
-/** How long a stopping agent waits for its scripts to exit and for the scripts' results to be saved. */
+/** How long a stopping agent waits for its scripts to exit. */
 const MAX_STOP_MS = 5_000;
 const NO_STATE_DIR = 'the agent has no state directory, so it cannot store runs';
 
+export interface TargetConfig {
+  readonly jobs: readonly JobSpec[];
+}
+
 /** Sets the tag that lists this member's jobs. Call this function before the node starts. */
-export function announceJobs({ tags, config }: StartupHost): void {
+export function announceJobs({ tags, config }: StartupHost<TargetConfig>): void {
   tags.keep(TAG_OWNER, tagsOfJobs(config().jobs), { isUrgent: true });
 }
 
 /** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */
-export function targetFeature(host: FeatureHost, history: RunHistory, drain: DrainService) {
-  const { config, log, tags } = host;
-  const stateDir = config().values.state_dir;
-  const store = new RunStore(stateDir);
-  const content: StoreContent = stateDir === '' ? { ...EMPTY_STORE, problem: NO_STATE_DIR } : store.load();
-  const { driver, scripts } = connect(host, { store, content, history, drain });
+export function targetFeature(host: FeatureHost<TargetConfig>, system: JobSystem, drain: DrainService) {
+  const { clock, config, log, stores, tags } = host;
+  const store = new TargetRunStore(stores.files);
+  const content = stores.hasDirectory ? store.load() : { ...EMPTY_STORE, problem: NO_STATE_DIR };
+  const driver = connect(host, { store, content, system, drain });
   const { target } = driver;
   const prepare = (): void => {
-    // Errors are ignored here, because `problems` reports a failed write.
-    if (config().jobs.length > 0) void Promise.allSettled([store.prepare(), scripts.prepare()]);
+    if (config().jobs.length === 0) return;
+    if (content.problem === undefined) store.prepare();
+    system.prepare();
   };
-  let stopped: Promise<void> | undefined;
-  const stop = (): Promise<void> => {
-    scripts.isShuttingDown = true;
-    stopped ??= within(
-      MAX_STOP_MS,
-      new Promise<void>((resolve) => driver.call((now) => target.stop(now, resolve))),
-    );
-    return stopped;
+  let stopBy: number | undefined;
+  const stop = async (): Promise<void> => {
+    stopBy ??= clock.now() + MAX_STOP_MS;
+    system.beginShutdown();
+    const stopped = new Promise<void>((resolve) => driver.call((now) => target.stop(now, resolve)));
+    await within(clock, stopBy - clock.now(), stopped);
   };
   const feature = {
     operations: {},
     async prepareReload({ jobs }) {
       // A reload cannot change the state directory, so the check uses the directory with which the agent started.
-      requireStateDirectory(jobs, stateDir);
+      if (!stores.hasDirectory) requireStateDirectory(jobs, '');
       tags.checkKept(TAG_OWNER, tagsOfJobs(jobs));
     },
     reload() {
       announceJobs(host);
       prepare();
     },
-    problems: () => (config().jobs.length === 0 ? [] : storeProblems(store, content)),
+    problems: () => (config().jobs.length === 0 ? [] : storeProblems(content)),
     prepareRestart() {
       for (const { id, job } of target.runningScripts())
         log.write('INFO', 'agent', `The restart waits for job '${job}' in run ${id}`);
@@ -71,11 +72,12 @@ export function targetFeature(host: FeatureHost, history: RunHistory, drain: Dra
     cancelRestart: () => driver.call((now) => target.cancelRestart(now)),
     release: stop,
     async stop() {
+      store.stopWaiting();
       await stop();
       driver.close();
-      scripts.close();
+      system.close();
     },
-  } satisfies Feature;
+  } satisfies Feature<TargetConfig>;
   return {
     ...feature,
     /** Continues the runs that the previous agent process left unfinished. */
@@ -91,37 +93,29 @@ export function targetFeature(host: FeatureHost, history: RunHistory, drain: Dra
   };
 }
 
-interface Sources {
-  readonly store: RunStore;
-  readonly content: StoreContent;
-  readonly history: RunHistory;
-  readonly drain: DrainService;
-}
-
-function connect(host: FeatureHost, { history, ...sources }: Sources) {
-  const { cluster, config, log, env, now } = host;
-  const link = new JobLink(host.direct);
-  const scripts = new JobScripts({
-    history,
-    environment: () => ({ inherited: env, self: cluster.localMember() }),
-    pidFileOf: (id) => sources.store.pathOf(id, 'pid'),
-    warn: (text) => log.write('WARN', 'agent', text),
-  });
+function connect(
+  host: FeatureHost<TargetConfig>,
+  sources: Pick<DriverParts, 'store' | 'content' | 'system' | 'drain'>,
+) {
+  const requests = host.topics.requests(JOB_MESSAGES);
   const driver = new TargetDriver({
     ...sources,
-    self: cluster.localMember().name,
-    jobs: () => config().jobs,
-    scripts,
-    link,
-    now,
+    self: host.nodeName,
+    jobs: () => host.config().jobs,
+    requests,
+    clock: host.clock,
     onChange: (plan, record) => recordChange(host, plan, record),
   });
   for (const topic of TARGET_TOPICS)
-    link.answer(topic, (from, message) => driver.answer(from, topic, message));
-  return { driver, scripts };
+    requests.serve(topic, (from, message) => driver.answer(from, topic, message));
+  return driver;
 }
 
-function recordChange({ log, history }: FeatureHost, { request, by }: JobPlan, record: TargetRecord): void {
+function recordChange(
+  { log, history }: FeatureHost<TargetConfig>,
+  { request, by }: JobPlan,
+  record: TargetRecord,
+): void {
   const { id, job } = request;
   const { node, state, signer, reason } = record;
   history.job({ id, job, node, state, by, signer, reason });
@@ -133,14 +127,8 @@ function recordChange({ log, history }: FeatureHost, { request, by }: JobPlan, r
   );
 }
 
-function storeProblems({ writeError }: RunStore, { problem }: StoreContent): HealthProblem[] {
-  const common = { what: 'job', severity: 'warning' } as const;
-  if (problem !== undefined) {
-    const next =
-      'restore the file or install the release that wrote it, then restart the agent; if you move the file away instead, do not resume earlier runs';
-    return [{ ...common, text: problem, next }];
-  }
-  if (writeError === undefined) return [];
-  const next = 'free disk space or make the directory writable; the write is retried with the next job';
-  return [{ ...common, text: `the agent ${writeError}, and refuses every job that it cannot record`, next }];
+function storeProblems({ problem }: StoreContent): HealthProblem[] {
+  const next =
+    'restore the file or install the release that wrote it, then restart the agent; if you move the file away instead, do not resume earlier runs';
+  return problem === undefined ? [] : [{ what: 'job', severity: 'warning', text: problem, next }];
 }

@@ -1,8 +1,10 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { JOB_ID_VARIABLE, type JobRequest } from '../../api/jobs.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import type { FeatureHost } from '../../feature/host.ts';
 import { ChannelPool } from '../../process/channels.ts';
-import { type EnvironmentSource, supervisedEnvironment } from '../../process/environment.ts';
+import { supervisedEnvironment } from '../../process/environment.ts';
 import type { RunHistory } from '../../process/history.ts';
 import { plainOutcome } from '../../process/outcome.ts';
 import { failureText, outcomeOf } from '../../process/program.ts';
@@ -13,8 +15,10 @@ import { terminateGroup } from '../../system/groups.ts';
 import { seen } from '../../system/open-files.ts';
 import type { JobSpec } from '../config.ts';
 import type { RunningScript, ScriptEnd } from '../core/target/parts.ts';
-import { identityOfProcess } from './host-identity.ts';
+import { identityOfProcess, readBootId } from './host-identity.ts';
 import { JobOutput } from './output.ts';
+import { runFileName } from './store.ts';
+import type { JobSystem } from './system.ts';
 
 /** The maximum time between TERM and KILL while the agent stops. The service manager does not wait much longer. */
 const MAX_SHUTDOWN_GRACE_MS = 2_000;
@@ -24,41 +28,50 @@ const MAX_INSPECTED_BYTES = 4_096;
 
 const UNUSED_ARGUMENTS = `the arguments were not used; to pass them on, add "$@" to the job's 'run' command`;
 
-export interface JobScriptsOptions {
-  readonly history: RunHistory;
-  readonly environment: () => EnvironmentSource;
-  /** Returns the path of the file that identifies the process of a run. */
-  readonly pidFileOf: (id: string) => string;
-  readonly warn: (text: string) => void;
-}
+const PID_REPORT = {
+  what: 'job',
+  subject: 'the process ID of a job',
+  consequence: 'after a crash, the agent would not notice that the job is still running',
+};
+
+type ScriptsHost = Pick<FeatureHost<unknown>, 'cluster' | 'env' | 'log' | 'stores'>;
 
 /** Runs the scripts of jobs in the same way as handlers, and records the runs in the run history. */
-export class JobScripts {
-  readonly #options: JobScriptsOptions;
+export class JobScripts implements JobSystem {
+  readonly bootId = readBootId;
+  readonly #host: ScriptsHost;
+  readonly #history: RunHistory;
   readonly #pool: ChannelPool;
-  /** True while the agent is stopping. `RunningScript.stop` then uses a shorter grace period. */
-  isShuttingDown = false;
+  #isShuttingDown = false;
 
-  constructor(options: JobScriptsOptions) {
-    this.#options = options;
+  constructor(host: ScriptsHost, history: RunHistory) {
+    this.#host = host;
+    this.#history = history;
     this.#pool = new ChannelPool((reason) =>
-      options.warn(`Jobs get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`),
+      host.log.write(
+        'WARN',
+        'agent',
+        `Jobs get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`,
+      ),
     );
   }
 
   /** Creates the pipes for the next run in advance. Creating them takes longer than a trivial job. */
-  prepare(): Promise<void> {
-    return this.#pool.prepare();
+  prepare(): void {
+    // `start` tries again, and reports the error.
+    this.#pool.prepare().catch(() => undefined);
   }
 
-  /** `done` rejects with `ERR_JOB_START` if the script cannot be started. */
+  readonly verify: JobSystem['verify'] = async (...request) =>
+    (await import('../signing/verify.ts')).verifyRequest(...request);
+
   start(
     spec: JobSpec,
     request: JobRequest,
     input: Uint8Array,
   ): RunningScript & { readonly done: Promise<ScriptEnd> } {
-    const { history } = this.#options;
-    const { inherited: env } = this.#options.environment();
+    const history = this.#history;
+    const { env } = this.#host;
     const output = new JobOutput();
     const about = `run ${request.id}`;
     const recorded = history.begin({
@@ -72,7 +85,7 @@ export class JobScripts {
     let isStopped = false;
     const stop = (): void => {
       isStopped = true;
-      script?.stop(Math.min(spec.stopGraceMs, this.isShuttingDown ? MAX_SHUTDOWN_GRACE_MS : Infinity));
+      script?.stop(Math.min(spec.stopGraceMs, this.#isShuttingDown ? MAX_SHUTDOWN_GRACE_MS : Infinity));
     };
     const run = async (): Promise<ScriptEnd> => {
       const launch = this.#launchOf(spec, request);
@@ -105,10 +118,14 @@ export class JobScripts {
    * script may have left a daemon in its process group on purpose.
    */
   orphanOf(id: string): { readonly pid: number; stop(): void } | undefined {
-    const identity = seen(() => readFileSync(this.#options.pidFileOf(id), 'utf8'), '');
+    const identity = seen(() => readFileSync(this.#pidFileOf(id), 'utf8'), '');
     const pid = Number.parseInt(identity, 10);
     if (!(pid > 1) || identityOfProcess(pid) !== identity) return undefined;
     return { pid, stop: () => void terminateGroup(pid, ORPHAN_GRACE_MS) };
+  }
+
+  beginShutdown(): void {
+    this.#isShuttingDown = true;
   }
 
   close(): void {
@@ -121,7 +138,8 @@ export class JobScripts {
       [JOB_ID_VARIABLE]: id,
       REEVE_JOB_ROUND: String(round),
     });
-    const environment = supervisedEnvironment(this.#options.environment(), {
+    const source = { inherited: this.#host.env, self: this.#host.cluster.localMember() };
+    const environment = supervisedEnvironment(source, {
       rule: spec.environment,
       user: spec.user,
       about,
@@ -130,20 +148,22 @@ export class JobScripts {
     return { ...launch, args: [...launch.args, ...args], apart: false };
   }
 
+  #pidFileOf(id: string): string {
+    return this.#host.stores.files.pathOf(runFileName(id, 'pid'));
+  }
+
   /**
-   * Writes the PID file synchronously, because the agent may crash at any time. The file is not synced to disk, because a
-   * power failure also ends the process.
+   * Writes the PID file without `fsync`. The file must be readable at once, because the agent may crash at any time. It
+   * need not survive a power failure, which also ends the process.
    */
   #rememberProcess(id: string, pid: number | undefined): void {
-    const identity = pid === undefined ? undefined : identityOfProcess(pid);
-    if (identity === undefined) return;
-    try {
-      writeFileSync(this.#options.pidFileOf(id), identity, { mode: 0o600 });
-    } catch (error) {
-      this.#options.warn(
-        `Cannot record the process of run ${id}: ${messageOf(error)}. If the agent crashes now, it will not notice that the job is still running.`,
-      );
-    }
+    if (pid === undefined) return;
+    const path = this.#pidFileOf(id);
+    const identity = identityOfProcess(pid);
+    void this.#host.stores.writer(path, PID_REPORT).write(async () => {
+      if (identity !== undefined && identityOfProcess(pid) === identity)
+        await writeFile(path, identity, { mode: 0o600 });
+    });
   }
 }
 

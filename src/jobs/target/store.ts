@@ -1,13 +1,8 @@
-import { readdirSync } from 'node:fs';
-import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { RUN_ID } from '../../api/jobs.ts';
 import { parse, type Schema } from '../../api/schema.ts';
-import { CodedError } from '../../base/errors.ts';
-import { codeOf, systemText } from '../../system/errors.ts';
-import { makePrivateDirectorySync } from '../../system/files.ts';
-import { refuseUntrustedPath } from '../../system/safe-path.ts';
-import { StateFile, versionedLine } from '../../system/state-file.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import { jsonBytes, type StateFiles } from '../../platform/files.ts';
+import type { Unsaved, WriteReport } from '../../platform/writer.ts';
 import {
   EMPTY_STORE,
   EVICTED_RUNS,
@@ -18,157 +13,143 @@ import {
   type StoredRun,
 } from '../core/target/stored.ts';
 
-const DIRECTORY_NAME = 'job-runs';
-const INDEX_NAME = 'evicted.json';
-/**
- * The extensions of a run's files, in the order of deletion. The `json` file comes last, because that file marks the run
- * as stored.
- */
-const EXTENSIONS = ['input', 'output', 'pid', 'json'] as const;
-/** The error codes of file systems that cannot sync a directory. */
-const NO_DIRECTORY_SYNC: readonly string[] = ['EINVAL', 'ENOTSUP'];
+const DIRECTORY = 'job-runs';
+const INDEX = `${DIRECTORY}/evicted.json`;
+const STOPPING = 'the agent is stopping';
 
-/**
- * Keeps a target's runs in the state directory, with one JSON file per run. Writes are atomic and durable, and do not
- * block the event loop. Every method except `load` rejects with `ERR_JOB_STORE`.
- */
-export class RunStore {
-  readonly directory: string;
-  /** The error of the latest write. Undefined if that write succeeded. */
-  writeError: string | undefined;
-  #prepared: Promise<void> | undefined;
+const REPORT: WriteReport = {
+  what: 'job',
+  subject: 'the record of a job',
+  consequence: 'the agent refuses every job that it cannot record',
+};
+const OUTPUT_REPORT: WriteReport = {
+  what: 'job',
+  subject: 'the output of a job',
+  consequence: 'the output would be lost in a crash',
+};
 
-  constructor(stateDir: string) {
-    this.directory = join(stateDir, DIRECTORY_NAME);
-  }
+export const runFileName = (id: string, extension: keyof RunFiles | 'pid' | 'json'): string =>
+  `${DIRECTORY}/${id}.${extension}`;
 
-  pathOf(id: string, extension: (typeof EXTENSIONS)[number]): string {
-    return join(this.directory, `${id}.${extension}`);
+/** Keeps a target's runs in the state directory, with one JSON file per run. Methods reject with `ERR_JOB_STORE`. */
+export class TargetRunStore {
+  readonly #files: StateFiles;
+  /** Each function ends one wait for the disk. Undefined after `stopWaiting`. */
+  #waits: Set<(reason: Unsaved) => void> | undefined = new Set();
+
+  constructor(files: StateFiles) {
+    this.#files = files;
   }
 
   /** Reads all runs. Never throws: a file that cannot be used is left untouched and is reported as the store's problem. */
   load(): StoreContent {
-    let names: readonly string[];
-    try {
-      names = readdirSync(this.directory);
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return EMPTY_STORE;
-      return { ...EMPTY_STORE, problem: loadProblem(this.directory, `cannot be read: ${systemText(error)}`) };
-    }
     let problem: string | undefined;
-    const read = <T>(name: string, schema: Schema<T>): T | undefined => {
-      const path = join(this.directory, name);
-      const found = readJson(path, schema);
-      if ('value' in found) return found.value;
-      problem ??= loadProblem(path, found.problem);
-      return undefined;
+    const report = (name: string, reason: string): undefined => {
+      problem ??= `'${this.#files.pathOf(name)}' cannot be read (${reason}), so the host cannot tell which runs it has already started and refuses all jobs`;
     };
+    const read = <T>(name: string, schema: Schema<T>): T | undefined => {
+      const found = this.#files.readJson(name, (json) => parse(schema, json));
+      return found !== undefined && 'reason' in found ? report(name, found.reason) : found?.value;
+    };
+    const names = this.#list((reason) => report(DIRECTORY, reason));
     const ids = names.flatMap((name) => /^(.*)\.json$/.exec(name)?.[1] ?? []).filter((id) => RUN_ID.test(id));
     const runs = ids
-      .flatMap((id) => read(`${id}.json`, STORED_RUN) ?? [])
-      .filter(({ id }) => ids.includes(id));
-    const evicted = (names.includes(INDEX_NAME) && read(INDEX_NAME, EVICTED_RUNS)) || EMPTY_STORE.evicted;
+      .flatMap((id) => read(runFileName(id, 'json'), STORED_RUN) ?? [])
+      .filter(({ id }) => ids.includes(id))
+      // A full disk may have had room for a run but not for its input.
+      .map((run) => ({ ...run, hasInput: run.hasInput && names.includes(`${run.id}.input`) }));
+    const evicted = read(INDEX, EVICTED_RUNS) ?? EMPTY_STORE.evicted;
     return { runs, evicted, unreadable: ids.filter((id) => !runs.some((run) => run.id === id)), problem };
   }
 
-  /** Creates the directory, so that the first run does not have to create it. */
-  prepare(): Promise<void> {
-    return this.#write(async () => undefined);
+  /** Creates the directory, so that `health` reports an unwritable state directory before the first run. */
+  prepare(): void {
+    let isReadable = true;
+    const names = this.#list(() => {
+      isReadable = false;
+    });
+    if (isReadable && names.length === 0) void this.#files.writeJson(INDEX, EMPTY_STORE.evicted, REPORT);
   }
 
-  /**
-   * Saves a run and its files. If the output cannot be written, the run is still saved, so that the run's result
-   * survives a restart.
-   */
-  save(run: StoredRun, { input, output }: RunFiles): Promise<void> {
-    return this.#write(async () => {
-      if (input !== undefined) await replace(this.pathOf(run.id, 'input'), input);
-      try {
-        if (output === undefined) return;
-        // The old file is removed first. If the write fails, the output of an earlier round is then not mistaken for this
-        // round's output.
-        await remove(this.pathOf(run.id, 'output'));
-        await replace(this.pathOf(run.id, 'output'), output);
-      } finally {
-        await replace(this.pathOf(run.id, 'json'), versionedLine(run));
-      }
-    });
+  isSaved(id: string): boolean {
+    return (
+      !this.#files.isPending(runFileName(id, 'json')) && !this.#files.isPending(runFileName(id, 'input'))
+    );
+  }
+
+  /** Saves a run and its files. Output that does not fit on the disk must not keep the run's result from being saved. */
+  async save(run: StoredRun, { input, output }: RunFiles): Promise<void> {
+    const inputName = runFileName(run.id, 'input');
+    const unsavedInput =
+      input ?? (this.#files.isPending(inputName) ? this.#files.read(inputName) : undefined);
+    if (output !== undefined) await this.#write(runFileName(run.id, 'output'), output, OUTPUT_REPORT);
+    if (unsavedInput !== undefined) await this.#require(inputName, unsavedInput);
+    await this.#require(runFileName(run.id, 'json'), jsonBytes(run));
+  }
+
+  /** See `TargetStore.correct`. */
+  correct(id: string, run: StoredRun | undefined): void {
+    const inputName = runFileName(id, 'input');
+    if (run?.hasInput !== true && this.#files.isPending(inputName))
+      void this.#files.write(inputName, undefined, REPORT);
+    void this.#files.write(runFileName(id, 'json'), run && jsonBytes(run), REPORT);
   }
 
   async read(id: string, file: keyof RunFiles): Promise<Uint8Array> {
-    const path = this.pathOf(id, file);
-    return readFile(path).catch((error: unknown) => {
-      throw new CodedError('ERR_JOB_STORE', `the host cannot read '${path}': ${systemText(error)}`);
-    });
-  }
-
-  evict(index: EvictedRuns, ids: readonly string[]): Promise<void> {
-    return this.#write(async () => {
-      await replace(join(this.directory, INDEX_NAME), versionedLine(index));
-      const paths = ids.flatMap((id) => EXTENSIONS.map((extension) => this.pathOf(id, extension)));
-      // A crash during a write may have left a temporary file.
-      for (const path of paths) await Promise.all([remove(temporaryOf(path)), remove(path)]);
-    });
-  }
-
-  async #write(work: () => Promise<void>): Promise<void> {
+    const name = runFileName(id, file);
     try {
-      this.#prepared ??= this.#makeDirectory();
-      await this.#prepared;
-      await work();
-      this.writeError = undefined;
+      const bytes = this.#files.read(name);
+      if (bytes === undefined) throw new Error('the file does not exist');
+      return bytes;
     } catch (error) {
-      this.#prepared = undefined;
-      this.writeError = `cannot write to '${this.directory}': ${systemText(error)}`;
-      throw new CodedError('ERR_JOB_STORE', `the host ${this.writeError}`, { cause: error });
+      throw new CodedError(
+        'ERR_JOB_STORE',
+        `the host cannot read '${this.#files.pathOf(name)}': ${messageOf(error)}`,
+      );
     }
   }
 
-  async #makeDirectory(): Promise<void> {
-    makePrivateDirectorySync(this.directory);
-    refuseUntrustedPath(this.directory);
-    await syncDirectorySync(dirname(this.directory));
+  async evict(index: EvictedRuns, ids: readonly string[]): Promise<void> {
+    await this.#require(INDEX, jsonBytes(index));
+    const names = this.#list().filter((name) => ids.some((id) => name.startsWith(`${id}.`)));
+    // The JSON files are removed last, so that an eviction that a crash interrupts is repeated.
+    names.sort((a, b) => +a.endsWith('.json') - +b.endsWith('.json'));
+    for (const name of names) await this.#write(`${DIRECTORY}/${name}`, undefined, REPORT);
   }
-}
 
-function loadProblem(path: string, problem: string): string {
-  return `'${path}' ${problem}, so the host cannot tell which runs it has already started and refuses all jobs`;
-}
-
-function readJson<T>(path: string, schema: Schema<T>): { readonly value: T } | { readonly problem: string } {
-  try {
-    const file = new StateFile(path, () => undefined).read();
-    if (file === undefined) return { problem: 'was written by a newer release of reeve' };
-    const value = parse(schema, file.values[0]);
-    return value === undefined ? { problem: 'is damaged' } : { value };
-  } catch (error) {
-    return { problem: `cannot be read: ${systemText(error)}` };
+  /**
+   * Makes all present and future saves fail at once, so that no change stays queued behind a stalled write. The stores
+   * still finish the writes, or pass them to the next process.
+   */
+  stopWaiting(): void {
+    for (const end of this.#waits ?? []) end(STOPPING);
+    this.#waits = undefined;
   }
-}
 
-const temporaryOf = (path: string): string => `${path}.tmp`;
-const remove = (path: string): Promise<void> => rm(path, { force: true });
-
-/** Replaces a file. After a crash or a power failure, the file has either its old or its new content. */
-async function replace(path: string, content: string | Uint8Array): Promise<void> {
-  const temporary = temporaryOf(path);
-  try {
-    await writeFile(temporary, content, { mode: 0o600, flush: true });
-    await rename(temporary, path);
-  } catch (error) {
-    await remove(temporary).catch(() => undefined);
-    throw error;
+  #list(onError?: (reason: string) => void): readonly string[] {
+    try {
+      return this.#files.list(DIRECTORY);
+    } catch (error) {
+      onError?.(messageOf(error));
+      return [];
+    }
   }
-  await syncDirectorySync(dirname(path));
-}
 
-async function syncDirectorySync(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } catch (error) {
-    if (!NO_DIRECTORY_SYNC.includes(codeOf(error))) throw error;
-  } finally {
-    await directory.close();
+  async #require(name: string, bytes: Uint8Array): Promise<void> {
+    const reason = await this.#write(name, bytes, REPORT);
+    if (reason !== undefined)
+      throw new CodedError(
+        'ERR_JOB_STORE',
+        `the host cannot write to '${this.#files.pathOf(DIRECTORY)}': ${reason}`,
+      );
+  }
+
+  #write(name: string, bytes: Uint8Array | undefined, report: WriteReport): Promise<Unsaved> {
+    const written = this.#files.write(name, bytes, report);
+    return new Promise((resolve) => {
+      if (this.#waits === undefined) resolve(STOPPING);
+      this.#waits?.add(resolve);
+      void written.then(resolve).then(() => this.#waits?.delete(resolve));
+    });
   }
 }

@@ -1,7 +1,7 @@
 import { isResult } from '../../../api/jobs.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { outputFormat } from '../../flags.ts';
-import { palette } from '../../style.ts';
+import { palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
 import { runIdOf } from './arguments.ts';
 import { REPORT_FLAGS } from './follow.ts';
@@ -50,6 +50,7 @@ export const command = defineCommand({
         out.line([verdictText(status, paint), ...groupLines(status.targets, status, paint)].join('\n'));
         if (steps !== '') out.line(`\n${steps}`);
       }
+      if (format !== 'json') for (const note of status.notes) out.error(printable(note));
       return EXIT.ok;
     });
   },

@@ -50,6 +50,7 @@ export async function launch(
   if (outputFormat(flags) === 'json') await printJson(link, status, status.targets, context);
   else {
     out.line(printable(id));
+    for (const note of status.notes) out.error(printable(note));
     for (const line of nextSteps(status, program, flags)) out.error(line);
   }
   return status.state === 'running' ? EXIT.ok : exitCodeOf(status);

@@ -1,6 +1,6 @@
 import type { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
-import type { Run, Term } from '../messages.ts';
+import type { JobReply, Run, Term } from '../messages.ts';
 import type { CoordinatorParts } from './parts.ts';
 import type { RequestQueue } from './request-queue.ts';
 
@@ -23,4 +23,6 @@ export interface RunContext {
    * run has ended for any reason, in which case the reply must be ignored.
    */
   continuesAfter(now: Millis, stored: Term | undefined): boolean;
+  /** Stops the run if a member's reply shows that this coordinator had cancelled or ended the run before a crash. */
+  recall(reply: JobReply<'job-store'>): void;
 }

@@ -1,6 +1,5 @@
 import type { JobCandidate } from '../../../api/jobs.ts';
 import type { ServiceInstance } from '../../../api/services.ts';
-import type { CodedError } from '../../../base/errors.ts';
 import type { MemberStatus } from '../../../events/event.ts';
 import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
@@ -41,8 +40,8 @@ export interface CoordinatorParts extends ClusterParts, CatalogParts {
   date(): string;
   /** Finds the members that must confirm a drain. */
   survey(settled: Settled<{ readonly peers: DrainPeers; readonly notes: readonly string[] }>): void;
-  /** Replaces the run's file, and returns when the file is on disk. Returns the error if the write failed. */
-  save(run: SavedRun): CodedError | undefined;
+  /** Replaces the run's file. `settled` receives the outcome of the first attempt; a failed write is retried. */
+  save(run: SavedRun, settled?: Settled<undefined>): void;
   /** Reports that `status()` has changed. */
   changed(): void;
 }

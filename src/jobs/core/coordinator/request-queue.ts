@@ -20,6 +20,9 @@ export class RequestQueue {
   readonly #afterReply: (now: Millis) => void;
   readonly #tasks = new Set<Task>();
   #open = 0;
+  #holds = 0;
+  /** The requests that were built during a hold. */
+  readonly #held: (() => void)[] = [];
 
   /** @param afterReply called after the outcome of each request has been handled; this callback must call `flush` */
   constructor(send: SendRequest, limit: number, afterReply: (now: Millis) => void) {
@@ -32,15 +35,27 @@ export class RequestQueue {
     return this.#open === 0 && this.#tasks.size === 0;
   }
 
-  /** Sends a request at once. The request counts as open, even if it exceeds the limit. */
+  /** Sends a request at once, unless the queue is on hold. The request counts as open, even if it exceeds the limit. */
   readonly send: SendRequest = (member, topic, message, settled) => {
     this.#open += 1;
-    this.#send(member, topic, message, (now, outcome) => {
-      this.#open -= 1;
-      settled(now, outcome);
-      this.#afterReply(now);
-    });
+    const send = (): void =>
+      this.#send(member, topic, message, (now, outcome) => {
+        this.#open -= 1;
+        settled(now, outcome);
+        this.#afterReply(now);
+      });
+    if (this.#holds === 0) send();
+    else this.#held.push(send);
   };
+
+  /** Holds all requests and tasks back until the returned function is called. The caller must then call `flush`. */
+  hold(): () => void {
+    this.#holds += 1;
+    return () => {
+      this.#holds -= 1;
+      if (this.#holds === 0) for (const send of this.#held.splice(0)) send();
+    };
+  }
 
   /** Queues a task, unless the same task is already queued. */
   add(task: Task): void {
@@ -51,7 +66,7 @@ export class RequestQueue {
   flush(now: Millis): boolean {
     let hasRun = false;
     for (const task of this.#tasks) {
-      if (this.#open >= this.#limit) break;
+      if (this.#open >= this.#limit || this.#holds > 0) break;
       this.#tasks.delete(task);
       task(now);
       hasRun = true;

@@ -7,7 +7,7 @@ import {
   type TargetState,
 } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { isSupersededBy, type Term } from '../messages.ts';
+import { isSupersededBy, type Ledger, type Term } from '../messages.ts';
 import type { Findings } from './inspection.ts';
 import { chooseWitnesses, majorityOf } from './order.ts';
 import type { ClusterParts } from './parts.ts';
@@ -56,6 +56,21 @@ export function knownRecord(
     return isUntouched(state) ? { node, state: 'waiting' } : own;
   }
   return entry === state && state !== 'unknown' ? own : { node, state: entry };
+}
+
+/** Returns the `knownRecord` of the target at index `at`, after the coordinator has read the ledger from the witnesses. */
+export function recoveredRecord(
+  { run, term }: SavedRun,
+  own: TargetRecord,
+  at: number,
+  ledger: Ledger | undefined,
+): TargetRecord {
+  const { plan, witnesses, witnessTerm = term } = run;
+  // An incomplete ledger may omit started targets. The omission does not matter if this coordinator replaced the
+  // witnesses itself, because `resumedRun` has then marked every target that may have started.
+  const mayHaveStarted =
+    witnesses.length > 0 && !isComplete(run, ledger) && isSupersededBy(witnessTerm, term);
+  return knownRecord(own, ledger?.states[at], plan.request.round, mayHaveStarted);
 }
 
 /**

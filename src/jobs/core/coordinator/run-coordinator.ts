@@ -1,21 +1,20 @@
 import type { RunState, RunStatus, TargetState } from '../../../api/jobs.ts';
 import { Deadlines } from '../../../base/deadlines.ts';
-import type { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
+import type { Settled } from '../link.ts';
 import { isBefore, isSupersededBy, type Ledger, type MemberState, type Term } from '../messages.ts';
+import { KeptOutputs } from './kept-outputs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
+import { sendCopies, storedStop } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
 import { MAX_OPEN_REQUESTS, RequestQueue } from './request-queue.ts';
-import { knownRecord } from './resume.ts';
-import { type SavedRun, statusOf, summaryOf } from './saved-run.ts';
+import { knownRecord, recoveredRecord } from './resume.ts';
+import { endedRun, type SavedRun, statusOf, summaryOf } from './saved-run.ts';
 import { Scheduler } from './scheduler.ts';
 import { type SessionContext, TargetSession } from './target-session.ts';
-import { isComplete } from './witnesses.ts';
 
 /** Each open request may carry a copy of the run's input. This is the maximum total size of those copies. */
 const MAX_INPUT_IN_FLIGHT_BYTES = 8 << 20;
-/** The maximum total size of the short outputs that a coordinator keeps in memory. Other output is read from the target. */
-const MAX_KEPT_OUTPUT_BYTES = 1 << 20;
 const MAX_NOTES = 32;
 const POLL_INTERVAL_MS = 2_000;
 /** With many active targets, the poll interval grows so that the coordinator stays below this rate. */
@@ -40,18 +39,20 @@ export class RunCoordinator {
   /** The term of the coordinator that has superseded this coordinator. */
   successor: Term | undefined;
   readonly #parts: CoordinatorParts;
+  readonly #context: SessionContext;
   readonly #deadlines = new Deadlines();
   readonly #requests: RequestQueue;
   readonly #scheduler: Scheduler;
   readonly #launcher: Launcher;
   readonly #sessions: ReadonlyMap<string, TargetSession>;
-  readonly #outputs = new Map<string, string>();
-  #outputBytes = 0;
+  readonly #outputs = new KeptOutputs();
   /** The run's saved state. The up-to-date record of each target is in that target's session. */
   #saved: SavedRun;
   #isChanged = false;
   #waitReason: string | undefined;
   #isStopping = false;
+  /** Set if the run had already failed before the coordinator crashed. */
+  #earlierFailure: string | undefined;
   /** False until the ledger of the earlier coordinators has been read. */
   #isScheduling = false;
 
@@ -71,6 +72,11 @@ export class RunCoordinator {
       term: () => this.#saved.term,
       invalidate: (sent) => this.#invalidate(sent),
       continuesAfter: (now, stored) => this.#continuesAfter(now, stored),
+      recall: (reply) => {
+        const { cancel, failure } = storedStop(reply);
+        this.#earlierFailure ??= failure;
+        if (cancel !== undefined && cancel !== this.#saved.cancel) this.#setCancel(cancel);
+      },
       stop: () => this.#stop(),
       pollIntervalMs: () =>
         Math.max(POLL_INTERVAL_MS, (1_000 * this.#scheduler.active.size) / MAX_POLLS_PER_SECOND),
@@ -83,11 +89,9 @@ export class RunCoordinator {
       setWaitReason: (reason) => this.#setWaitReason(reason),
       interrupt: (now, reason) => this.#end(now, 'interrupted', reason),
       advance: (now) => this.#advance(now),
-      keepOutput: (node, output) => {
-        this.#outputBytes += output.length - (this.#outputs.get(node)?.length ?? 0);
-        if (this.#outputBytes <= MAX_KEPT_OUTPUT_BYTES) this.#outputs.set(node, output);
-      },
+      keepOutput: (node, output) => this.#outputs.keep(node, output),
     };
+    this.#context = context;
     this.#launcher = new Launcher(context);
     this.#sessions = new Map(
       saved.targets.map((record) => [record.node, new TargetSession(context, record)]),
@@ -103,29 +107,22 @@ export class RunCoordinator {
     return !this.isRunning && this.#requests.isIdle && this.#deadlines.at('wrap up') === undefined;
   }
 
-  get term(): Term {
-    return this.#saved.term;
-  }
-
   get version(): number {
     return this.#saved.version;
   }
 
-  /** Starts a new run. If the run cannot be saved, nothing starts and the error is returned. */
-  start(now: Millis): CodedError | undefined {
-    const error = this.#parts.save(this.#saved);
-    if (error !== undefined) return error;
-    for (const session of this.#sessions.values()) session.requeue();
-    this.#isScheduling = true;
-    this.#advance(now);
-    return undefined;
+  /** Starts a new run as soon as it is saved. If the run cannot be saved, it is interrupted before anything starts. */
+  start(settled: Settled<undefined>): void {
+    this.#saveTerm(settled, (now) => {
+      for (const session of this.#sessions.values()) session.requeue();
+      this.#isScheduling = true;
+      this.#advance(now);
+    });
   }
 
-  /** Takes a run over from an earlier term. If the run cannot be saved, nothing changes and the error is returned. */
-  resume(now: Millis): CodedError | undefined {
-    const error = this.#parts.save(this.#saved);
-    if (error === undefined) this.#recover(now);
-    return error;
+  /** Takes a run over from an earlier term. Waits for the disk as `start` does. */
+  resume(settled: Settled<undefined>): void {
+    this.#saveTerm(settled, (now) => this.#recover(now));
   }
 
   /**
@@ -148,10 +145,7 @@ export class RunCoordinator {
    * running jobs.
    */
   cancel(now: Millis, kill: boolean): void {
-    if (!this.isRunning || this.#saved.cancel === 'kill') return;
-    this.#saved = { ...this.#saved, cancel: kill ? 'kill' : 'stop' };
-    this.#isStopping = false;
-    this.#save();
+    this.#setCancel(kill ? 'kill' : 'stop');
     this.#advance(now);
   }
 
@@ -206,19 +200,32 @@ export class RunCoordinator {
     return session?.phase === 'done' ? this.#outputs.get(node) : undefined;
   }
 
+  #setCancel(cancel: 'stop' | 'kill'): void {
+    if (!this.isRunning || this.#saved.cancel === 'kill') return;
+    this.#saved = { ...this.#saved, cancel };
+    this.#isStopping = false;
+    this.#save();
+    sendCopies(this.#context, this.#sessions.values(), { cancel });
+  }
+
+  #saveTerm(settled: Settled<undefined>, begin: (now: Millis) => void): void {
+    const release = this.#requests.hold();
+    this.#parts.save(this.#saved, (now, error) => {
+      if (error !== undefined && this.isRunning) this.#end(now, 'interrupted', error.message);
+      release();
+      if (this.isRunning) begin(now);
+      else this.#advance(now);
+      settled(now, error);
+    });
+  }
+
   #recover(now: Millis): void {
-    const { run, term } = this.#saved;
-    const { plan, witnesses, witnessTerm = term } = run;
     const recover = (ledger?: Ledger): void => {
-      // An incomplete ledger may omit started targets. The omission does not matter if this coordinator replaced the
-      // witnesses itself, because `resumedRun` has then marked every target that may have started.
-      const mayHaveStarted =
-        witnesses.length > 0 && !isComplete(run, ledger) && isSupersededBy(witnessTerm, term);
       for (const [at, session] of [...this.#sessions.values()].entries())
-        session.recover(knownRecord(session.record, ledger?.states[at], plan.request.round, mayHaveStarted));
+        session.recover(recoveredRecord(this.#saved, session.record, at, ledger));
       this.#isScheduling = true;
     };
-    if (witnesses.length === 0) recover();
+    if (this.#saved.run.witnesses.length === 0) recover();
     else this.#launcher.witnesses.fence((_now, ledger) => recover(ledger));
     this.#advance(now);
   }
@@ -271,7 +278,10 @@ export class RunCoordinator {
 
   #stop(): ReturnType<SessionContext['stop']> {
     const { cancel } = this.#saved;
-    const reason = cancel === undefined ? this.#scheduler.finalStopReason : 'the run was cancelled';
+    const reason =
+      cancel === undefined
+        ? (this.#earlierFailure ?? this.#scheduler.finalStopReason)
+        : 'the run was cancelled';
     return reason === undefined ? undefined : { reason, kill: cancel === 'kill' };
   }
 
@@ -290,7 +300,12 @@ export class RunCoordinator {
   #invalidate(sent: Term): void {
     if (isBefore(sent, this.#saved.term)) return;
     this.#saved = { ...this.#saved, term: { ...sent, fence: (sent.fence ?? 0) + 1 } };
-    this.#save();
+    // No request may carry the new fence before the write has ended, or a restarted coordinator could reuse the fence.
+    const release = this.#requests.hold();
+    this.#save((now) => {
+      release();
+      this.#advance(now);
+    });
   }
 
   /** Ends the run. A run in which every target has succeeded ends as `succeeded`, whatever `outcome` is. */
@@ -298,15 +313,7 @@ export class RunCoordinator {
     const sessions = [...this.#sessions.values()];
     for (const session of sessions) if (session.phase === 'reserved') session.requeue();
     const hasSucceeded = sessions.every(({ record }) => record.state === 'succeeded');
-    const ending = hasSucceeded
-      ? { state: 'succeeded' as const }
-      : { state: outcome, ...(reason && { reason }) };
-    this.#saved = {
-      ...this.#saved,
-      ...ending,
-      endedAt: this.#parts.date(),
-      version: this.#saved.version + 1,
-    };
+    this.#saved = endedRun(this.#saved, hasSucceeded ? 'succeeded' : outcome, reason, this.#parts.date());
     this.#isChanged = true;
     this.#requests.clear();
     this.#deadlines.cancel('witnesses');
@@ -317,22 +324,14 @@ export class RunCoordinator {
     else this.#deadlines.set('save', now + WRAP_UP_DELAY_MS, () => this.#save());
     if (outcome === 'interrupted') return;
     if (this.#saved.run.witnesses.length > 0) this.#launcher.witnesses.write(this.#states());
-    this.#deadlines.set('wrap up', now + WRAP_UP_DELAY_MS, () => {
-      const { run, term } = this.#saved;
-      const message = { id: run.plan.request.id, term, summary: summaryOf(this.snapshot()) };
-      const members = new Set([
-        ...sessions.filter((each) => each.hasAnswered).map(({ node }) => node),
-        ...run.witnesses,
-      ]);
-      for (const member of members)
-        this.#requests.add(() => this.#requests.send(member, 'job-store', message, () => {}));
-    });
+    this.#deadlines.set('wrap up', now + WRAP_UP_DELAY_MS, () =>
+      sendCopies(this.#context, sessions, { summary: summaryOf(this.snapshot()) }),
+    );
   }
 
-  #save(): void {
+  #save(settled?: Settled<undefined>): void {
     this.#deadlines.cancel('save');
-    const error = this.#parts.save(this.snapshot());
-    if (error !== undefined) this.#note(error.message);
+    this.#parts.save(this.snapshot(), settled);
   }
 
   #note(text: string): void {

@@ -1,4 +1,11 @@
-import type { JobPlan, RunStatus, RunSummary, TargetRecord, TargetState } from '../../../api/jobs.ts';
+import type {
+  JobPlan,
+  RunState,
+  RunStatus,
+  RunSummary,
+  TargetRecord,
+  TargetState,
+} from '../../../api/jobs.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
 import type { Run, SavedRun } from '../messages.ts';
 
@@ -18,6 +25,21 @@ export function newRun(
     version: 1,
     targets: plan.request.targets.map((node) => ({ node, state: 'waiting' })),
     notes: [],
+  };
+}
+
+export function endedRun(
+  saved: SavedRun,
+  state: RunState,
+  reason: string | undefined,
+  endedAt: string,
+): SavedRun {
+  return {
+    ...saved,
+    state,
+    ...(state !== 'succeeded' && reason && { reason }),
+    endedAt,
+    version: saved.version + 1,
   };
 }
 

@@ -181,6 +181,7 @@ export class TargetSession {
     this.#isBusy = true;
     requests.send(this.node, 'job-store', { id: run.plan.request.id, term, run }, (now, reply) => {
       if (!this.#settle(now, reply instanceof CodedError ? reply : reply.state)) return;
+      if (!(reply instanceof CodedError)) this.#context.recall(reply);
       if (reply instanceof CodedError) this.#unfenced(now, reply);
       else if (reply.state.record !== undefined && !isUntouched(reply.state.record.state)) {
         const record = recordFrom(this.node, reply.state.record);
@@ -225,7 +226,9 @@ export class TargetSession {
   #sendPoll(): void {
     const { run, requests } = this.#context;
     const { id } = run.plan.request;
-    const abort = this.#abortDue();
+    // A target that has not started the job may have lost an earlier abort in a crash.
+    const mayStillStart = this.#reportedState === 'starting' || this.#reportedState === 'draining';
+    const abort = this.#abortDue() ?? (mayStillStart ? this.#abortSent : undefined);
     const revision = this.#revision;
     const settled = (now: Millis, reply: MemberState | CodedError): void => {
       if (!this.#settle(now, reply)) return;

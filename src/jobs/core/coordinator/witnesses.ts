@@ -87,6 +87,7 @@ export class Witnesses {
       const reply = outcome instanceof CodedError ? undefined : outcome;
       const stored = reply?.state.term;
       const continues = this.#context.continuesAfter(now, stored);
+      if (continues && reply !== undefined) this.#context.recall(reply);
       if (continues && stored !== undefined && !isBefore(term, stored) && !isBefore(stored, term)) {
         this.#initialized.add(name);
         this.#acknowledge(now, name, ballot, reply?.ledger);

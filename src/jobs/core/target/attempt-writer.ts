@@ -1,6 +1,6 @@
 import type { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { type RunTable, SAVE_RETRY_MS } from './run-table.ts';
+import type { RunTable } from './run-table.ts';
 import type { Attempt, RunFiles, StoredRun } from './stored.ts';
 
 /**
@@ -8,6 +8,8 @@ import type { Attempt, RunFiles, StoredRun } from './stored.ts';
  * saved, such as a new reason for a wait.
  */
 export const REVISION_STEP = 1_000;
+/** The interval between attempts to save a state that may be published only when it is on disk. */
+export const SAVE_RETRY_MS = 2_000;
 
 /**
  * Called when a state has been published, which means that coordinators can read the state. `before` is the previous

@@ -82,6 +82,10 @@ export class Execution {
     return this.#attempt;
   }
 
+  get hasScript(): boolean {
+    return this.#script !== undefined;
+  }
+
   output(): ScriptOutput | undefined {
     return this.#script?.output();
   }
@@ -173,13 +177,14 @@ export class Execution {
     const entered: Settled<undefined> = (at, error) => {
       const wait = { ...this.#wait(at, drainTimeoutMs), extraWaitMs: rules.drainWaitMs };
       if (error === undefined) this.#cancelWait = drain.awaitDrained(peers, wait, this.#current(drained));
-      else drained(at, error);
+      else
+        this.#advance(at, givingUp(error.code === 'ERR_JOB_STORE' ? 'not-started' : 'failed', error.message));
     };
     drain.enter(this.request.id, this.request.job, this.#blocking(entered));
   }
 
   #prepareLaunch(now: Millis): void {
-    const { parts, table } = this.#context;
+    const { parts } = this.#context;
     // After the deadline, the coordinator may have given this host's slot in the window to another host.
     if (now >= this.#deadline) {
       this.#advance(now, givingUp('not-started', 'the host could not start the job in time; resume the run'));
@@ -193,7 +198,7 @@ export class Execution {
         this.#input = input as Uint8Array;
         this.#prepareLaunch(at);
       };
-      table.read(now, this.request.id, 'input', this.#current(read));
+      parts.store.read(this.request.id, 'input', this.#current(read));
     }
   }
 

@@ -2,12 +2,13 @@ import { isResult, type RunSummary, type TargetRecord } from '../../../api/jobs.
 import { encodeBase64 } from '../../../base/base64.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
+import { sha256Hex } from '../../../wire/digest.ts';
 import type { JobMessage, JobReply, JobTopic, MemberState } from '../messages.ts';
 import { EMPTY_INPUT_DIGEST, type Occupant } from './admission.ts';
 import { unrepeatedFailure } from './earlier-round.ts';
 import { Execution, type ExecutionContext } from './execution.ts';
 import type { ScriptOutput, TargetParts } from './parts.ts';
-import { abortRun, type Reply, type RequestContext, storeRun } from './requests.ts';
+import { abortRun, type Reply, type RequestContext, storeRun, wasAborted } from './requests.ts';
 import { RunTable } from './run-table.ts';
 import { startRun } from './start.ts';
 import type { StoreContent, StoredRun } from './stored.ts';
@@ -22,6 +23,23 @@ export type TargetTopic = (typeof TARGET_TOPICS)[number] & JobTopic;
  * overlapping runs could delay the restart indefinitely.
  */
 export const MAX_RESTART_DELAY_MS = 10 * 60_000;
+
+/**
+ * How long a restart waits for the disk after the last script has ended. The next process receives the unsaved writes,
+ * but an earlier release would ignore them.
+ */
+export const MAX_RESTART_DISK_WAIT_MS = 10_000;
+/** How long a stopping agent waits for the disk, so that it reports its results after they are saved. */
+const MAX_STOP_DISK_WAIT_MS = 1_000;
+const QUIESCING_POLL_MS = 250;
+
+interface Quiescing {
+  readonly since: Millis;
+  readonly done: () => void;
+  /** The last time at which a script was running. */
+  busyAt: Millis;
+  checkAt: Millis;
+}
 
 type Handlers = {
   readonly [T in TargetTopic]: (
@@ -48,18 +66,18 @@ export class JobTarget {
     'job-store': (now, from, message, reply) => storeRun(now, this.#context, from, message, reply),
     'job-abort': (now, _from, message, reply) => abortRun(now, this.#context, message, reply),
     'job-read': (now, _from, message, reply) => this.#read(now, message, reply),
-    'job-output': (now, _from, { id }, reply) => this.#output(now, id, reply),
+    'job-output': (_now, _from, { id }, reply) => this.#output(id, reply),
   };
   #isPaused = false;
   #isStopping = false;
   /** The pending call of `prepareRestart` or `stop`. */
-  #quiescing: { readonly since: Millis; readonly done: () => void } | undefined;
+  #quiescing: Quiescing | undefined;
 
   constructor(parts: TargetParts, content: StoreContent) {
     this.#parts = parts;
     this.#table = new RunTable(parts, content, {
       isInUse: (run) => this.#executions.has(run.id) || this.#orphanOf(run) !== undefined,
-      onIdle: () => this.#finishQuiescing(),
+      onIdle: (now) => this.#finishQuiescing(now),
     });
     this.#context = {
       parts,
@@ -76,11 +94,20 @@ export class JobTarget {
 
   /** Continues the runs that the previous agent process left unfinished. */
   recover(now: Millis): void {
-    for (const { id, run, attempt } of this.#table.all()) {
-      if (run === undefined || attempt === undefined || isResult(attempt.record.state)) continue;
+    const { drain } = this.#parts;
+    for (const stored of this.#table.all()) {
+      const { id, run, attempt } = stored;
+      if (run === undefined || attempt === undefined) continue;
+      if (isResult(attempt.record.state)) {
+        // The result has reached the disk, but the end of the maintenance has not.
+        if (attempt.record.drained !== true && drain.isDrainedFor(id, run.plan.request.job))
+          drain.leave(() => undefined);
+        continue;
+      }
       const execution = new Execution(now, this.#context, run.plan.request, attempt);
       this.#executions.set(id, execution);
       execution.recover(now);
+      if (wasAborted(stored)) execution.abort(now, false);
     }
   }
 
@@ -97,14 +124,14 @@ export class JobTarget {
 
   nextDeadline(): Millis {
     return Math.min(
-      this.#table.nextDeadline(),
+      this.#quiescing?.checkAt ?? Number.POSITIVE_INFINITY,
       ...[...this.#executions.values()].map((one) => one.nextDeadline()),
     );
   }
 
   tick(now: Millis): void {
-    this.#table.tick(now);
     for (const execution of [...this.#executions.values()]) execution.tick(now);
+    this.#finishQuiescing(now);
   }
 
   stateOf(now: Millis, id: string): MemberState {
@@ -142,9 +169,8 @@ export class JobTarget {
    * `cancelRestart` continues the runs in this process.
    */
   prepareRestart(now: Millis, done: () => void): void {
-    this.#quiescing = { since: now, done };
-    this.#table.retry(now);
-    this.#finishQuiescing();
+    this.#quiescing = { since: now, busyAt: now, checkAt: now, done };
+    this.#finishQuiescing(now);
   }
 
   cancelRestart(now: Millis): void {
@@ -155,7 +181,7 @@ export class JobTarget {
     for (const execution of [...this.#executions.values()]) execution.perform(now);
   }
 
-  /** Terminates the running scripts, pauses all runs, and calls `done` when the results are saved. */
+  /** Terminates the running scripts, pauses all runs, and calls `done` when the results are saved or the disk is slow. */
   stop(now: Millis, done: () => void): void {
     this.#isStopping = true;
     this.#pause();
@@ -168,11 +194,20 @@ export class JobTarget {
     for (const execution of this.#executions.values()) execution.pause();
   }
 
-  #finishQuiescing(): void {
+  #finishQuiescing(now: Millis): void {
     const quiescing = this.#quiescing;
-    if (quiescing === undefined || this.runningScripts().length > 0) return;
+    if (quiescing === undefined) return;
+    quiescing.checkAt = now + QUIESCING_POLL_MS;
+    // While the agent stops, a run that is waiting for the disk no longer starts its script.
+    const isBusy = (one: Execution): boolean =>
+      one.attempt.record.state === 'running' && (one.hasScript || !this.#isStopping);
+    if ([...this.#executions.values()].some(isBusy)) {
+      quiescing.busyAt = now;
+      return;
+    }
     this.#pause();
-    if (!this.#table.isIdle) return;
+    const maxWaitMs = this.#isStopping ? MAX_STOP_DISK_WAIT_MS : MAX_RESTART_DISK_WAIT_MS;
+    if (!this.#table.isIdle && now - quiescing.busyAt < maxWaitMs) return;
     this.#quiescing = undefined;
     quiescing.done();
   }
@@ -249,13 +284,13 @@ export class JobTarget {
       answer(now, run?.plan.request.inputDigest === EMPTY_INPUT_DIGEST ? '' : undefined);
     else {
       // If the input cannot be read, the reply omits it, and the coordinator asks another member.
-      this.#table.read(now, id, 'input', (at, input) =>
+      this.#parts.store.read(id, 'input', (at, input) =>
         answer(at, input instanceof CodedError ? undefined : encodeBase64(input)),
       );
     }
   }
 
-  #output(now: Millis, id: string, reply: Reply<JobReply<'job-output'>>): void {
+  #output(id: string, reply: Reply<JobReply<'job-output'>>): void {
     const answer = ({ output, cutBytes }: ScriptOutput): void =>
       reply({ output: encodeBase64(output), cutBytes });
     const live = this.#executions.get(id)?.output();
@@ -266,9 +301,12 @@ export class JobTarget {
     else if (attempt?.output !== undefined) reply({ output: attempt.output, cutBytes });
     else if (attempt?.record.outputBytes === undefined) reply({ cutBytes });
     else {
-      this.#table.read(now, id, 'output', (_at, output) =>
-        output instanceof CodedError ? reply(output) : answer({ output, cutBytes }),
-      );
+      this.#parts.store.read(id, 'output', (_at, output) => {
+        if (output instanceof CodedError) reply(output);
+        // If this round's output was never saved, the file still has the output of an earlier round.
+        else if (sha256Hex(output) !== attempt.record.outputDigest) reply({ cutBytes });
+        else answer({ output, cutBytes });
+      });
     }
   }
 }

@@ -3,7 +3,7 @@ import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
 import type { EvictedRuns, JobRules, RunFiles, StoredRun } from './stored.ts';
 
-/** The I/O that a `JobTarget` needs. The agent and the simulator each implement these interfaces. */
+/** The I/O that a `JobTarget` needs. */
 
 /** Cancels a wait. The target ignores the outcome of a cancelled wait. */
 export type Cancel = () => void;
@@ -11,6 +11,13 @@ export type Cancel = () => void;
 export interface TargetStore {
   /** Makes the files durable, and then replaces the run atomically and durably. Saves of one run never overlap. */
   save(run: StoredRun, files: RunFiles, settled: Settled<undefined>): void;
+  /**
+   * Replaces the content of a failed `save`, which would otherwise reach the disk later, with the run as it is in memory.
+   * The write is retried until it succeeds. `run` is undefined if the member does not keep the run.
+   */
+  correct(id: string, run: StoredRun | undefined): void;
+  /** False while the latest write of the run is not on disk. */
+  isSaved(id: string): boolean;
   read(id: string, file: keyof RunFiles, settled: Settled<Uint8Array>): void;
   /** Replaces the index durably, and then deletes the runs with these IDs. */
   evict(index: EvictedRuns, ids: readonly string[], settled: Settled<undefined>): void;
@@ -54,6 +61,7 @@ export interface DrainWait {
 /** The operations of `DrainService`, with callbacks. */
 export interface TargetDrain {
   isDrained(): boolean;
+  isDrainedFor(runId: string, job: string): boolean;
   enter(runId: string, job: string, settled: Settled<undefined>): void;
   leave(settled: Settled<undefined>): void;
   awaitDrained(

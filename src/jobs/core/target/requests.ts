@@ -73,7 +73,7 @@ export function fenced(known: StoredRun | undefined, id: string, term: Term): St
   if (known === undefined) return { id, order: 0, term, hasInput: false, revision: 0 };
   if (!isBefore(known.term, term)) return known;
   if (!isSupersededBy(known.term, term)) return { ...known, term };
-  const { summary: _summary, ...reopened } = known;
+  const { summary: _summary, cancel: _cancel, ...reopened } = known;
   return { ...reopened, term };
 }
 
@@ -98,8 +98,9 @@ export function storeRun(
   const { id, term } = message;
   withRun(now, context, id, reply, (at, answer) => {
     const answerState = (later: Millis, error?: CodedError): void => {
-      const ledger = table.get(id)?.ledger;
-      answer(later, error ?? { state: stateOf(later, id), ...(ledger !== undefined && { ledger }) });
+      const { ledger, summary, cancel } = table.get(id) ?? {};
+      const stored = { ...(ledger && { ledger }), ...(summary && { summary }), ...(cancel && { cancel }) };
+      answer(later, error ?? { state: stateOf(later, id), ...stored });
     };
     const known = table.get(id);
     const isUnwanted = (!parts.hasJobs() && from !== parts.self) || table.pastState(id) !== undefined;
@@ -114,7 +115,8 @@ export function storeRun(
     else {
       const merged = mergeStore(fenced(known, id, term), message, capacityProblem(context, id));
       if (merged instanceof CodedError) answerState(at, merged);
-      else if (JSON.stringify(merged.next) === JSON.stringify(known) && table.isSaved(id)) answerState(at);
+      else if (JSON.stringify(merged.next) === JSON.stringify(known) && parts.store.isSaved(id))
+        answerState(at);
       else table.save(merged.next, merged.files, answerState);
     }
   });
@@ -122,7 +124,7 @@ export function storeRun(
 
 function mergeStore(
   stored: StoredRun,
-  { id, run: offered, input: base64, ledger, summary }: JobMessage<'job-store'>,
+  { id, run: offered, input: base64, ledger, summary, cancel }: JobMessage<'job-store'>,
   capacity: string | undefined,
 ): { readonly next: StoredRun; readonly files: RunFiles } | CodedError {
   const request = (offered ?? stored.run)?.plan.request;
@@ -138,6 +140,7 @@ function mergeStore(
     ...(offered !== undefined && { run: laterRun(stored.run, offered) }),
     ...(ledger !== undefined && isLater(ledger, stored.ledger) && { ledger }),
     ...(summary !== undefined && { summary }),
+    ...(cancel !== undefined && stored.cancel !== 'kill' && { cancel }),
   };
   return { next, files };
 }
@@ -146,6 +149,12 @@ function isLater(ledger: Ledger, stored: Ledger | undefined): boolean {
   if (stored === undefined || isBefore(stored.term, ledger.term)) return true;
   return !isBefore(ledger.term, stored.term) && ledger.sequence > stored.sequence;
 }
+
+/** An abort decides every round of its term. */
+const ABORTED_ROUND = Number.MAX_SAFE_INTEGER;
+
+/** True if the run has been aborted since the target last accepted it. */
+export const wasAborted = ({ decided }: StoredRun): boolean => decided?.round === ABORTED_ROUND;
 
 export function abortRun(
   now: Millis,
@@ -168,7 +177,7 @@ export function abortRun(
     const isUntouched = stored.attempt === undefined && stored.refusal === undefined;
     const next: StoredRun = {
       ...stored,
-      decided: { term, round: Number.MAX_SAFE_INTEGER },
+      decided: { term, round: ABORTED_ROUND },
       ...(isUntouched && {
         refusal: { state: 'not-started', reason: 'the run was cancelled' },
         revision: stored.revision + REVISION_STEP,

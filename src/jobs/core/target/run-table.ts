@@ -15,8 +15,6 @@ const EVICTION_BATCH = 16;
 export const MAX_EVICTED_RUNS = 4_096;
 /** The maximum number of requests that are in progress or waiting for the disk. Each request may hold 1 MiB of input. */
 export const MAX_PENDING_REQUESTS = 64;
-/** The interval between attempts to save a change after a failed write. */
-export const SAVE_RETRY_MS = 2_000;
 /**
  * The revision that is reported for a run whose real revision is lost. The value is high, so that no coordinator
  * ignores the record.
@@ -38,9 +36,6 @@ export class RunTable {
   #evicted: EvictedRuns;
   /** The tasks of each locked run. The first task holds the lock. */
   readonly #tasks = new Map<string, Task[]>();
-  /** The runs whose latest write failed, each with the files that still have to be written. */
-  readonly #unsaved = new Map<string, RunFiles>();
-  #retryAt = Number.POSITIVE_INFINITY;
   #order: number;
   #isEvicting = false;
   readonly #onIdle: (now: Millis) => void;
@@ -65,11 +60,6 @@ export class RunTable {
 
   all(): StoredRun[] {
     return [...this.#runs.values()];
-  }
-
-  /** False if the latest change of the run could not be written. */
-  isSaved(id: string): boolean {
-    return !this.#unsaved.has(id);
   }
 
   /** True if no task is in progress. */
@@ -125,62 +115,28 @@ export class RunTable {
     if (queue.push(task) === 1) task(now, release);
   }
 
-  /** Saves a run. If the write fails, the run stays unchanged in memory. The caller must hold the run's lock. */
+  /** Saves a run. If the write fails, the run stays unchanged. The caller must hold the run's lock. */
   save(run: StoredRun, files: RunFiles, settled: Settled<undefined>): void {
-    this.#order += 1;
-    const next = { ...run, order: this.#order };
-    // Output from a failed write is not retried here. The output may not fit on the disk, and would make this write fail
-    // too.
-    const { output, ...unsaved } = this.#unsaved.get(run.id) ?? {};
-    this.#parts.store.save(next, { ...unsaved, ...files }, (now, error) => {
-      if (error === undefined) {
-        this.#runs.set(run.id, next);
-        if (output === undefined || files.output !== undefined) this.#unsaved.delete(run.id);
-      }
-      settled(now, error);
-    });
+    this.#write(run, files, false, settled);
   }
 
   /**
-   * Like `save`, but applies the change in memory even if the write fails, and retries the write later. Use this method
-   * for an event that has already happened, such as the exit of a script.
+   * Like `save`, but applies the change in memory even if the write fails. The store then retries the write. Use this
+   * method for an event that has already happened, such as the exit of a script.
    */
   record(run: StoredRun, files: RunFiles, done: (now: Millis) => void): void {
-    this.save(run, files, (now, error) => {
-      if (error !== undefined) {
-        this.#runs.set(run.id, run);
-        this.#unsaved.set(run.id, { ...this.#unsaved.get(run.id), ...files });
-        this.#retryAt = Math.min(this.#retryAt, now + SAVE_RETRY_MS);
-      }
-      done(now);
+    this.#write(run, files, true, (now) => done(now));
+  }
+
+  #write(run: StoredRun, files: RunFiles, hasHappened: boolean, settled: Settled<undefined>): void {
+    const { store } = this.#parts;
+    this.#order += 1;
+    const next = { ...run, order: this.#order };
+    store.save(next, files, (now, error) => {
+      if (error === undefined || hasHappened) this.#runs.set(run.id, next);
+      if (error !== undefined) store.correct(run.id, this.#runs.get(run.id));
+      settled(now, error);
     });
-  }
-
-  read(now: Millis, id: string, file: keyof RunFiles, settled: Settled<Uint8Array>): void {
-    const unsaved = this.#unsaved.get(id)?.[file];
-    if (unsaved === undefined) this.#parts.store.read(id, file, settled);
-    else settled(now, unsaved);
-  }
-
-  nextDeadline(): Millis {
-    return this.#retryAt;
-  }
-
-  tick(now: Millis): void {
-    if (now >= this.#retryAt) this.retry(now);
-  }
-
-  /** Retries the writes that have failed. */
-  retry(now: Millis): void {
-    this.#retryAt = Number.POSITIVE_INFINITY;
-    for (const id of [...this.#unsaved.keys()]) {
-      this.exclusive(now, id, (at, release) => {
-        const run = this.#runs.get(id);
-        const files = this.#unsaved.get(id);
-        if (run === undefined || files === undefined) release(at);
-        else this.record(run, files, release);
-      });
-    }
   }
 
   #evict(now: Millis): void {
@@ -197,10 +153,7 @@ export class RunTable {
     this.#evicted = withEvicted(this.#evicted, victims);
     const ids = victims.map(({ id }) => id);
     this.#parts.store.evict(this.#evicted, ids, (at, error) => {
-      for (const id of error instanceof CodedError ? [] : ids) {
-        this.#runs.delete(id);
-        this.#unsaved.delete(id);
-      }
+      for (const id of error instanceof CodedError ? [] : ids) this.#runs.delete(id);
       for (const release of releases) release(at);
       this.#isEvicting = false;
     });

@@ -1,6 +1,6 @@
 import { RESULTS, RUN_SUMMARY, TARGET_RECORD } from '../../../api/jobs.ts';
 import * as s from '../../../api/schema.ts';
-import { DRAIN_PEERS, LEDGER, RUN, TERM } from '../messages.ts';
+import { CANCEL, DRAIN_PEERS, LEDGER, RUN, TERM } from '../messages.ts';
 
 /** What a member keeps on disk about the runs that it takes part in. */
 
@@ -57,6 +57,8 @@ export const STORED_RUN = s.object({
   hasInput: s.flag,
   ledger: s.optional(LEDGER),
   summary: s.optional(RUN_SUMMARY),
+  /** Set if the coordinator of `term` has reported that the run is cancelled. */
+  cancel: s.optional(CANCEL),
   revision: s.count,
   /**
    * The term and round for which the target last accepted, refused or aborted the job. A delayed copy of the start request

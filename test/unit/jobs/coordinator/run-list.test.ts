@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { RunState, RunSummary } from '../../../../src/api/jobs.ts';
 import type { MemberStatus } from '../../../../src/events/event.ts';
 import { RunList } from '../../../../src/jobs/coordinator/run-list.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { member } from '../../../support/member.ts';
 
 const ACTIVE: RunSummary = {
@@ -26,7 +27,7 @@ function targetList() {
   const host = {
     self: 'web2',
     members: () => [{ ...member('web1'), status: world.status }],
-    now: () => new Date(world.minutes * 60_000),
+    clock: { ...SYSTEM_CLOCK, now: () => world.minutes * 60_000 },
   };
   const list = new RunList(host, async () => {
     world.lookups += 1;

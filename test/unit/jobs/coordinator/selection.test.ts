@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { JOBS_TAG, RUN_ID } from '../../../../src/api/jobs.ts';
 import type { RequestOf } from '../../../../src/api/operations.ts';
 import type { ServiceInstance } from '../../../../src/api/services.ts';
+import { seededRandom } from '../../../../src/base/random.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { CoordinatorHost } from '../../../../src/jobs/coordinator/host.ts';
 import { Peers } from '../../../../src/jobs/coordinator/peers.ts';
@@ -74,7 +75,7 @@ describe('selecting targets', () => {
   });
 
   it('creates a run ID from the UTC time', () => {
-    const id = newRunId(new Date('2026-12-26T06:01:02Z'));
+    const id = newRunId(new Date('2026-12-26T06:01:02Z'), seededRandom(1));
     expect([RUN_ID.test(id), id.slice(0, 15)]).toEqual([true, '20261226-060102']);
   });
 });

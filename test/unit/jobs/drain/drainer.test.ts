@@ -7,6 +7,7 @@ import { confirmReply, type LocalBalancers, surveyReply } from '../../../../src/
 import type { SendDrainRequest } from '../../../../src/jobs/drain/ask.ts';
 import { Drainer } from '../../../../src/jobs/drain/drainer.ts';
 import { viewFilter } from '../../../../src/policy/view.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { member } from '../../policy/samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -37,6 +38,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     gossiped: 'run 2',
     gone: [] as MemberInfo[],
     unpassed: [] as string[],
+    saved: Promise.resolve<string | undefined>(undefined),
     hasChecks: true,
     isRechecking: false,
     inFlight: 0,
@@ -56,11 +58,23 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     return topic === 'drain-survey' ? surveyReply(local) : confirmReply(local, target, maint);
   };
   const drainer = new Drainer({
+    clock: {
+      ...SYSTEM_CLOCK,
+      after: (ms, action) => {
+        const timer = setTimeout(action, ms);
+        return () => clearTimeout(timer);
+      },
+    },
     self: 'web1',
     send: send as SendDrainRequest,
     members: () => [...Object.keys(cluster).map((name) => member(name)), ...state.gone],
     maintenanceTag: () => state.tag,
-    maintenance: { isKeptByJob: true, beginForJob: () => {}, endForJob: () => {} },
+    maintenance: {
+      isKeptByJob: true,
+      jobReason: undefined,
+      beginForJob: () => state.saved,
+      endForJob: () => state.saved,
+    },
     hasChecks: () => state.hasChecks,
     recheck(until) {
       state.isRechecking = true;
@@ -84,6 +98,20 @@ function watch(promise: Promise<unknown>): (ms: number) => Promise<string> {
     });
   return (ms) => vi.advanceTimersByTimeAsync(ms).then(() => outcome);
 }
+
+describe('entering maintenance', () => {
+  it('fails if the maintenance cannot be saved, because a reboot would end it', async () => {
+    const { drainer, state } = rig({});
+    state.saved = Promise.resolve('no space left on device');
+    await expect(drainer.enter('1', 'reboot')).rejects.toThrow('no space left on device');
+    state.saved = new Promise(() => undefined);
+    const outcome = watch(drainer.enter('1', 'reboot'));
+    expect([await outcome(59_000), await outcome(1_000)]).toEqual([
+      'pending',
+      expect.stringContaining('does not respond'),
+    ]);
+  });
+});
 
 describe('the survey', () => {
   it('finds balancers and DNS servers, and reports the members that cannot answer', async () => {

@@ -1,9 +1,8 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { EMPTY_STORE, type StoredRun } from '../../../../src/jobs/core/target/stored.ts';
-import { RunStore } from '../../../../src/jobs/target/store.ts';
+import { TargetRunStore } from '../../../../src/jobs/target/store.ts';
+import type { RestartState } from '../../../../src/platform/stores.ts';
+import { virtualHost } from '../../../support/platform.ts';
 
 const ID = '20261226-060000-aaaaaa';
 const RUN: StoredRun = {
@@ -14,29 +13,39 @@ const RUN: StoredRun = {
   revision: 0,
 };
 
-function newStore(): RunStore {
-  const stateDir = mkdtempSync(join(tmpdir(), 'reeve-job-store-'));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
-  return new RunStore(stateDir);
+const INPUT = { input: Buffer.from('data') };
+
+function rig() {
+  const host = virtualHost();
+  const open = (inherited?: RestartState) => {
+    const { stores } = host.spawn({ ...(inherited && { inherited }) });
+    return { stores, store: new TargetRunStore(stores.files) };
+  };
+  return { ...host, ...open(), open };
 }
 
-describe('RunStore', () => {
-  it('saves a run and its input in private files, and loads them again', async () => {
-    const store = newStore();
+describe('TargetRunStore', () => {
+  it('saves a run and its input, and loads them again', async () => {
+    const { store, open, finish } = rig();
     expect(store.load()).toEqual(EMPTY_STORE);
-    await store.save(RUN, { input: Buffer.from('data') });
-    expect(store.load()).toEqual({ ...EMPTY_STORE, runs: [RUN] });
-    expect(String(await store.read(ID, 'input'))).toBe('data');
-    expect(statSync(store.pathOf(ID, 'input')).mode & 0o777).toBe(0o600);
+    await finish(store.save(RUN, INPUT));
+    expect(open().store.load()).toEqual({ ...EMPTY_STORE, runs: [RUN] });
+    expect(String(await open().store.read(ID, 'input'))).toBe('data');
+  });
+
+  it('does not claim to have input that never reached the disk', async () => {
+    const { store, finish } = rig();
+    await finish(store.save(RUN, {}));
+    expect(store.load().runs).toEqual([{ ...RUN, hasInput: false }]);
   });
 
   it('replaces all files of an evicted run with an entry in the index', async () => {
-    const store = newStore();
-    await store.save(RUN, { input: Buffer.from('in'), output: Buffer.from('out') });
-    writeFileSync(`${store.pathOf(ID, 'output')}.tmp`, 'left by a crash');
+    const { store, disk, finish } = rig();
+    disk.replace(new Map([[`job-runs/${ID}.output.tmp`, Buffer.from('left by an earlier release')]]));
+    await finish(store.save(RUN, { ...INPUT, output: Buffer.from('out') }));
     const evicted = { horizon: '', runs: [{ id: ID, state: 'failed', round: 1, revision: 2 }] } as const;
-    await store.evict(evicted, [ID]);
-    expect(readdirSync(store.directory)).toEqual(['evicted.json']);
+    await finish(store.evict(evicted, [ID]));
+    expect([...disk.files.keys()]).toEqual(['job-runs/evicted.json']);
     expect(store.load()).toEqual({ ...EMPTY_STORE, evicted });
   });
 
@@ -45,36 +54,31 @@ describe('RunStore', () => {
     [`${ID}.json`, '{"version":1,"id":7}', 'is damaged', [ID]],
     [`${ID}.json`, '{"version":2}', 'newer release', [ID]],
     ['evicted.json', '{"hor', 'is damaged', []],
-  ])(
-    'reports a problem if %s contains %j, and leaves the file as it is',
-    async (name, text, problem, unreadable) => {
-      const store = newStore();
-      await store.prepare();
-      writeFileSync(join(store.directory, name), text);
-      expect(store.load()).toMatchObject({ runs: [], unreadable, problem: expect.stringContaining(problem) });
-      expect(readFileSync(join(store.directory, name), 'utf8')).toBe(text);
-    },
-  );
-
-  it('saves the run even if its output cannot be written, and drops the output of the earlier round', async () => {
-    const store = newStore();
-    await store.save(RUN, { output: Buffer.from('round 1') });
-    mkdirSync(`${store.pathOf(ID, 'output')}.tmp`);
-    const next = { ...RUN, revision: 1 };
-    await expect(store.save(next, { output: Buffer.from('round 2') })).rejects.toThrow('cannot write');
-    expect(store.load().runs).toEqual([next]);
-    await expect(store.read(ID, 'output')).rejects.toThrow('cannot read');
+  ])('reports a problem if %s contains %j', (name, text, problem, unreadable) => {
+    const { store, disk } = rig();
+    disk.replace(new Map([[`job-runs/${name}`, Buffer.from(text)]]));
+    expect(store.load()).toMatchObject({ runs: [], unreadable, problem: expect.stringContaining(problem) });
   });
 
-  it('keeps the old run if a write fails, and recovers with the next write', async () => {
-    const store = newStore();
-    await store.save(RUN, {});
-    const obstacle = `${store.pathOf(ID, 'json')}.tmp`;
-    mkdirSync(obstacle);
-    await expect(store.save({ ...RUN, revision: 1 }, {})).rejects.toMatchObject({ code: 'ERR_JOB_STORE' });
-    expect([store.load().runs, store.writeError]).toEqual([[RUN], expect.stringContaining('cannot write')]);
-    rmSync(obstacle, { recursive: true });
-    await store.save(RUN, {});
-    expect(store.writeError).toBeUndefined();
+  it('does not write a run later that the target has rejected', async () => {
+    const { store, disk, finish, pass } = rig();
+    disk.isFull = true;
+    await expect(finish(store.save(RUN, INPUT))).rejects.toMatchObject({ code: 'ERR_JOB_STORE' });
+    store.correct(ID, undefined);
+    disk.isFull = false;
+    await pass(10_000);
+    expect([disk.files.size, store.isSaved(ID)]).toEqual([0, true]);
+  });
+
+  it('passes a result and its output to the next process while the disk is stalled', async () => {
+    const { store, stores, disk, open, pass } = rig();
+    const run = { ...RUN, hasInput: false };
+    disk.syncMs = 3_600_000;
+    const saved = store.save(run, { output: Buffer.from('out') });
+    await pass(100);
+    store.stopWaiting();
+    await expect(saved).rejects.toThrow('the agent is stopping');
+    const next = open(stores.restartState()).store;
+    expect([next.load().runs, String(Buffer.from(await next.read(ID, 'output')))]).toEqual([[run], 'out']);
   });
 });

@@ -9,6 +9,7 @@ import { newRun, type SavedRun } from '../../../../../src/jobs/core/coordinator/
 import { laterLedger } from '../../../../../src/jobs/core/coordinator/witnesses.ts';
 import {
   isBefore,
+  isSupersededBy,
   type JobMessage,
   type JobTopic,
   type Ledger,
@@ -37,6 +38,7 @@ export class FakeHost {
   ledger: Ledger | undefined;
   record: TargetRecord | undefined;
   revision = 0;
+  copies: Pick<Message, 'cancel' | 'summary'> = {};
   readonly name: string;
 
   constructor(name: string, view: MemberView) {
@@ -49,8 +51,10 @@ export class FakeHost {
     return { revision, remainingMs, ...(term && { term }), ...(record && { record }) };
   }
 
-  handle(topic: JobTopic, { term, run, ledger, kill }: Message): unknown {
+  handle(topic: JobTopic, { term, run, ledger, kill, cancel, summary }: Message): unknown {
     if (term !== undefined && !isBefore(term, this.term ?? term)) {
+      const kept = isSupersededBy(this.term ?? term, term) ? {} : this.copies;
+      this.copies = { ...kept, ...(cancel && { cancel }), ...(summary && { summary }) };
       this.term = term;
       this.run = run ?? this.run;
       this.ledger = laterLedger(this.ledger, ledger);
@@ -58,7 +62,7 @@ export class FakeHost {
       if (topic === 'job-start') this.#start(run?.plan.request.round ?? 1);
     }
     const isPlain = topic === 'job-start' || topic === 'job-abort';
-    return isPlain ? this.state : { state: this.state, run: this.run, ledger: this.ledger };
+    return isPlain ? this.state : { state: this.state, run: this.run, ledger: this.ledger, ...this.copies };
   }
 
   change(change: Partial<TargetRecord>): void {
@@ -85,6 +89,9 @@ export class Rig {
   now = 0;
   maxOpenRequests = 0;
   sent = 0;
+  isDiskFull = false;
+  /** If set, receives the coordinators' writes, which the test then performs. */
+  stalledWrites: (() => void)[] | undefined;
   readonly plan: JobPlan;
   readonly disks = new Map<string, SavedRun>();
   readonly coordinators = new Map<string, RunCoordinator>();
@@ -184,7 +191,8 @@ export class Rig {
     const self = saved.term.coordinator;
     const coordinator = new RunCoordinator(this.#parts(self), saved, this.#input);
     this.coordinators.set(self, coordinator);
-    coordinator[how](this.now);
+    if (how === 'restore') coordinator.restore(this.now);
+    else coordinator[how](() => undefined);
     this.settle();
     return coordinator;
   }
@@ -218,7 +226,13 @@ export class Rig {
         this.plan.request.targets.map((node) => ({ node, healthy: this.host(node).isHealthy })),
       date: () => '',
       survey: (settled) => void this.#pending.push(() => settled(this.now, { peers, notes: [] })),
-      save: (saved) => void this.disks.set(self, saved),
+      save: (saved, settled) => {
+        const write = (): void => {
+          if (!this.isDiskFull) this.disks.set(self, saved);
+          settled?.(this.now, this.isDiskFull ? new CodedError('ERR_JOB_STATE_DIR', 'disk full') : undefined);
+        };
+        (this.stalledWrites ?? this.#pending).push(write);
+      },
       changed: () => {},
     };
   }

@@ -73,6 +73,8 @@ export class Host {
     ['signed', { ...PLAIN, signed: true }],
   ]);
   readonly disk = new Map<string, { readonly run: StoredRun; readonly files: RunFiles }>();
+  /** The writes that the store would retry. */
+  readonly unsaved = new Map<string, StoredRun | undefined>();
   readonly started: { readonly request: JobRequest; readonly input: string }[] = [];
   readonly reports: MemberState[] = [];
   evicted = EMPTY_STORE.evicted;
@@ -93,6 +95,10 @@ export class Host {
 
   flush(): void {
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) next();
+  }
+
+  finishOneWrite(): void {
+    this.#queue.shift()?.();
   }
 
   /** Sends a request without finishing any disk operation. The returned array receives the answer. */
@@ -144,6 +150,7 @@ export class Host {
   /** Loses everything that is not on disk, and starts the agent again after `downMs`. */
   crash({ downMs = 0, problem }: { downMs?: number; problem?: string } = {}): void {
     this.#queue.length = 0;
+    this.unsaved.clear();
     this.#scripts.clear();
     this.#wait = undefined;
     this.now += downMs;
@@ -182,9 +189,12 @@ export class Host {
       self: 'web1',
       store: {
         save: (run, files, settled) =>
-          this.#write(settled, () =>
-            this.disk.set(run.id, { run, files: { ...this.disk.get(run.id)?.files, ...files } }),
-          ),
+          this.#write(settled, () => {
+            this.unsaved.delete(run.id);
+            this.disk.set(run.id, { run, files: { ...this.disk.get(run.id)?.files, ...files } });
+          }),
+        correct: (id, run) => void this.unsaved.set(id, run),
+        isSaved: (id) => !this.unsaved.has(id),
         read: (id, file, settled) =>
           this.#later(
             settled,
@@ -214,6 +224,7 @@ export class Host {
       },
       drain: {
         isDrained: () => this.isDrained,
+        isDrainedFor: (id) => this.isDrained && id === ID,
         enter: (_id, _job, settled) => setDrained(true, settled),
         leave: (settled) => setDrained(false, settled),
         awaitDrained: (_peers, _wait, settled) => wait('drained', settled as Settled<unknown>),

@@ -1,11 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_ACTIVE_RUNS } from '../../../../../src/jobs/core/target/admission.ts';
-import { MAX_RESTART_DELAY_MS } from '../../../../../src/jobs/core/target/job-target.ts';
+import { SAVE_RETRY_MS } from '../../../../../src/jobs/core/target/attempt-writer.ts';
+import {
+  MAX_RESTART_DELAY_MS,
+  MAX_RESTART_DISK_WAIT_MS,
+} from '../../../../../src/jobs/core/target/job-target.ts';
 import {
   MAX_EVICTED_RUNS,
   MAX_PENDING_REQUESTS,
   MAX_STORED_RUNS,
-  SAVE_RETRY_MS,
 } from '../../../../../src/jobs/core/target/run-table.ts';
 import { MAX_FUTURE_IDS } from '../../../../../src/jobs/core/target/start.ts';
 import type { JobRules } from '../../../../../src/jobs/core/target/stored.ts';
@@ -357,16 +360,44 @@ describe('crashes and disk errors', () => {
     expect(host.started).toEqual([]);
   });
 
-  it('reports a result that the disk rejects, and saves the result later', () => {
+  it('reports a result that the disk rejects, and leaves it to the store to retry', () => {
     const host = hostWith();
     host.isDiskFull = true;
     host.endScript({ output: Buffer.alloc(5_000) });
     expect(host.state().record?.state).toBe('succeeded');
-    host.isDiskFull = false;
-    host.advance(SAVE_RETRY_MS);
+    expect(host.unsaved.get(ID)?.attempt?.record.state).toBe('succeeded');
+  });
+
+  it('does not start a job after a crash if only the abort had reached the disk', () => {
+    const host = hostWith({ job: 'deploy' });
+    host.send('job-abort', { id: ID, term: term(1), kill: false });
+    host.finishOneWrite();
     host.crash();
-    expect(host.state().record?.state).toBe('succeeded');
-    expect(host.disk.get(ID)?.files.output).toHaveLength(5_000);
+    expect([host.state().record?.state, host.isDrained]).toEqual(['not-started', false]);
+  });
+
+  it('ends maintenance after a crash if only the result had reached the disk', () => {
+    const host = hostWith({ job: 'deploy' });
+    host.endWait();
+    host.endScript();
+    host.endWait();
+    host.endWait();
+    host.isDrained = true;
+    host.crash();
+    expect([host.state().record?.state, host.isDrained]).toEqual(['succeeded', false]);
+  });
+
+  it('lets a restart proceed if the disk stalls', () => {
+    const host = new Host();
+    let isReady = false;
+    host.send('job-store', { id: ID, term: term(1) });
+    host.target.prepareRestart(0, () => {
+      isReady = true;
+    });
+    host.target.tick(MAX_RESTART_DISK_WAIT_MS - 1);
+    expect(isReady).toBe(false);
+    host.target.tick(MAX_RESTART_DISK_WAIT_MS);
+    expect(isReady).toBe(true);
   });
 
   it('reports that the job has not started only after the disk has that state', () => {

@@ -1,0 +1,42 @@
+import type { JobMessage, JobReply, SavedRun } from '../messages.ts';
+import type { RunContext } from './context.ts';
+import type { TargetSession } from './target-session.ts';
+
+/**
+ * Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
+ * next process finds them there, and does not start the job on the targets that were reported as not started.
+ */
+
+/** The number of members that store a cancellation. The witnesses are always among them. */
+const MAX_CANCEL_COPIES = 5;
+
+type Copy = Pick<JobMessage<'job-store'>, 'cancel' | 'summary'>;
+
+export function sendCopies(context: RunContext, sessions: Iterable<TargetSession>, copy: Copy): void {
+  const { run, requests } = context;
+  const answered = [...sessions].flatMap(({ hasAnswered, node }) => (hasAnswered ? [node] : []));
+  const targets =
+    copy.summary === undefined ? answered.slice(0, MAX_CANCEL_COPIES - run.witnesses.length) : answered;
+  for (const member of new Set([...targets, ...run.witnesses])) {
+    requests.add(() =>
+      requests.send(
+        member,
+        'job-store',
+        { id: run.plan.request.id, term: context.term(), ...copy },
+        () => {},
+      ),
+    );
+  }
+}
+
+/** Returns the cancellation or the reason for the failure that a member has stored. */
+export function storedStop({ cancel, summary }: JobReply<'job-store'>): {
+  readonly cancel: SavedRun['cancel'];
+  readonly failure: string | undefined;
+} {
+  return {
+    cancel: cancel ?? (summary?.state === 'cancelled' ? 'stop' : undefined),
+    failure:
+      summary?.state === 'failed' ? (summary.reason ?? 'the job did not succeed on every target') : undefined,
+  };
+}
