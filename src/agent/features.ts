@@ -13,13 +13,14 @@ import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
 import { ClusterSettings } from '../settings/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';
+import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
 import type { Surroundings } from './surroundings.ts';
 
 interface FeatureSources {
-  readonly startNode: () => Promise<FeatureHost>;
+  readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
   readonly surroundings: Pick<Surroundings, 'createHostFeatures'>;
@@ -35,7 +36,7 @@ export type Features = Awaited<ReturnType<typeof startFeatures>>;
  * registered yet, and would conclude that this agent lacks the feature.
  */
 export async function startFeatures(
-  startup: StartupHost,
+  startup: StartupHost<AgentConfig>,
   { startNode, onStop, processes, surroundings }: FeatureSources,
 ) {
   const add = <F extends Feature>(feature: F): F => {
@@ -51,7 +52,7 @@ export async function startFeatures(
 
   const nodeHost = await startNode();
   const clusterSettings = add(new ClusterSettings(nodeHost));
-  const host: FeatureHost = { ...nodeHost, clusterSettings };
+  const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
   const { runner, handlers, renderers, dns, health, why } = surroundings.createHostFeatures(host, {
@@ -90,7 +91,7 @@ export async function startFeatures(
     health,
     why,
   };
-  const all: readonly Feature[] = Object.values(features);
+  const all: readonly Feature<AgentConfig>[] = Object.values(features);
   const operations: OperationHandlers = mergeOperations(Object.values(features));
 
   const dispatched = dispatchEvents(host, all);

@@ -5,6 +5,7 @@ import { collectWhenQuiet } from '../system/idle-gc.ts';
 import type { Environment } from '../system/programs.ts';
 import { ServiceManager } from '../system/service-manager.ts';
 import { sleep } from '../system/timers.ts';
+import type { AgentConfig } from './config/config.ts';
 import { type ConfigHost, systemHost } from './config/host.ts';
 import type { AgentProcesses, RestartProcesses } from './restart/processes.ts';
 import { processSignals, type SignalSource } from './signals.ts';
@@ -38,7 +39,7 @@ export interface ProcessHost {
   readonly processes?: RestartProcesses | undefined;
 }
 
-export type AgentContext = FeatureHost & { readonly processHost: ProcessHost };
+export type AgentContext = FeatureHost<AgentConfig> & { readonly processHost: ProcessHost };
 
 export function currentProcess(page?: ProcessHost['page'], processes?: AgentProcesses): ProcessHost {
   const { out, err } = processWriters();

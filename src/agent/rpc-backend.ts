@@ -9,9 +9,10 @@ import type { HandlerSpec } from '../handlers/spec.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import { joinAdvice } from '../rpc/client/join-advice.ts';
+import type { AgentConfig } from './config/config.ts';
 import type { Features } from './features.ts';
 
-interface Parts extends FeatureHost {
+interface Parts extends FeatureHost<AgentConfig> {
   readonly features: Features;
   readonly counters: () => ReadonlyMap<string, number>;
   /** Makes the agent exit. Called after a `leave` request over RPC has completed and the agent has replied. */

@@ -1,11 +1,10 @@
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 import type { RestartState } from './host.ts';
 
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
-export interface Feature<C = AgentConfig> {
+export interface Feature<C = unknown> {
   /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
   readonly operations: Partial<OperationHandlers>;
   /**

@@ -1,4 +1,3 @@
-import type { AgentConfig } from '../agent/config/config.ts';
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
 import type { Random } from '../base/random.ts';
@@ -21,7 +20,7 @@ export type { RestartState };
  * The services that the agent provides to features before the node starts. If a feature sets tags at this stage, the
  * node's first announcement includes those tags. `C` is the part of the configuration that the feature reads.
  */
-export interface StartupHost<C = AgentConfig> {
+export interface StartupHost<C = unknown> {
   readonly nodeName: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -45,7 +44,7 @@ export interface StartupHost<C = AgentConfig> {
 }
 
 /** The services that the agent provides to features while the node is running. */
-export interface FeatureHost<C = AgentConfig> extends StartupHost<C> {
+export interface FeatureHost<C = unknown> extends StartupHost<C> {
   readonly cluster: Cluster;
   /** Exchanges messages and requests with other reeve agents. */
   readonly topics: Topics;

@@ -8,7 +8,7 @@ import type { Handover } from './messages.ts';
 
 /** Collects the state of an agent whose node has shut down. */
 export function handoverOf(
-  host: FeatureHost,
+  host: FeatureHost<AgentConfig>,
   started: AgentConfig,
   features: RestartState,
   needsReload: boolean,

@@ -23,7 +23,7 @@ export interface PreparedRestart {
   finish(handover: Handover, releasePort: () => Promise<void>): Promise<void>;
 }
 
-export interface RestartParts extends Pick<FeatureHost, 'clock' | 'log' | 'config'> {
+export interface RestartParts extends Pick<FeatureHost<AgentConfig>, 'clock' | 'log' | 'config'> {
   /** Gives access to the other processes of a restart. Undefined if the agent is embedded in another program. */
   readonly processes: RestartProcesses | undefined;
   readonly features: () => readonly Feature[];
