@@ -21,6 +21,8 @@ const EPOCH = /^[1-9]\d{0,14}$/;
 /** The largest valid epoch. Its length determines how much space is reserved for an epoch in the tags. */
 export const MAX_EPOCH_LENGTH = 999_999_999_999_999;
 export const MAX_WEIGHT = 1_000;
+/** How long a member may take to claim, acquire or release a duty before all members report the duty as stuck. */
+export const MAX_TRANSITION_MS = 10_000;
 
 type Tagged = Pick<MemberInfo, 'tags' | 'agent'>;
 
@@ -63,12 +65,21 @@ export interface DutyStatus {
   readonly hasManyOwners?: true;
   /** True if the member owns the duty and the duty's `acquired` or `verify` command is failing. */
   readonly isFailing: boolean;
+  /** True if the member has been claiming, acquiring or releasing the duty for longer than `MAX_TRANSITION_MS`. */
+  readonly isStuck?: true;
   /** A hash of the voters that the member has configured for the duty, or an empty string if the duty has no voters. */
   readonly votersDigest: string;
 }
 
 const REASON_FLAGS = { checks: 'c', backoff: 'b', unfit: 'u' } as const;
-const FLAGS = { hasLease: 'l', hasRank: 'r', hasChecks: 'k', isFailing: 'f', hasManyOwners: 'm' } as const;
+const FLAGS = {
+  hasLease: 'l',
+  hasRank: 'r',
+  hasChecks: 'k',
+  isFailing: 'f',
+  isStuck: 's',
+  hasManyOwners: 'm',
+} as const;
 
 /** Returns a short hash with which members compare their sorted lists of voters. */
 export function votersDigestOf(voters: readonly string[]): string {
@@ -118,6 +129,7 @@ export function dutyStatusesOf({ tags, agent }: Tagged): ReadonlyMap<string, Dut
       ...(ineligible !== undefined && { ineligible }),
       ...(flags.includes(FLAGS.hasManyOwners) && { hasManyOwners: true }),
       isFailing: flags.includes(FLAGS.isFailing),
+      ...(flags.includes(FLAGS.isStuck) && { isStuck: true }),
       votersDigest,
     });
   }
@@ -234,11 +246,13 @@ export const DUTY_RECORD = s.object({
   state: s.optional(s.oneOf(['owned', 'failover', 'vacant'])),
   /**
    * The members that act as owners. Unlike `owners`, this list omits a member whose lease has ended. It also omits this
-   * node while this node's claim is pending.
+   * node while this node's claim is pending, and the members in `stuck`.
    */
   acting: s.optional(s.texts),
   /** The owners whose `acquired` or `verify` command is failing. */
   failing: s.optional(s.texts),
+  /** The members that have not finished claiming, acquiring or releasing the duty in time. Absent if there are none. */
+  stuck: s.optional(s.texts),
   /** The members that have configured the duty but cannot own it now. */
   ineligible: s.optional(s.list(s.object({ node: s.text, reason: s.oneOf(EXCLUSION_REASONS) }))),
   /** Absent if no member has configured a lease. */

@@ -19,16 +19,12 @@ import { LeaseDriver } from './lease-driver.ts';
 import { rawMessages } from './messages.ts';
 import { DutyPrograms, type DutyRunner } from './programs.ts';
 import { DutyReporter, type ReporterParts } from './reporter.ts';
+import { DutyRestart } from './restart.ts';
 import { openDutyStore } from './state.ts';
 
 /** How long a stopping agent waits for its duty programs to finish and for other members to learn of the release. */
 const RELEASE_MS = 10_000;
 const RELEASE_POLL_MS = 50;
-/**
- * How long a restart waits for `verify`. That command runs once more before the restart, so that the command can extend
- * the lifetime of a virtual IP.
- */
-const RESTART_VERIFY_MS = 2_000;
 
 interface DutiesConfig {
   readonly duties: readonly DutySpec[];
@@ -64,6 +60,7 @@ export class DutyManager implements Feature<DutiesConfig> {
   readonly #leases: LeaseDriver;
   readonly #host: StartupHost<DutiesConfig>;
   readonly #announcer: DutyAnnouncer;
+  readonly #restart: DutyRestart;
   /**
    * The programs by duty name. The program of a removed duty stays in this map, so that the program still receives
    * `lost`.
@@ -100,6 +97,8 @@ export class DutyManager implements Feature<DutiesConfig> {
     const logError = (text: string): void => log.write('ERR', 'agent', oneLine(text));
     const parts = { clock, duties, evaluate, logError };
     this.#leases = new LeaseDriver({ ...parts, signal: this.#abortController.signal });
+    const programsOf = (duty: Duty) => this.#entries.get(duty)?.programs;
+    this.#restart = new DutyRestart({ ...parts, leases: this.#leases, programsOf });
     this.#announcer = new DutyAnnouncer({ ...parts, tags, save: store.save });
     this.#announcer.announce();
   }
@@ -182,22 +181,12 @@ export class DutyManager implements Feature<DutiesConfig> {
     return this.#duties.leases.counters.values;
   }
 
-  /**
-   * Extends the leases for a restart. Also runs `verify`, so that the script can renew anything that would expire
-   * during the restart, such as the lifetime of a virtual IP.
-   */
-  async prepareRestart(): Promise<void> {
-    await this.#leases.extend();
-    const leased = [...this.#entries].filter(([{ rule }]) => rule.leaseMs > 0);
-    await within(
-      this.#host.clock,
-      RESTART_VERIFY_MS,
-      Promise.all(leased.map(([, { programs }]) => programs.verifyNow())),
-    );
+  prepareRestart(): Promise<void> {
+    return this.#restart.prepare();
   }
 
   cancelRestart(): void {
-    this.#leases.cancelExtension();
+    this.#restart.cancel();
   }
 
   /**

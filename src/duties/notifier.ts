@@ -50,6 +50,10 @@ export class DutyNotifier {
     this.#parts = parts;
   }
 
+  get isRunningProgram(): boolean {
+    return this.#run !== undefined;
+  }
+
   /** Checks for a pending transition, and aborts a notification that has become obsolete. */
   wake(): void {
     const { duty } = this.#parts;
@@ -74,11 +78,13 @@ export class DutyNotifier {
     this.#isNotifying = true;
     let failures = 0;
     for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned; ) {
+      if (duty.isNotificationDeferred) break;
       duty.beginNotify();
       const error = await this.#runPrograms(transition, failures + 1);
       if (this.#isAbandoned) break;
       failures = error === undefined ? 0 : failures + 1;
-      const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS;
+      // A restart can cause failures, so the next process tries again.
+      const isGivenUp = transition === 'lost' && failures >= MAX_LOSS_ATTEMPTS && !duty.isRestarting;
       if (isGivenUp)
         logError(
           `Duty '${duty.rule.name}': the 'lost' notification failed ${failures} times; work started for the duty may still be running on this node`,

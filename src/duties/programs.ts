@@ -62,6 +62,11 @@ export class DutyPrograms {
     });
   }
 
+  /** True while `acquired` runs, and until `lost` has finished. Failed runs of `acquired` may be retried indefinitely. */
+  get isNotifying(): boolean {
+    return this.#notifier.isRunningProgram || this.#parts.duty.pendingTransition === 'lost';
+  }
+
   /** Starts the program that the duty's state requires, and interrupts a run that has become obsolete. */
   wake(): void {
     if (this.#isAbandoned) return;

@@ -1,9 +1,16 @@
+import * as s from '../api/schema.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Store, Stores } from '../platform/stores.ts';
 import { parseRecentlySeen } from '../policy/recent-members.ts';
 import type { DutyState } from './core/duties.ts';
 import type { SavedLease } from './core/leased/own-lease.ts';
 import { isLeaseNumber } from './core/paxos-lease/messages.ts';
+
+const RELEASE = s.object({
+  why: s.text,
+  reason: s.oneOf(['handover', 'lost']),
+  successor: s.optional(s.text),
+});
 
 type Clocks = Pick<Clock, 'wall' | 'hostNow'>;
 
@@ -30,17 +37,27 @@ export function openDutyStore(
   });
 }
 
-function stateJson({ held, seen, leases }: DutyState) {
-  return { held: Object.fromEntries(held), seen, ...(leases && { leases: Object.fromEntries(leases) }) };
+function stateJson({ held, seen, leases, releasing }: DutyState) {
+  return {
+    held: Object.fromEntries(held),
+    seen,
+    ...(leases && { leases: Object.fromEntries(leases) }),
+    ...(releasing && { releasing: Object.fromEntries(releasing) }),
+  };
 }
 
 /** Parses the state of a planned restart. Shortens each lease by the time that has passed since the state was taken. */
 function parseRestartJson(found: unknown, clock: Clocks): DutyState | undefined {
-  const { at, monotonicMs } = (found ?? {}) as Readonly<Record<string, unknown>>;
+  const { at, monotonicMs, releasing } = (found ?? {}) as Readonly<Record<string, unknown>>;
   const monotonicAgoMs = clock.hostNow() - Number(monotonicMs);
   // Also use the wall clock, because the monotonic clock does not advance during a suspend or a reboot.
   const elapsedMs = Math.max(monotonicAgoMs + 1, clock.wall() - Number(at));
-  return parseState(found, clock.wall(), monotonicAgoMs >= 0 ? elapsedMs : undefined);
+  const state = parseState(found, clock.wall(), monotonicAgoMs >= 0 ? elapsedMs : undefined);
+  const releases = Object.entries(releasing ?? {}).flatMap(([name, json]) => {
+    const release = s.parse(RELEASE, json);
+    return release === undefined ? [] : [[name, release] as const];
+  });
+  return state && { ...state, releasing: new Map(releases) };
 }
 
 /** @param elapsedMs the time since the state was saved, if it is known reliably */

@@ -4,7 +4,7 @@ import type { Millis } from '../../base/machine.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { ClusterFacts } from '../../policy/governor-types.ts';
 import { type RecentlySeen, RecentMembers } from '../../policy/recent-members.ts';
-import { Duty, type ViewConfidence } from './duty.ts';
+import { Duty, type Loss, type ViewConfidence } from './duty.ts';
 import { type LeaseLink, Leases, NO_LINK } from './leased/leases.ts';
 import type { SavedLease } from './leased/own-lease.ts';
 import { type ClusterState, type DutyRule, statusOfRule } from './ownership.ts';
@@ -34,6 +34,8 @@ export interface DutyState {
   readonly seen: RecentlySeen;
   /** The leases of the duties in `held`, by duty name. */
   readonly leases?: ReadonlyMap<string, SavedLease>;
+  /** The duties in `held` that this node is releasing. Present only during a planned restart. */
+  readonly releasing?: ReadonlyMap<string, Loss & { readonly why: string }>;
 }
 
 /**
@@ -94,7 +96,17 @@ export class Duties {
   savedState(now: Millis, isFinal = false): DutyState {
     const leases = this.leases.saved(isFinal ? now : undefined);
     const seen = this.#recentMembers.recentlySeen(now);
-    return { held: this.#held, seen, ...(leases.size > 0 && { leases }) };
+    const releasing = new Map(
+      this.all.flatMap(({ rule, phase, loss, why }) =>
+        isFinal && phase === 'releasing' ? [[rule.name, { ...loss, why }] as const] : [],
+      ),
+    );
+    return {
+      held: this.#held,
+      seen,
+      ...(leases.size > 0 && { leases }),
+      ...(releasing.size > 0 && { releasing }),
+    };
   }
 
   configure(now: Millis, rules: readonly DutyRule[]): void {
@@ -144,11 +156,14 @@ export class Duties {
     const duty = this.#duties.get(name);
     if (duty === undefined || duty.isRetired) return `this agent does not offer '${name}'`;
     if (this.#clusterState === undefined) return 'this agent has just started';
+    if (duty.isRestarting && duty.phase !== 'owning') return 'this agent is restarting';
     return this.leases.get(name)?.take(this.#clusterState, this.#viewConfidence(0));
   }
 
   #add(now: Millis, rule: DutyRule, savedState?: DutyState): void {
     const duty = new Duty(rule, now, savedState?.held.get(rule.name));
+    const release = savedState?.releasing?.get(rule.name);
+    if (release !== undefined) duty.giveUp(release.why, release);
     this.#duties.set(rule.name, duty);
     this.leases.add(now, duty, savedState?.leases?.get(rule.name));
   }

@@ -51,6 +51,8 @@ export const HANDOVER: Loss = { reason: 'handover' };
 export class Duty {
   readonly supervision: Supervision;
   readonly election: RankElection;
+  /** True while the agent is about to restart. This node then leaves planned changes to the next process. */
+  isRestarting = false;
   readonly #rivals = new Rivals();
   #rule: DutyRule;
   #phase: DutyPhase;
@@ -89,9 +91,14 @@ export class Duty {
 
   /** The status that this node announces in its tags. */
   get status(): DutyStatus {
-    const { ineligible } = this.supervision;
+    const { ineligible, isStuck } = this.supervision;
     const isFailing = this.#phase === 'owning' && this.supervision.isFailing;
-    return { ...statusOfRule(this.#rule), isFailing, ...(ineligible && { ineligible: ineligible.reason }) };
+    return {
+      ...statusOfRule(this.#rule),
+      isFailing,
+      ...(isStuck && { isStuck }),
+      ...(ineligible && { ineligible: ineligible.reason }),
+    };
   }
 
   /** True if this node has given up the duty permanently. */
@@ -134,6 +141,15 @@ export class Duty {
     if (this.#phase === 'owning' && this.#mustRepeat) return 'acquired';
     const transition = this.#phase === 'owning' ? 'acquired' : 'lost';
     return transition === this.#notified ? undefined : transition;
+  }
+
+  /**
+   * True if the pending notification must wait for the next process, because the restart would kill the program. A
+   * loss that is not planned cannot wait, and the next process does not know the program of a removed duty.
+   */
+  get isNotificationDeferred(): boolean {
+    const isUrgent = this.#phase === 'releasing' && (this.#loss.reason === 'lost' || this.#isRetired);
+    return this.isRestarting && !isUrgent;
   }
 
   /** True once the duty is retired and fully released. */
@@ -211,6 +227,7 @@ export class Duty {
       verdicts: new Map(checks.map((check) => [check, verdictOf(check)])),
       isHeld: this.#phase !== 'free',
       isOwning: this.#phase === 'owning',
+      isInTransition: this.#phase === 'claiming' || this.pendingTransition !== undefined,
       isReplaceable: fitFor(duty, members).filter(({ name }) => name !== self).length >= count,
     });
   }
@@ -353,8 +370,8 @@ export class Duty {
     this.#loss = loss;
     this.#rivals.clear();
     this.election.suspend();
-    // If the claim never took effect, the duty's program does not need to be notified.
-    if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become('free', 0, why);
+    // If `acquired` has not begun, there is no work to stop, and no run of `lost` would end the phase `releasing`.
+    if (this.#notified === 'lost') this.#become('free', 0, why);
     else this.#become('releasing', this.#epoch, why);
   }
 

@@ -1,4 +1,4 @@
-import type { IneligibleReason } from '../../api/duties.ts';
+import { type IneligibleReason, MAX_TRANSITION_MS } from '../../api/duties.ts';
 import type { Verdict } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 
@@ -53,6 +53,8 @@ export interface SupervisionFacts {
   /** True if this node owns or claims the duty. */
   readonly isHeld: boolean;
   readonly isOwning: boolean;
+  /** True if this node is claiming the duty, or if the duty's program has not finished `acquired` or `lost`. */
+  readonly isInTransition: boolean;
   /** True if enough other members are eligible to supply all the owners that the duty needs. */
   readonly isReplaceable: boolean;
 }
@@ -64,13 +66,14 @@ export class Supervision {
   readonly #programs = { acquired: NO_FAILURES, lost: NO_FAILURES, verify: NO_FAILURES, rank: NO_FAILURES };
   #facts: SupervisionFacts;
   #now: Millis = 0;
+  #transitionSince: Millis | undefined;
   #handovers = 0;
   #backoff = { until: Number.NEGATIVE_INFINITY, lengthMs: 0, cause: '' };
   #unfitUntil = Number.NEGATIVE_INFINITY;
 
   constructor(checks: readonly string[], isHeld: boolean) {
     const verdicts = new Map(checks.map((name) => [name, undefined]));
-    this.#facts = { verdicts, isHeld, isOwning: false, isReplaceable: false };
+    this.#facts = { verdicts, isHeld, isOwning: false, isInTransition: false, isReplaceable: false };
   }
 
   get report(): SupervisionReport {
@@ -81,6 +84,10 @@ export class Supervision {
   get isFailing(): boolean {
     const { acquired, verify } = this.#programs;
     return acquired.consecutiveFailures + verify.consecutiveFailures > 0;
+  }
+
+  get isStuck(): boolean {
+    return this.#now - (this.#transitionSince ?? this.#now) >= MAX_TRANSITION_MS;
   }
 
   /** The name of a check that has no result yet. A claim must not take effect until every check has a result. */
@@ -130,6 +137,7 @@ export class Supervision {
   update(now: Millis, facts: SupervisionFacts): void {
     this.#now = now;
     this.#facts = facts;
+    this.#transitionSince = facts.isInTransition ? (this.#transitionSince ?? now) : undefined;
     if (!facts.isOwning) this.#clearStreaks();
     // Keep the duty if no other member can take the duty, because an owner that keeps retrying is better than no owner.
     if (!facts.isReplaceable) {

@@ -59,6 +59,15 @@ function owned(): Duty {
 }
 
 describe('the program of a duty', () => {
+  it('is not needed to free a duty that is given up before acquired has begun', async () => {
+    const { duty, teller, runs } = rig();
+    teller.wake();
+    await runs[0]?.end(true);
+    duty.enter('owning', 7);
+    duty.giveUp('this node is in maintenance');
+    expect([duty.phase, duty.pendingTransition]).toEqual(['free', undefined]);
+  });
+
   it('is notified at startup that it does not own the duty, with the details it needs', async () => {
     const { duty, teller, runs } = rig();
     teller.wake();

@@ -72,8 +72,8 @@ export class OwnerWait {
     }
   }
 
-  #adjustDeadline({ state }: DutyRecord): void {
-    if (this.#waitMs !== undefined) return;
+  #adjustDeadline({ state, here }: DutyRecord): void {
+    if (this.#waitMs !== undefined || here?.phase === 'owning') return;
     const now = performance.now();
     if (state === 'vacant') this.#until = now;
     else if (state === 'failover')
@@ -84,7 +84,9 @@ export class OwnerWait {
   }
 
   async #isOwnedElsewhere(client: DutyClient, duty: DutyRecord, self: string): Promise<boolean> {
-    const others = (duty.acting ?? duty.owners.map(({ node }) => node)).filter((node) => node !== self);
+    // An owner whose script is slow or failing still runs the command.
+    const owners = [...(duty.acting ?? duty.owners.map(({ node }) => node)), ...(duty.stuck ?? [])];
+    const others = owners.filter((node) => node !== self);
     for (const member of others) {
       const { result, status } = await askStatus(client, duty, member);
       // An older release cannot confirm that it owns the duty, so trust the member's tag.

@@ -48,6 +48,11 @@ export class Campaign {
     this.#send = send;
   }
 
+  /** True while this node waits for a handover that it has requested. */
+  get isRequesting(): boolean {
+    return this.#request !== undefined;
+  }
+
   /** Starts to ask the owner for a handover. If this node cannot take over the duty, returns the reason. */
   request(situation: Situation): string | undefined {
     const { now, candidates, holders, unleased } = situation;
@@ -69,7 +74,10 @@ export class Campaign {
     const isVacant = owners.length < this.#duty.rule.count;
     const obstacle = this.#obstacle(situation);
     const isAble = isInEffect && obstacle === undefined;
-    if (!isAble || now >= (this.#request?.endsAt ?? NEVER)) this.#request = undefined;
+    const isGranted = holders.some(
+      ({ name, phase }) => name === this.#request?.target && phase === 'releasing',
+    );
+    if (!isAble || (now >= (this.#request?.endsAt ?? NEVER) && !isGranted)) this.#request = undefined;
     let next = NEVER;
     const isElected = isInEffect && this.#elect(situation, isVacant);
     if (isAble && isVacant) next = this.#compete(situation, isElected);
@@ -89,6 +97,7 @@ export class Campaign {
 
   #obstacle({ candidates: { self, isFit, hasQuorum }, isInformed }: Situation): string | undefined {
     if (this.#duty.isRetired) return this.#duty.why;
+    if (this.#duty.isRestarting) return `${self} is restarting`;
     if (!isFit) return this.#duty.whyIneligible(self);
     if (!hasQuorum) return `${self} sees too few members: no quorum`;
     if (!isInformed) return `${self} has not synchronized with the cluster yet`;

@@ -82,11 +82,25 @@ export class LeasedDuty {
     return this.#heartbeats.isQuiet && (this.#lease.proposer?.nextDeadline() ?? NEVER) === NEVER;
   }
 
+  /** True while this node is asking for the lease or announcing its release. A restart would interrupt both. */
+  get isChangingHands(): boolean {
+    const { phase } = this.#duty;
+    if (phase === 'free') return !this.isQuiet || this.#campaign.isRequesting;
+    return phase === 'claiming' && this.#lease.basis !== undefined;
+  }
+
+  /** True if the duty's work may be running under a lease that this node still renews. */
+  get #protectsWork(): boolean {
+    const [{ phase }, { basis, proposer }] = [this.#duty, this.#lease];
+    const isRenewed = basis === 'votes' ? proposer?.state === 'holding' : basis !== undefined;
+    return isRenewed && (phase === 'owning' || phase === 'releasing');
+  }
+
   /** Returns the lease to save for a restart. If `restartAt` is given, the result includes the minimum remaining time. */
   saved(restartAt?: Millis): SavedLease | undefined {
     const { saved, endsAt } = this.#lease;
     if (this.#saved !== undefined) return { claim: this.#saved.claim };
-    if (saved === undefined || restartAt === undefined || this.#duty.phase !== 'owning') return saved;
+    if (saved === undefined || restartAt === undefined || !this.#protectsWork) return saved;
     return { ...saved, heldForMs: Math.max(0, endsAt - restartAt) };
   }
 
@@ -222,7 +236,7 @@ export class LeasedDuty {
 
   /** Asks for the longest possible lease, so that the lease does not expire while the agent restarts. */
   prepareRestart(now: Millis): void {
-    if (this.#duty.phase !== 'owning' || this.#lease.basis === undefined) return;
+    if (!this.#protectsWork) return;
     this.#lease.extend(now);
     this.#extendedAt = now;
     this.#heartbeats.announce(now);
@@ -231,7 +245,7 @@ export class LeasedDuty {
 
   /** True while the lease extension that `prepareRestart` requested is pending. */
   get isExtending(): boolean {
-    if (this.#extendedAt === undefined || this.#duty.phase !== 'owning') return false;
+    if (this.#extendedAt === undefined || !this.#protectsWork) return false;
     const { endsAt, terms } = this.#lease;
     return endsAt < this.#extendedAt + EXTENDED_MS - terms.leaseMs / 8 || this.#heartbeats.isAnnouncing;
   }
@@ -274,12 +288,12 @@ export class LeasedDuty {
     const [duty, lease, saved] = [this.#duty, this.#lease, this.#saved];
     if (saved === undefined) return;
     this.#saved = undefined;
-    if (duty.phase !== 'claiming') return;
+    if (duty.phase === 'free') return;
     const heldForMs = (saved.heldForMs ?? 0) - (now - saved.at);
     const isHeld = heldForMs > lease.terms.leaseMs / 2;
     lease.resume(now, wall, duty.epoch, { claim: saved.claim, heldForMs: isHeld ? heldForMs : 0 });
     this.#tenure.beginClaim(now, lease.terms.leaseMs / 2);
-    if (isHeld) duty.enter('owning', duty.epoch);
+    if (isHeld && duty.phase === 'claiming') duty.enter('owning', duty.epoch);
   }
 
   #updateConfidence(now: Millis, { settledAt, sleptMs, isAlone }: ViewConfidence): void {

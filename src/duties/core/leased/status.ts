@@ -23,6 +23,8 @@ export interface LeaseHolder {
   readonly epoch: number;
   /** The time until the lease ends, unless the lease is renewed. */
   readonly remainingMs: Millis;
+  /** True if only voters report this holder. The holder may still be waiting for a majority. */
+  readonly isUnconfirmed?: true;
 }
 
 export interface VoterStatus {
@@ -46,5 +48,12 @@ function stateOf(vote: Vote | undefined): VoterStatus['state'] {
 /** The holder that the voters report. */
 export function reportedHolder(now: Millis, proposer: Proposer | undefined): LeaseHolder | undefined {
   const report = proposer?.reports.runningLease(now);
-  return report && { name: report.holder, epoch: report.epoch, remainingMs: report.freeAt - now };
+  return (
+    report && {
+      name: report.holder,
+      epoch: report.epoch,
+      remainingMs: report.freeAt - now,
+      isUnconfirmed: true,
+    }
+  );
 }

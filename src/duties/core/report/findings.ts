@@ -1,4 +1,4 @@
-import { EXCLUSION_TEXTS, type VoterState } from '../../../api/duties.ts';
+import { EXCLUSION_TEXTS, MAX_TRANSITION_MS, type VoterState } from '../../../api/duties.ts';
 import type { HealthProblem } from '../../../api/health.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { DutyRule } from '../ownership.ts';
@@ -43,6 +43,12 @@ export function findingsOf(survey: DutySurvey, failoverMs: Millis): readonly Fin
   return [
     ...vacancy(survey, failoverMs),
     ...failingScripts(survey),
+    ...stuckOn(
+      survey.name,
+      survey.stuck.filter((node) => !survey.failing.includes(node)),
+      'stuck',
+    ),
+    ...stuckOn(survey.name, survey.retiring, 'retiring'),
     ...leaseFindings(survey),
     ...voterFindings(survey),
   ];
@@ -87,6 +93,22 @@ function failingScripts({ name, failing, ineligible }: DutySurvey): Finding[] {
       text: `the script of duty '${name}' is failing on ${listed(places)}`,
       next: `on ${listed(members)}, read the agent's log and run 'reeve handlers log duty.${name}'`,
       resolved: 'no member reports a failing script any more',
+    },
+  ];
+}
+
+function stuckOn(name: string, members: readonly string[], key: 'stuck' | 'retiring'): Finding[] {
+  if (members.length === 0) return [];
+  const step = key === 'stuck' ? 'acquiring or releasing it' : 'releasing it';
+  return [
+    {
+      key,
+      what: 'duty-script',
+      // A member sets its flag only after this delay.
+      delayMs: key === 'stuck' ? 0 : MAX_TRANSITION_MS,
+      text: `duty '${name}' is stuck on ${listed(members)}: ${step} has taken more than ${MAX_TRANSITION_MS / 1_000}s, so its work may not be running`,
+      next: `on ${listed(members)}, run 'reeve duty' and 'reeve handlers log duty.${name}'; if the script hangs, kill it and set its 'timeout'`,
+      resolved: 'the duty is no longer stuck',
     },
   ];
 }

@@ -125,7 +125,7 @@ function hasFailedRelease(now: Millis, local: LocalDuty | undefined, tracked: Tr
 }
 
 function recordOf(survey: DutySurvey, problems: readonly HealthProblem[]): DutyRecord {
-  const { name, owners, offered, local, acting, ineligible, failing, lease } = survey;
+  const { name, owners, offered, local, acting, ineligible, failing, stuck, lease } = survey;
   const unowned = problems.some(({ what }) => what === 'duty') ? 'vacant' : 'failover';
   return {
     name,
@@ -135,6 +135,7 @@ function recordOf(survey: DutySurvey, problems: readonly HealthProblem[]): DutyR
     state: acting.length > 0 ? 'owned' : unowned,
     acting,
     failing,
+    ...(stuck.length > 0 && { stuck }),
     ineligible,
     ...(lease !== undefined && { lease }),
     problems,

@@ -41,6 +41,10 @@ export interface DutySurvey extends Pick<DutyRecord, 'name' | 'owners' | 'offere
   readonly ineligible: NonNullable<DutyRecord['ineligible']>;
   /** The owners whose `acquired` or `verify` command is failing. */
   readonly failing: readonly string[];
+  /** The members that report a claim, `acquired` or `lost` that has not finished in time. */
+  readonly stuck: readonly string[];
+  /** The members that still announce ownership although they no longer offer the duty, and so cannot report a status. */
+  readonly retiring: readonly string[];
   /** The alive candidates that have a lease configured, grouped by their list of voters. */
   readonly voterGroups: readonly (readonly string[])[];
   readonly lease: LeaseRecord | undefined;
@@ -75,14 +79,25 @@ function surveyDuty(name: string, candidates: readonly Candidate[], sources: Sur
     .sort((a, b) => b.epoch - a.epoch);
   const members = candidates.map(({ member }) => member);
   const eligible = new Set(fitFor(name, members).map((one) => one.name));
+  const stuck = live
+    .filter(
+      ({ member, status }) =>
+        (member.name === sources.self && local?.duty.supervision.isStuck) || status?.isStuck,
+    )
+    .map(({ member }) => member.name);
+  const retiring = live.filter(({ status }) => status === undefined).map(({ member }) => member.name);
   return {
     name,
     local,
+    stuck,
+    retiring,
     owners,
     offered: live.flatMap(({ member, status }) =>
       status === undefined || status.weight === 0 ? [] : [{ node: member.name, weight: status.weight }],
     ),
-    acting: actingOwners(sources.self, owners, local),
+    acting: actingOwners(sources.self, owners, local).filter(
+      (node) => !stuck.includes(node) && !retiring.includes(node),
+    ),
     eligible: [...eligible],
     ineligible: candidates
       .filter(({ member, status }) => status !== undefined && !eligible.has(member.name))
@@ -100,7 +115,8 @@ function actingOwners(self: string, owners: DutyRecord['owners'], local: LocalDu
   if (lease === undefined || lease.notInEffect !== undefined) return [...own, ...others];
   // Use the lease rather than the tags, because the lease is more current. A lease expires long before gossip marks its
   // holder as failed. Also, the heartbeats of a new holder arrive before that holder's tag does.
-  if (lease.holder === undefined) return own;
+  if (lease.holder === undefined || (lease.holder.isUnconfirmed && !others.includes(lease.holder.name)))
+    return own;
   const holders = local?.duty.rule.count === 1 ? [lease.holder.name] : [lease.holder.name, ...others];
   return [...own, ...new Set(holders.filter((node) => node !== self))];
 }

@@ -63,6 +63,29 @@ it('reports a failing script immediately', () => {
   ]);
 });
 
+it('reports a stuck member as a problem and not as the owner, whatever its lease says', () => {
+  for (const { at } of [observer(), observer(leased([]))])
+    expect(at(0, host('a', { ...OWNER, duties: 'vip:1:ls' }))).toMatchObject({
+      state: 'failover',
+      acting: [],
+      stuck: ['a'],
+      texts: [expect.stringContaining("duty 'vip' is stuck on a")],
+    });
+});
+
+it('reports a member that keeps its claim on a duty that it no longer offers', () => {
+  const { at } = observer();
+  const members = [host('a', { ...OWNER, duties: '' }), host('b')];
+  expect(at(0, ...members)).toMatchObject({ acting: [], texts: [] });
+  expect(at(10, ...members).texts).toEqual([expect.stringContaining('is stuck on a: releasing it')]);
+});
+
+it('does not count a holder that only voters report and whose tags announce no claim', () => {
+  const holder = { name: 'a', epoch: 7, remainingMs: 1_000, isUnconfirmed: true } as const;
+  const { at } = observer(leased([], { holder }));
+  expect([at(0, host('a')).acting, at(0, host('a', OWNER)).acting]).toEqual([[], ['a']]);
+});
+
 it('reports a failed release for ten minutes', () => {
   const duty = new Duty(rule(), 0);
   duty.supervision.record('lost', 'secret output');
