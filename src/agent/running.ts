@@ -23,7 +23,7 @@ interface Parts extends Features {
   readonly mdns: Mdns | undefined;
   readonly server: RpcServer;
   readonly surroundings: Surroundings;
-  /** The settings at startup. */
+  /** The configuration at startup. */
   readonly started: AgentConfig;
 }
 
@@ -112,8 +112,8 @@ export class RunningAgent {
   }
 
   /**
-   * Applies the reloadable settings, which have already been validated. `needsRestart` lists the keys that changed but
-   * are not applied. Rejects if the new tags could not be gossiped. In that case, all other settings have already been
+   * Applies the reloadable keys, which have already been validated. `needsRestart` lists the keys that changed but
+   * are not applied. Rejects if the new tags could not be gossiped. In that case, all other keys have already been
    * applied.
    */
   async apply(config: AgentConfig, needsRestart: readonly string[]): Promise<void> {
@@ -122,7 +122,7 @@ export class RunningAgent {
     this.#lifecycle.config = config;
     this.#lifecycle.needsRestart = needsRestart;
     log.setLevel(config.logLevel);
-    // Start all reloads in the same tick, so that no event is handled with a mix of old and new settings.
+    // Start all reloads in the same tick, so that no event is handled with a mix of old and new values.
     await Promise.all(this.#parts.all.map((feature) => feature.reload?.(config)));
     if (changed !== undefined) await tags.replace(changed);
   }

@@ -10,11 +10,11 @@ import type { SimNodeConfig } from '../../src/sim/cluster/node-config.ts';
 export function formConverged(
   cluster: SimCluster,
   count: number,
-  settings?: SimNodeConfig | ((index: number) => SimNodeConfig),
+  config?: SimNodeConfig | ((index: number) => SimNodeConfig),
 ): SimNode[] {
   const made: SimNode[] = [];
   for (let i = 0; i < count; i += 1) {
-    made.push(cluster.add(`n${i + 1}`, typeof settings === 'function' ? settings(i) : settings));
+    made.push(cluster.add(`n${i + 1}`, typeof config === 'function' ? config(i) : config));
   }
   const known = made.map(({ swim }) => {
     const { facts, incarnation, status, since } = swim.self;

@@ -41,7 +41,7 @@ export class Restart implements Feature {
   readonly prepared: Promise<PreparedRestart>;
   readonly #parts: RestartParts;
   /**
-   * The settings at startup. These settings hold the name and address in use, because a reload cannot change those two
+   * The configuration at startup, which holds the name and address in use, because a reload cannot change those two
    * values.
    */
   readonly #started: AgentConfig;

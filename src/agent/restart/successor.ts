@@ -18,9 +18,9 @@ export interface Takeover {
 }
 
 /**
- * Validates the settings, and waits until the old agent has stopped.
+ * Validates the configuration, and waits until the old agent has stopped.
  *
- * @throws CodedError if an agent would not start with these settings
+ * @throws CodedError if an agent would not start with this configuration
  */
 export async function takeOver(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
   const { startErrors } = await import('../inspect/start-errors.ts');

@@ -9,8 +9,8 @@ const GOSSIP_PORT = 7946;
 
 export interface SimClusterOptions {
   readonly seed: number;
-  /** The default settings for added nodes. */
-  readonly settings?: SimNodeConfig;
+  /** The default configuration for added nodes. */
+  readonly config?: SimNodeConfig;
   /** If true, watchers receive the nodes' log lines. */
   readonly log?: boolean;
   readonly limits?: WorldLimits;
@@ -51,10 +51,10 @@ export class SimCluster {
   }
 
   /** Adds and starts a node. By default, the node gets the next address in 10.0.0.0/8, with port 7946. */
-  add(name: string, settings: SimNodeConfig = this.#options.settings ?? {}, address?: Address): SimNode {
+  add(name: string, config: SimNodeConfig = this.#options.config ?? {}, address?: Address): SimNode {
     assert(!this.#nodes.has(name), `the name ${name} must not be in use`);
     const { seed, log = false } = this.#options;
-    const node = new SimNode(name, address ?? addressOf(this.#nodes.size + 1), settings, {
+    const node = new SimNode(name, address ?? addressOf(this.#nodes.size + 1), config, {
       world: this.world,
       seed,
       logs: log,

@@ -18,12 +18,12 @@ import { type CrashOutcome, VirtualDisk } from './disk.ts';
 import { nodeConfig, type SimNodeConfig } from './node-config.ts';
 
 /**
- * A simulated node. Its name, settings, disk and keys survive restarts. Commands are passed to the node's running
+ * A simulated node. Its name, configuration, disk and keys survive restarts. Commands are passed to the node's running
  * process. A command that fails throws the state machine's CodedError.
  */
 export class SimNode {
   readonly name: string;
-  readonly settings: SimNodeConfig;
+  readonly givenConfig: SimNodeConfig;
   readonly disk = new VirtualDisk();
   /** Called inside the state machine when a member is added, changed or removed. */
   onMemberChanged: ((name: string) => void) | undefined;
@@ -46,14 +46,14 @@ export class SimNode {
   readonly #deferred: (() => void)[] = [];
 
   /** Creates the node without starting it. Call `boot` to start it. */
-  constructor(name: string, address: Address, settings: SimNodeConfig, cluster: ClusterContext) {
+  constructor(name: string, address: Address, config: SimNodeConfig, cluster: ClusterContext) {
     this.name = name;
-    this.settings = settings;
+    this.givenConfig = config;
     this.#cluster = cluster;
     this.#random = seededRandom(cluster.seed, `disk of ${name}`);
     this.#address = address;
-    this.#tags = new Map(Object.entries(settings.tags ?? {}));
-    this.#keys = settings.keys ?? [];
+    this.#tags = new Map(Object.entries(config.tags ?? {}));
+    this.#keys = config.keys ?? [];
   }
 
   get address(): Address {
@@ -148,7 +148,7 @@ export class SimNode {
     const { world } = this.#cluster;
     world.kill(this.#address, { powerLoss });
     this.disk.crash(world.now, disk, this.#random);
-    if (this.settings.snapshot !== false) world.count(`disk-${disk}`, this.#address);
+    if (this.givenConfig.snapshot !== false) world.count(`disk-${disk}`, this.#address);
     this.#ended('crashed');
   }
 
@@ -210,10 +210,10 @@ export class SimNode {
   #build(address: Address, network: NetworkEffects, random: Random): Serf {
     const { world, logs, notify } = this.#cluster;
     const keyring = this.#keys.length === 0 ? undefined : new Keyring(this.#keys, this.#keys[0]);
-    const config = nodeConfig(this.name, address, this.settings, {
+    const config = nodeConfig(this.name, address, this.givenConfig, {
       tags: this.#tags,
       keyring,
-      earlier: this.settings.snapshot === false ? undefined : this.disk.boot(world.now),
+      earlier: this.givenConfig.snapshot === false ? undefined : this.disk.boot(world.now),
       persistKeyring: (keys) => {
         this.#keys = keys;
         return undefined;

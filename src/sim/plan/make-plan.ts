@@ -48,7 +48,7 @@ const TYPED: Readers<Typed> = {
 /** The relevant part of the operator's agent configuration. */
 export interface OwnConfig {
   readonly profile: ProfileName;
-  readonly settings: SimNodeConfig;
+  readonly config: SimNodeConfig;
 }
 
 /**
@@ -71,14 +71,14 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnConfig | 
   return {
     seed,
     nodes,
-    settings: {
-      ...own?.settings,
+    config: {
+      ...own?.config,
       profile,
-      swim: { ...own?.settings.swim, ...file.timings },
+      swim: { ...own?.config.swim, ...file.timings },
       // Keep snapshots only if a node will restart. Nothing else reads a snapshot, and thousands of snapshots use a lot
       // of memory.
       snapshot: steps.some(({ action }) => action.type === 'restart'),
-      ...(isEncrypted && (own?.settings.keys ?? []).length === 0
+      ...(isEncrypted && (own?.config.keys ?? []).length === 0
         ? { keys: [seededRandom(seed, 'key').bytes(KEY_BYTES)] }
         : {}),
     },

@@ -59,7 +59,7 @@ export interface Plan {
   readonly seed: number;
   /** The initial number of nodes, which are named n1…nN. */
   readonly nodes: number;
-  readonly settings: SimNodeConfig;
+  readonly config: SimNodeConfig;
   /** The network conditions once the cluster has formed. */
   readonly weather: Partial<NetworkConditions>;
   /** The steps, sorted by time. */

@@ -51,7 +51,7 @@ export class Simulation {
     const capacity = capacityOf(plan);
     this.cluster = new SimCluster({
       seed: plan.seed,
-      settings: plan.settings,
+      config: plan.config,
     });
     this.observer = new Observer(this.cluster, capacity, suspicionBounds(timingsOf(plan), capacity).maxMs);
     this.steps = new StepRunner(plan, this.cluster, this.observer);
@@ -140,7 +140,7 @@ export class Simulation {
 }
 
 export function timingsOf(plan: Plan): SwimProfile {
-  return { ...PROFILES[plan.settings.profile ?? 'lan'], ...SWIM_DEFAULTS, ...plan.settings.swim };
+  return { ...PROFILES[plan.config.profile ?? 'lan'], ...SWIM_DEFAULTS, ...plan.config.swim };
 }
 
 function lastStepEnd(plan: Plan): Millis {

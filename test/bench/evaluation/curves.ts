@@ -48,8 +48,8 @@ const EVENT_LIMIT_MS = 10_000;
 export function runCurve(job: Curve): CurveResult {
   // The published figures are about rounds of gossip; news at once would make every curve a step.
   const swim = { ...MEMBERLIST_ONLY, enableCompression: false };
-  const settings = { profile: 'lan', snapshot: false, swim } as const;
-  const cluster = new SimCluster({ seed: job.seed, settings, log: true });
+  const config = { profile: 'lan', snapshot: false, swim } as const;
+  const cluster = new SimCluster({ seed: job.seed, config, log: true });
   const { world } = cluster;
   const nodes = formConverged(cluster, job.members);
   world.run(WARM_MS);

@@ -156,7 +156,7 @@ function rejoin(cluster: SimCluster, dead: readonly SimNode[]): void {
 
 /** A cluster of an arm whose members know each other from the start. */
 function formed(arm: Arm, members: number, seed: number): SimCluster {
-  const cluster = new SimCluster({ seed, settings: settingsOf(arm) });
+  const cluster = new SimCluster({ seed, config: settingsOf(arm) });
   formConverged(cluster, members);
   cluster.world.run(SETTLE_MS);
   return cluster;

@@ -54,7 +54,7 @@ function progress(text: string): void {
 const virtual = (ms: number): string => `${(ms / 1000).toFixed(0)} virtual s`;
 
 function newCluster(): SimCluster {
-  return new SimCluster({ seed: 7, settings: SETTINGS });
+  return new SimCluster({ seed: 7, config: SETTINGS });
 }
 
 /** A converged cluster in which nothing happens. */

@@ -24,11 +24,11 @@ export function healed({ members, cut, forMs, seed, plain }: Cut): {
   wholeMs: Millis | undefined;
 } {
   const cluster = new SimCluster({ seed });
-  const settings = (i: number): SimNodeConfig => ({
+  const config = (i: number): SimNodeConfig => ({
     snapshot: false,
     ...(i >= members - plain ? { swim: MEMBERLIST_ONLY } : {}),
   });
-  const nodes = formConverged(cluster, members, settings);
+  const nodes = formConverged(cluster, members, config);
   const away = new Set<string>(nodes.slice(0, cut).map(({ name }) => name));
   let wrong = 0;
   cluster.watch({

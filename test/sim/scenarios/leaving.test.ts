@@ -10,11 +10,11 @@ const MEMBERS = 12;
 function leave(seed: number, ours: number): { told: Set<string>; lastMs: number } {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
-  const settings = (i: number): SimNodeConfig => ({
+  const config = (i: number): SimNodeConfig => ({
     snapshot: false,
     ...(i >= ours ? { swim: MEMBERLIST_ONLY } : {}),
   });
-  const nodes = formConverged(cluster, MEMBERS, settings);
+  const nodes = formConverged(cluster, MEMBERS, config);
   // Rounds of gossip are at another place each time.
   world.run(3_000 + 37 * seed);
   const leaver = nodes[1];

@@ -6,8 +6,8 @@ import type { RequestHandler } from '../../../src/swim/direct/requests.ts';
 export const KEY = new Uint8Array(16).fill(7);
 
 /** Three simulated nodes that have joined each other, with encryption and a one-way latency of 1 ms. */
-export function threeNodes(settings: SimNodeConfig = {}, seed = 1) {
-  const cluster = new SimCluster({ seed, settings: { keys: [KEY], ...settings } });
+export function threeNodes(config: SimNodeConfig = {}, seed = 1) {
+  const cluster = new SimCluster({ seed, config: { keys: [KEY], ...config } });
   const [a, b, c] = [cluster.add('a'), cluster.add('b'), cluster.add('c')];
   b.join([a]);
   c.join([a]);

@@ -45,7 +45,7 @@ export async function ownConfig(sources: readonly string[], env: Environment) {
     const label = new TextEncoder().encode(config.label);
     return {
       profile: config.profile,
-      settings: { swim: { ...swim, label }, serf, keys, tags: Object.fromEntries(tags) },
+      config: { swim: { ...swim, label }, serf, keys, tags: Object.fromEntries(tags) },
     };
   } catch (error) {
     throw failure(messageOf(error), error);

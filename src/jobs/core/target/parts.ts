@@ -82,7 +82,7 @@ export interface TargetParts {
   readonly scripts: TargetScripts;
   readonly drain: TargetDrain;
   readonly send: SendRequest;
-  /** Returns the current settings of a job, or undefined if this member does not declare the job. */
+  /** Returns the current configuration of a job, or undefined if this member does not declare the job. */
   rulesOf(job: string): JobRules | undefined;
   /** False if this member declares no jobs. Such a member stores only the runs that it coordinates. */
   hasJobs(): boolean;

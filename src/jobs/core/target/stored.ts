@@ -4,7 +4,7 @@ import { CANCEL, DRAIN_PEERS, LEDGER, RUN, TERM } from '../messages.ts';
 
 /** What a member keeps on disk about the runs that it takes part in. */
 
-/** The settings of a job that determine the steps of a run. A `timeoutMs` of 0 means that there is no limit. */
+/** The part of a job's configuration that determines the steps of a run. A `timeoutMs` of 0 means that there is no limit. */
 const JOB_RULES = s.object({
   drain: s.flag,
   reboot: s.flag,
@@ -23,7 +23,7 @@ export type Outcome = s.Infer<typeof OUTCOME>;
 /** For one run, the latest round that this target has accepted. Times are milliseconds since 1970. */
 const ATTEMPT = s.object({
   record: TARGET_RECORD,
-  /** A copy of the job's settings at the time of acceptance, so that a reload does not change the steps of the run. */
+  /** A copy of the job's configuration at the time of acceptance, so that a reload does not change the steps of the run. */
   rules: JOB_RULES,
   /** Set if the job drains the host. */
   peers: s.optional(DRAIN_PEERS),

@@ -50,7 +50,7 @@ export class Host {
     this.stage = stage;
     this.node = node;
     this.name = node.name;
-    this.#fixedTags = node.settings.tags ?? {};
+    this.#fixedTags = node.givenConfig.tags ?? {};
     this.service = this.#fixedTags.role;
     this.#clockErrorMs = stage.random.below(3_600_000);
   }

@@ -117,17 +117,17 @@ describe('faults given on the command line', () => {
 describe('plans', () => {
   it('the command line overrides the file, the file overrides the configuration, and faults accumulate', () => {
     const file = readScenario({ nodes: 20, profile: 'wan', seed: 3, steps: [{ at: '20s', join: 1 }] });
-    const own = { profile: 'local', settings: { swim: { enableCompression: false } } } as const;
+    const own = { profile: 'local', config: { swim: { enableCompression: false } } } as const;
     const plan = makePlan(
       { ...NOTHING, typed: { seed: '4' }, faults: [{ kind: 'kill', text: '1' }] },
       file,
       own,
     );
-    expect([plan.nodes, plan.seed, plan.settings.profile]).toEqual([20, 4, 'wan']);
-    expect(plan.settings.swim?.enableCompression).toBe(false);
+    expect([plan.nodes, plan.seed, plan.config.profile]).toEqual([20, 4, 'wan']);
+    expect(plan.config.swim?.enableCompression).toBe(false);
     expect(plan.steps.map(({ action }) => action.type)).toEqual(['event', 'kill', 'join']);
-    expect(makePlan(NOTHING, {}, own).settings.profile).toBe('local');
-    expect(makePlan(NOTHING, {}, undefined).settings.profile).toBe('lan');
+    expect(makePlan(NOTHING, {}, own).config.profile).toBe('local');
+    expect(makePlan(NOTHING, {}, undefined).config.profile).toBe('lan');
   });
 
   it('a step after the end is refused', () => {

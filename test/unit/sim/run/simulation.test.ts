@@ -14,7 +14,7 @@ function rehearsed(steps: readonly unknown[], facts: Partial<Plan> = {}): Simula
   const rehearsal = new Simulation({
     seed: 5,
     nodes: 12,
-    settings: { profile: 'local' },
+    config: { profile: 'local' },
     weather: {},
     steps: readScenario({ steps }).steps ?? [],
     ...facts,
