@@ -2,6 +2,7 @@ import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../base/bytes.ts';
 import { type GroupTermination, terminateGroup } from '../system/groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
+import { MAX_EXIT_DELAY_MS, startProgramTimeout } from '../system/program-timeout.ts';
 import type { ProgramExit } from '../system/programs.ts';
 import { yieldToEventLoop } from '../system/time-slices.ts';
 import { startTimer, type Timer, within } from '../system/timers.ts';
@@ -14,8 +15,6 @@ import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
  */
 export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
-/** How long to wait for the exit event. Node.js emits this event shortly after the process is gone. */
-const EXIT_WAIT_MS = 1_000;
 
 export interface ScriptResult {
   readonly exit: ProgramExit;
@@ -56,6 +55,7 @@ export class ScriptProcess {
   /** The last bytes of each output stream. */
   #tails: readonly OutputTail[] = [];
   readonly #timers: Timer[] = [];
+  #cancelTimeout: (() => void) | undefined;
   #settle: (result: ScriptResult) => void = () => {};
   #program: StartedProgram | undefined;
   #exit: ProgramExit | undefined;
@@ -98,17 +98,19 @@ export class ScriptProcess {
     this.#end('stopped', graceMs);
   }
 
-  #watch({ outputs, exited, input }: StartedProgram): void {
+  #watch({ outputs, exited, input, group }: StartedProgram): void {
     const { onOutput, onSlow, timeoutMs, termGraceMs } = this.#options;
     this.#tails = outputs.map((output, i) => this.#follow(output, i === 0 ? onOutput : undefined));
     // A script may exit without reading its input; the exit status determines the outcome.
     input?.on('error', () => {});
     void exited.then((exit) => {
       this.#exit ??= exit;
+      this.#cancelTimeout?.();
       input?.destroy();
       this.#finishIfOver();
     });
-    if (timeoutMs > 0) this.#timers.push(startTimer(() => this.#end('timeout', termGraceMs), timeoutMs));
+    if (timeoutMs > 0)
+      this.#cancelTimeout = startProgramTimeout(group, timeoutMs, () => this.#end('timeout', termGraceMs));
     if (onSlow !== undefined) this.#timers.push(startTimer(onSlow, SLOW_MS));
   }
 
@@ -157,12 +159,13 @@ export class ScriptProcess {
     }
     this.#why = why;
     this.#ending = terminateGroup(group, graceMs);
-    void this.#ending.gone.then(() => within(EXIT_WAIT_MS, program.exited)).then(() => this.#finish());
+    void this.#ending.gone.then(() => within(MAX_EXIT_DELAY_MS, program.exited)).then(() => this.#finish());
   }
 
   #finish(): void {
     if (this.#settled) return;
     this.#settled = true;
+    this.#cancelTimeout?.();
     for (const timer of this.#timers) clearTimeout(timer);
     const outputHeld = this.#why === 'finished' && this.#unclosed > 0;
     const outputs = this.#program?.outputs ?? [];

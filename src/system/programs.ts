@@ -5,10 +5,11 @@ import { codeOf } from './errors.ts';
 import { type GroupTermination, terminateGroup } from './groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
 import { openOutputPair, outputStream } from './pipes.ts';
+import { startProgramTimeout } from './program-timeout.ts';
 import { diagnoseScript } from './scripts/script-diagnostics.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
 import { yieldToEventLoop } from './time-slices.ts';
-import { startTimer, within } from './timers.ts';
+import { within } from './timers.ts';
 
 /** Delay between TERM and KILL for a program that timed out. */
 const KILL_GRACE_MS = 2_000;
@@ -85,7 +86,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
     ending = terminateGroup(child.pid, KILL_GRACE_MS);
   };
   const onAbort = (): void => end('stopped');
-  const timer = startTimer(() => end('timeout'), timeoutMs);
+  const cancelTimeout = startProgramTimeout(child.pid, timeoutMs, () => end('timeout'));
   signal?.addEventListener('abort', onAbort, { once: true });
   if (signal?.aborted === true) onAbort();
   outputs[0]?.on('data', (chunk: Uint8Array) => {
@@ -98,7 +99,7 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
     outputs.map((output) => output && new Promise((resolve) => output.once('close', resolve))),
   );
   const exit = await exitOf(child, (error) => notStarted(program, env['PATH'], error));
-  clearTimeout(timer);
+  cancelTimeout();
   signal?.removeEventListener('abort', onAbort);
   // The children of a terminated program must not outlive that program.
   ending?.shortenGrace(0);

@@ -28,6 +28,7 @@ const JOBS = {
   hang: { run: 'echo started; sleep 600', timeout: '500ms' },
   // The script waits until the test creates the file that the first argument names.
   gated: { run: 'echo $$ >> "$1.pids"; until [ -e "$1" ]; do sleep 0.05; done', timeout: '1m' },
+  timed: { run: 'echo $$ >> "$1.pids"; until [ -e "$1" ]; do sleep 0.05; done', timeout: '4s' },
   upgrade: { run: `env -u REEVE_JOB_ID ${REEVE} restart -rpc-addr=${WEB_IP}:7373; exit $?` },
   reboot: { run: `echo booted >> ${path('reboots')}`, reboot: true },
 };
@@ -113,6 +114,19 @@ describe('a job on its target', () => {
 
   it('is terminated after its timeout', async () => {
     expect(await run('hang')).toMatchObject({ state: 'timed-out', reason: expect.stringContaining('500ms') });
+  });
+
+  it('is not timed out if it has exited in time while the agent was stalled', async () => {
+    const gate = path('stall');
+    const running = run('timed', gate);
+    const pid = await waitFor('the script', () => pidsOf(gate)[0]);
+    const timeoutAt = performance.now() + 4_000;
+    web.kill('SIGSTOP');
+    writeFileSync(gate, '');
+    await waitFor('the exit and the timeout', () => !isRunning(pid) && performance.now() > timeoutAt).finally(
+      () => web.kill('SIGCONT'),
+    );
+    expect(await running).toMatchObject({ state: 'succeeded' });
   });
 
   it('has an unknown result after a crash, and does not start again while the old script runs', async () => {

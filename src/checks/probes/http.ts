@@ -2,7 +2,7 @@ import { connect, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import type { CheckResult } from '../../api/checks.ts';
 import { codeOf } from '../../system/errors.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
+import { startTimeout } from '../../system/timers.ts';
 import type { CheckSpec, HttpOptions } from '../spec.ts';
 import { firstRequest, type Request, redirected, requestText } from './http-request.ts';
 import { ResponseReader } from './http-response.ts';
@@ -79,10 +79,10 @@ function exchange(
     response.status !== undefined &&
     (!isFollowed(response.status) || response.location !== undefined || response.hasHeaders);
   return new Promise((resolve, reject) => {
-    let bodyTimer: Timer | undefined;
+    let cancelBodyWait: (() => void) | undefined;
     let received = 0;
     const finish = (error?: unknown): void => {
-      clearTimeout(bodyTimer);
+      cancelBodyWait?.();
       signal.removeEventListener('abort', abort);
       socket.destroy();
       if (error === undefined || isDecided()) resolve(response);
@@ -99,7 +99,7 @@ function exchange(
       received += bytes.length;
       if (response.isDone || (request.method === 'HEAD' && response.hasHeaders)) finish();
       else if (received > MAX_RESPONSE_BYTES) finish(new Error('the response headers exceed 1 MiB'));
-      else if (isDecided()) bodyTimer ??= startTimer(finish, MAX_BODY_WAIT_MS);
+      else if (isDecided()) cancelBodyWait ??= startTimeout(finish, MAX_BODY_WAIT_MS);
     });
     socket.once('end', closed).on('error', closed);
     socket.write(requestText(request));

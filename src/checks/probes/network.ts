@@ -3,7 +3,7 @@ import { connect, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
 import type { CheckResult } from '../../api/checks.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import { systemText } from '../../system/errors.ts';
-import { startTimeout } from '../../system/timers.ts';
+import { repeat, startTimeout } from '../../system/timers.ts';
 import type { CheckSpec } from '../spec.ts';
 
 /** Implements TCP checks. Also provides the name resolution and the timeout for both TCP and HTTP checks. */
@@ -44,23 +44,49 @@ export function connectOptions(host: string, port: number, timeoutMs: number): T
   };
 }
 
-/** Runs a probe with a timeout and turns errors into failing results. The probe must end when its signal aborts. */
-export async function withTimeout(
-  timeoutMs: number,
-  until: AbortSignal,
-  probe: (signal: AbortSignal) => Promise<CheckResult>,
-): Promise<CheckResult> {
-  const deadline = new AbortController();
-  const stop = (): void => deadline.abort(new Error('cancelled because the agent is stopping'));
-  const expire = (): void => deadline.abort(new Error(`no answer within ${timeoutMs / 1_000}s`));
-  const cancel = startTimeout(expire, timeoutMs, true);
-  until.addEventListener('abort', stop, { once: true });
+/** While a probe runs, the agent measures the delay of a timer with this interval. */
+const HEARTBEAT_MS = 100;
+/** A longer pause between two heartbeats is a stall of the agent. */
+const MAX_HEARTBEAT_GAP_MS = 250;
+
+type Probe = (signal: AbortSignal) => Promise<CheckResult>;
+
+/**
+ * Runs a probe with a timeout and turns errors into failing results. The probe must end when its signal aborts. After an
+ * error during a stall of the agent, the probe is repeated once: the agent may not even have sent its request in time.
+ */
+export async function withTimeout(timeoutMs: number, until: AbortSignal, probe: Probe): Promise<CheckResult> {
+  const ended = new AbortController();
+  let beatAt = performance.now();
+  let hasStalled = false;
+  const beat = (): void => {
+    hasStalled ||= performance.now() - beatAt > MAX_HEARTBEAT_GAP_MS;
+    beatAt = performance.now();
+  };
+  repeat(beat, HEARTBEAT_MS, ended.signal);
   try {
-    return await probe(deadline.signal);
+    return await attempt(timeoutMs, until, probe).catch((error: unknown) => {
+      beat();
+      if (!hasStalled || until.aborted) throw error;
+      return attempt(timeoutMs, until, probe);
+    });
   } catch (error) {
     return { verdict: 'failing', text: systemText(error), output: '' };
   } finally {
-    cancel();
+    ended.abort();
+  }
+}
+
+async function attempt(timeoutMs: number, until: AbortSignal, probe: Probe): Promise<CheckResult> {
+  const deadline = new AbortController();
+  const stop = (): void => deadline.abort(new Error('cancelled because the agent is stopping'));
+  const expire = (): void => deadline.abort(new Error(`no answer within ${timeoutMs / 1_000}s`));
+  const cancelTimeout = startTimeout(expire, timeoutMs, true);
+  until.addEventListener('abort', stop, { once: true });
+  try {
+    return await probe(deadline.signal);
+  } finally {
+    cancelTimeout();
     until.removeEventListener('abort', stop);
   }
 }

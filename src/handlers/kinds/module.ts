@@ -6,7 +6,7 @@ import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import type { ProgramSelf } from '../../process/environment.ts';
 import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
 import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
+import { startTimeout } from '../../system/timers.ts';
 import type { HandlerContext, HandlerLimits } from '../context.ts';
 
 /** The `context` argument of a module handler's `handle(event, context)` function. */
@@ -39,7 +39,7 @@ export interface ModuleHandlerOptions {
 export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
   const { path, context, limits } = options;
   const abort = new AbortController();
-  const timers: Timer[] = [];
+  const cancels: (() => void)[] = [];
   let giveUp: (error: Error) => void = () => {};
   const late = new Promise<never>((_resolve, reject) => {
     giveUp = reject;
@@ -47,13 +47,14 @@ export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
   const end = (why: string, graceMs: number): void => {
     // If the run is stopped more than once, keep the first reason and the shortest grace period.
     abort.abort(new CodedError('ERR_HANDLER_ENDED', why));
-    timers.push(startTimer(() => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), graceMs));
+    cancels.push(startTimeout(() => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), graceMs, true));
   };
   if (limits.timeoutMs > 0) {
-    timers.push(
-      startTimer(
+    cancels.push(
+      startTimeout(
         () => end(`ended after its timeout of ${limits.timeoutMs / 1000}s`, limits.termGraceMs),
         limits.timeoutMs,
+        true,
       ),
     );
   }
@@ -64,7 +65,7 @@ export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
       return plainOutcome(false, messageOf(error));
     })
     .finally(() => {
-      for (const timer of timers) clearTimeout(timer);
+      for (const cancel of cancels) cancel();
     });
   return { done, stop: (graceMs) => end('terminated because the agent is stopping', graceMs) };
 }

@@ -10,7 +10,7 @@ import { backoffAfter } from '../../process/retry.ts';
 import { recordedRun } from '../../process/runner.ts';
 import { ScriptProcess } from '../../process/script.ts';
 import { exitText } from '../../system/programs.ts';
-import { sleep, startTimer, type Timer } from '../../system/timers.ts';
+import { sleep, startTimeout } from '../../system/timers.ts';
 import { selectEvent } from '../input/selection.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { type DryRun, type HandlerUnit, notConcerned, type UnitParts } from '../unit.ts';
@@ -43,8 +43,8 @@ export class PersistentUnit implements HandlerUnit {
   #starts = 0;
   #failures = 0;
   #hasLoggedStray = false;
-  /** A timer that is active while the process has input to read or events to acknowledge. */
-  #watchdog: Timer | undefined;
+  /** Cancels a timeout that is active while the process has input to read or events to acknowledge. */
+  #cancelWatchdog: (() => void) | undefined;
   /** The number of events that had been delivered when the watchdog timer was started. */
   #deliveredBefore = 0;
 
@@ -256,13 +256,13 @@ export class PersistentUnit implements HandlerUnit {
     const { inFlight, queued, counts } = this.#feed;
     const { delivered } = counts;
     const hasPendingWork = this.#process !== undefined && (inFlight > 0 || (queued > 0 && !this.#takesInput));
-    if (hasPendingWork && this.#watchdog !== undefined && delivered === this.#deliveredBefore) return;
-    clearTimeout(this.#watchdog);
-    this.#watchdog = undefined;
+    if (hasPendingWork && this.#cancelWatchdog !== undefined && delivered === this.#deliveredBefore) return;
+    this.#cancelWatchdog?.();
+    this.#cancelWatchdog = undefined;
     this.#deliveredBefore = delivered;
     const { timeoutMs } = this.spec;
     if (hasPendingWork && timeoutMs > 0)
-      this.#watchdog = startTimer(() => this.#killHung(), timeoutMs).unref();
+      this.#cancelWatchdog = startTimeout(() => this.#killHung(), timeoutMs);
   }
 
   #killHung(): void {

@@ -2,6 +2,7 @@ import { plural } from '../../base/text.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
 import type { WaitOptions } from './service.ts';
+import { startPollTimeout } from './timeout.ts';
 
 /**
  * The pause between two polls is this fraction of the time since the first poll, but stays between `MIN_PAUSE_MS` and
@@ -55,7 +56,7 @@ export async function collectConfirmations(
     else obstacles.set(member, obstacle.slice(0, MAX_REASON_CHARS));
   };
   const expired = new AbortController();
-  const cancelTimeout = clock.after(timeoutMs, () => expired.abort());
+  const cancelTimeout = startPollTimeout(clock, timeoutMs, () => expired.abort());
   const ended = AbortSignal.any([signal, expired.signal]);
   const beganAt = clock.now();
   let reported = '';

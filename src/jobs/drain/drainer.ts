@@ -11,6 +11,7 @@ import type { SendDrainRequest } from './ask.ts';
 import { type Confirmations, collectConfirmations } from './confirmations.ts';
 import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
 import { Survey } from './survey.ts';
+import { startPollTimeout } from './timeout.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
 const CHECKS_POLL_MS = 50;
@@ -124,12 +125,12 @@ export class Drainer implements DrainService {
     const { clock } = this.#parts;
     const ended = new AbortController();
     const unpassed = this.#parts.recheck(ended.signal);
-    const deadline = clock.now() + timeoutMs;
+    const cancelTimeout = startPollTimeout(clock, timeoutMs, () => ended.abort());
     let reported = '';
     try {
       for (let problems = unpassed(); problems.length > 0; problems = unpassed()) {
         const text = problems.join('; ');
-        if (clock.now() >= deadline) {
+        if (ended.signal.aborted) {
           throw new CodedError(
             'ERR_JOB_CHECKS',
             `the checks did not pass within ${formatDuration(timeoutMs)}: ${text}`,
@@ -142,6 +143,7 @@ export class Drainer implements DrainService {
       }
       return undefined;
     } finally {
+      cancelTimeout();
       ended.abort();
     }
   }

@@ -90,10 +90,11 @@ export class Launcher {
     if (this.witnesses.missing.length === 0 || activeTargets > this.#reserved.length)
       deadlines.cancel('witnesses');
     else if (deadlines.at('witnesses') === undefined) {
-      deadlines.set('witnesses', now + SLOW_WITNESS_MS, () => {
+      deadlines.set('witnesses', now + SLOW_WITNESS_MS, (slowAt) => {
         const fix = `when they are back, run 'reeve job resume ${run.plan.request.id}', or add -force to continue without them`;
         context.setWaitReason(problem());
-        deadlines.set('witnesses', now + MAX_WITNESS_WAIT_MS, (at) =>
+        // The limit counts from this call, so that a stall of the agent does not use it up.
+        deadlines.set('witnesses', slowAt + MAX_WITNESS_WAIT_MS - SLOW_WITNESS_MS, (at) =>
           context.interrupt(at, `${problem()}; ${fix}`),
         );
       });
