@@ -78,4 +78,35 @@ describe('reeve restart', () => {
     web.kill('SIGKILL');
     await waitFor('the exit of the current agent', () => !isRunning(second));
   });
+
+  it('starts with the configuration of a reload that arrived while the restart waited for a job', async () => {
+    const folder = folderOfTest();
+    const [config, events, go] = ['web.json', 'events', 'go'].map((name) => join(folder, name));
+    const shell = (line: string) => ['sh', '-c', line];
+    const jobs = { backup: { run: shell(`echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done`) } };
+    writeFileSync(config, JSON.stringify({ jobs, services: { old: { port: 1 } } }));
+    const web = await startReeve({
+      name: 'web',
+      ip: '127.138.31.3',
+      args: [`-config-file=${config}`, `-state-dir=${join(folder, 'state')}`],
+    });
+    await web.cli(['job', 'run', '-detach', 'backup']);
+    await waitFor('the job', () => linesOf(events).includes('job'));
+    const restarted = web.cli(['restart']);
+    await waitFor('the restart to wait', () => web.logs().includes('The restart waits for job'));
+
+    const duties = { cron: { run: shell(`echo $SERF_EVENT >>${events}`), lease: '10s' } };
+    writeFileSync(config, JSON.stringify({ jobs, duties }));
+    web.kill('SIGHUP');
+    await waitFor('the duty', () => linesOf(events).includes('duty-acquired'), 40_000);
+    writeFileSync(events, '');
+    writeFileSync(go, '');
+    expect(await restarted).toMatchObject({ code: 0 });
+
+    expect((await web.cli(['services'])).stdout).not.toMatch(/old/);
+    expect((await web.cli(['duty'])).stdout).toMatch(/cron.*web/);
+    expect(linesOf(events)).not.toContain('duty-lost');
+    // The new process has not needed a reload of its own.
+    expect(web.logs().match(/Reloading configuration/g)).toHaveLength(1);
+  });
 });

@@ -1,0 +1,35 @@
+import { cpSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from 'vitest';
+import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { folderOfTest } from '../support/folder.ts';
+
+afterEach(stopAll);
+
+describe('a clone of a state directory', () => {
+  it("keeps the cluster settings under another name, but not the original's maintenance and registrations", async () => {
+    const folder = folderOfTest();
+    const start = (name: string, ip: string) =>
+      startReeve({ name, ip, args: [`-state-dir=${join(folder, name)}`] });
+    const original = await start('web1', '127.138.35.1');
+    await original.cli(['services', 'register', '-name=api', '-port=9000']);
+    await original.cli(['setting', 'set', 'color', 'green']);
+    await original.cli(['maint', 'on', 'making an image']);
+    await original.stop();
+    cpSync(join(folder, 'web1'), join(folder, 'web2'), { recursive: true });
+
+    const clone = await start('web2', '127.138.35.2');
+    expect((await clone.cli(['members'])).stdout).not.toMatch(/maint=/);
+    expect((await clone.cli(['services'])).stdout).not.toMatch(/api/);
+    expect((await clone.cli(['setting', 'get', 'color'])).stdout).toBe('green\n');
+    await waitFor('the warning', () =>
+      /\[WARN\].*node web1.*maintenance\.json, registered-services\.json/.test(clone.logs()),
+    );
+    await clone.stop();
+    const aside = readdirSync(join(folder, 'web2', 'set-aside'), { recursive: true }).join(' ');
+    expect(aside).toMatch(/maintenance\.json.*registered-services\.json/);
+
+    const again = await start('web1', '127.138.35.1');
+    expect((await again.cli(['members'])).stdout).toMatch(/maint=making an image/);
+  });
+});
