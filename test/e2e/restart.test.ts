@@ -82,8 +82,8 @@ describe('reeve restart', () => {
   it('starts with the configuration of a reload that arrived while the restart waited for a job', async () => {
     const folder = folderOfTest();
     const [config, events, go] = ['web.json', 'events', 'go'].map((name) => join(folder, name));
-    const shell = (line: string) => ['sh', '-c', line];
-    const jobs = { backup: { run: shell(`echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done`) } };
+    
+    const jobs = { backup: { run: `echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done` } };
     writeFileSync(config, JSON.stringify({ jobs, services: { old: { port: 1 } } }));
     const web = await startReeve({
       name: 'web',
@@ -95,7 +95,7 @@ describe('reeve restart', () => {
     const restarted = web.cli(['restart']);
     await waitFor('the restart to wait', () => web.logs().includes('The restart waits for job'));
 
-    const duties = { cron: { run: shell(`echo $SERF_EVENT >>${events}`), lease: '10s' } };
+    const duties = { cron: { run: `echo $SERF_EVENT >>${events}`, lease: '10s' } };
     writeFileSync(config, JSON.stringify({ jobs, duties }));
     web.kill('SIGHUP');
     await waitFor('the duty', () => linesOf(events).includes('duty-acquired'), 40_000);
