@@ -146,7 +146,7 @@ export class RunningAgent {
 
   /** Stops without leaving the cluster or giving up duties, and passes the agent's state to the new process. */
   async handOver(restart: PreparedRestart): Promise<void> {
-    const { host, all, checks, runner, renderers, mdns, server, started, dispatched } = this.#parts;
+    const { host, checks, runner, renderers, mdns, server, started, dispatched } = this.#parts;
     restart.commit();
     this.#lifecycle.isRestarting = true;
     host.log.write('INFO', 'agent', 'Handing over to the new process');
@@ -159,10 +159,8 @@ export class RunningAgent {
     await host.cluster.shutdown();
     const releasePort = this.#parts.surroundings.holdPort(started.bind);
     await dispatched;
-    const final = Object.assign({}, ...all.map((feature) => feature.finalRestartState?.()));
     await cleanUp(this.#lifecycle);
-    const state = { ...final, ...host.stores.restartState() };
-    const handover = handoverOf(host, started, state, restart.needsReload());
+    const handover = handoverOf(host, started, restart.needsReload());
     await restart.finish(handover, releasePort);
     // Let the RPC session send its reply to the restart request before the server closes.
     await new Promise<void>((resolve) => host.clock.soon(() => host.clock.soon(resolve)));

@@ -75,7 +75,6 @@ export async function prepareHost(
     history,
     tags,
     localServices: new LocalServices(tags),
-    restartState: takeover?.handover.features,
     ...current,
   };
   return { startup, keyring: { keys: keyringFile?.inherited ?? state.keys, saveKeyring: keyringFile?.save } };
@@ -142,7 +141,6 @@ export async function startNode(
   return {
     ...startup,
     cluster,
-    direct: cluster.direct,
     topics: new Topics(cluster.direct),
     services: cluster.services,
     reachability,

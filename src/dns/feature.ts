@@ -5,7 +5,6 @@ import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import type { Journal } from '../history/journal.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { systemClock } from '../runtime/system.ts';
 import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { DnsConfig } from './config.ts';
 import type { DnsServer, ServerHost } from './server/server.ts';
@@ -59,7 +58,7 @@ function serverHost(
     cluster,
     services,
     ownerReports,
-    clock: systemClock,
+    clock: () => host.clock.now(),
     hasCoordinates: !started.values.disable_coordinates,
     maxSilenceMs: maxSilenceMs(started),
     hasJoined: () =>

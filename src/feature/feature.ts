@@ -1,7 +1,6 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
-import type { RestartState } from './host.ts';
 
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
 export interface Feature<C = unknown> {
@@ -33,11 +32,6 @@ export interface Feature<C = unknown> {
   prepareRestart?(): Promise<unknown>;
   /** Resumes normal work after a cancelled restart. This hook may be called even if `prepareRestart` was never called. */
   cancelRestart?(): void;
-  /**
-   * Returns state that keeps changing while `prepareRestart` hooks run. This hook is called after all `prepareRestart`
-   * hooks, when the restart can no longer be cancelled. The result is merged into `restartState`.
-   */
-  finalRestartState?(): RestartState;
   /** Hands work over to other members before the node leaves or stops. May be called twice. */
   release?(): Promise<void>;
   /** Stops without waiting for work in progress. Also called after a failed start, and may be called twice. */

@@ -4,17 +4,14 @@ import type { Random } from '../base/random.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { RestartState, Stores } from '../platform/stores.ts';
+import type { Stores } from '../platform/stores.ts';
 import type { Topics } from '../platform/topics.ts';
 import type { ReachabilitySweep } from '../policy/reachability.ts';
 import type { Cluster } from '../runtime/cluster.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
-import type { DirectChannel } from '../system/direct-channel.ts';
 import type { Environment } from '../system/programs.ts';
 import type { AgentTags } from './agent-tags.ts';
 import type { LocalServices } from './local-services.ts';
-
-export type { RestartState };
 
 /**
  * The services that the agent provides to features before the node starts. If a feature sets tags at this stage, the
@@ -39,8 +36,6 @@ export interface StartupHost<C = unknown> {
   readonly config: () => C;
   /** Returns the configuration keys that changed in a reload but take effect only after a restart. */
   readonly needsRestart: () => readonly string[];
-  /** The state that `Feature.prepareRestart` returned in the previous process. Undefined after an ordinary start. */
-  readonly restartState: RestartState | undefined;
 }
 
 /** The services that the agent provides to features while the node is running. */
@@ -48,8 +43,6 @@ export interface FeatureHost<C = unknown> extends StartupHost<C> {
   readonly cluster: Cluster;
   /** Exchanges messages and requests with other reeve agents. */
   readonly topics: Topics;
-  /** Exchanges messages and requests with other reeve agents. */
-  readonly direct: DirectChannel;
   /** The service instances of all members. */
   readonly services: ServiceCatalog;
   /** The cluster settings. Absent only for the feature that provides the cluster settings. */

@@ -88,6 +88,7 @@ export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner 
       explain: sandboxHints(env, warn),
     }),
     context: {
+      clock: host.clock,
       self: () => cluster.localMember(),
       facts: () => steadyFacts(host),
       respond: (queryId, payload) => {

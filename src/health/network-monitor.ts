@@ -1,13 +1,11 @@
 import { ipBytes, ipText, sameIp } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
-import type { Millis } from '../base/machine.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import { maxSilenceMs } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { logTime } from '../log/log-rate-limit.ts';
+import { repeat } from '../platform/clock.ts';
 import { hostAddresses, type InterfaceAddress } from '../runtime/network/interfaces.ts';
-import { systemClock } from '../runtime/system.ts';
-import { repeat } from '../system/timers.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
 
@@ -39,13 +37,12 @@ const OVER = {
   peers: 'this node is receiving traffic from other members again',
 } as const satisfies Record<'address' | 'peers', string>;
 
-type Host = Pick<FeatureHost<HealthConfig>, 'cluster' | 'log' | 'config' | 'now' | 'history'>;
+type Host = Pick<FeatureHost<HealthConfig>, 'clock' | 'cluster' | 'log' | 'config' | 'now' | 'history'>;
 
 /** Monitors this node's network and logs when a problem starts or ends. */
 export class NetworkMonitor {
   readonly #host: Host;
   readonly #addresses: () => readonly InterfaceAddress[];
-  readonly #clock: () => Millis;
   /** The host's addresses at the last successful poll. */
   #present: readonly InterfaceAddress[] = [];
   /** The network interface on which this node's IP address was last seen. */
@@ -55,10 +52,9 @@ export class NetworkMonitor {
   #reported: NetworkProblems = new Map();
   #skipped = 0;
 
-  constructor(host: Host, addresses = hostAddresses, clock = systemClock) {
+  constructor(host: Host, addresses = hostAddresses) {
     this.#host = host;
     this.#addresses = addresses;
-    this.#clock = clock;
   }
 
   /** Checks the network now, and then periodically until the cluster shuts down. */
@@ -66,7 +62,7 @@ export class NetworkMonitor {
     for (const { text, next } of bridgeProblems(this.#host, this.#addresses))
       this.#host.log.write('WARN', 'agent', `${text}; ${next}`);
     this.check();
-    repeat(() => this.poll(), POLL_INTERVAL_MS, this.#host.cluster.signal);
+    repeat(this.#host.clock, POLL_INTERVAL_MS, () => this.poll(), this.#host.cluster.signal);
   }
 
   /**
@@ -75,7 +71,7 @@ export class NetworkMonitor {
    */
   poll(): void {
     const { heardAt = Number.NEGATIVE_INFINITY } = this.#host.cluster.peerHealth();
-    const seemsHealthy = this.#reported.size === 0 && this.#clock() - heardAt <= RECENT_MS;
+    const seemsHealthy = this.#reported.size === 0 && this.#host.clock.now() - heardAt <= RECENT_MS;
     this.#skipped = seemsHealthy && this.#skipped < SKIPPED_POLLS ? this.#skipped + 1 : 0;
     if (this.#skipped === 0) this.check();
   }
@@ -161,7 +157,7 @@ export class NetworkMonitor {
     const { cluster, config } = this.#host;
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
-    const silentMs = this.#clock() - (heardAt ?? Number.POSITIVE_INFINITY);
+    const silentMs = this.#host.clock.now() - (heardAt ?? Number.POSITIVE_INFINITY);
     if (silentMs <= maxSilenceMs(config()) || !this.#hasPeers()) {
       this.#lostBefore = lost;
       return undefined;

@@ -16,14 +16,9 @@ import type {
 /** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
 
-/** A monotonic clock with timers. Tests supply a virtual clock. */
-export interface Clock {
-  readonly now: () => Millis;
-  /** Calls `wake` at time `at`. Returns a function that cancels the call. */
-  readonly wakeAt: (at: Millis, wake: () => void) => () => void;
-}
-
 export interface LoopContext {
+  /** The platform's monotonic clock and timers. */
+  readonly clock: { now(): Millis; after(ms: Millis, action: () => void): () => void };
   facts(): ClusterFacts;
   /** Returns false once the agent is leaving the cluster. From then on, no view may be applied. */
   isStaying?(): boolean;
@@ -55,7 +50,6 @@ export class GovernorLoop {
   readonly governor: Governor;
   readonly #governed: Governed;
   readonly #context: LoopContext;
-  readonly #clock: Clock;
   readonly #views = new AppliedViews();
   /** The members of the last view that was applied before this agent restarted. */
   readonly #savedNodes: readonly string[];
@@ -68,12 +62,11 @@ export class GovernorLoop {
   #loggedWarnings: ReadonlySet<string> = new Set();
 
   /** @param memory the state that this agent saved before it restarted */
-  constructor(governed: Governed, context: LoopContext, clock: Clock, memory: SavedGuardState | undefined) {
+  constructor(governed: Governed, context: LoopContext, memory: SavedGuardState | undefined) {
     this.#governed = governed;
     this.#context = context;
-    this.#clock = clock;
     this.#savedNodes = memory?.applied ?? [];
-    this.governor = new Governor(clock.now(), governed.options(), memory);
+    this.governor = new Governor(context.clock.now(), governed.options(), memory);
   }
 
   get isStopped(): boolean {
@@ -83,7 +76,7 @@ export class GovernorLoop {
   /** Evaluates the governor and performs any action that is due. Never throws. */
   wake(): void {
     if (this.#isStopped || this.#context.isStaying?.() === false) return;
-    const now = this.#clock.now();
+    const now = this.#context.clock.now();
     this.#facts = this.#context.facts();
     this.governor.observe(now, this.#facts);
     for (let action = this.governor.tick(now); action !== undefined; action = this.governor.tick(now)) {
@@ -98,7 +91,9 @@ export class GovernorLoop {
     this.#logWarnings();
     this.#cancelTimer();
     const next = this.governor.nextDeadline(now);
-    this.#cancelTimer = Number.isFinite(next) ? this.#clock.wakeAt(next, () => this.wake()) : () => {};
+    this.#cancelTimer = Number.isFinite(next)
+      ? this.#context.clock.after(next - now, () => this.wake())
+      : () => {};
   }
 
   /**
@@ -123,7 +118,7 @@ export class GovernorLoop {
 
   /** Applies the unchanged view again now, in case another program has undone the last action. */
   resync(): void {
-    this.governor.resync(this.#clock.now());
+    this.governor.resync(this.#context.clock.now());
     this.wake();
   }
 
@@ -172,7 +167,7 @@ export class GovernorLoop {
   }
 
   #settled(ok: boolean): void {
-    const now = this.#clock.now();
+    const now = this.#context.clock.now();
     this.governor.settled(now, ok);
     this.#views.settled(ok);
     const memory = this.governor.savedState(now);

@@ -230,6 +230,7 @@ export class Renderers implements Feature<RenderConfig> {
 function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): RenderContext {
   const { env, now, log, metrics, cluster, config, history: recorder } = host;
   return {
+    clock: host.clock,
     self: () => cluster.localMember(),
     facts: () => steadyFacts(host),
     isStaying: () => cluster.state === 'alive',

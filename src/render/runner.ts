@@ -13,7 +13,7 @@ import { inRenderSlot } from '../system/disk-slots.ts';
 import { readFile } from '../system/files.ts';
 import { writableByOthers } from '../system/safe-path.ts';
 import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
-import { SYSTEM_CLOCK, sleep, startTimer, within } from '../system/timers.ts';
+import { sleep, startTimer, within } from '../system/timers.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
@@ -131,7 +131,7 @@ export class RendererRunner implements Governed {
     this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen, context.ownWrites);
     const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;
-    this.#loop = new GovernorLoop(this, context, SYSTEM_CLOCK, memory);
+    this.#loop = new GovernorLoop(this, context, memory);
   }
 
   get spec(): RendererSpec {
@@ -187,7 +187,7 @@ export class RendererRunner implements Governed {
       governor: this.#loop.governor,
       attempts: this.#attempts,
       leftOut: this.#leftOut,
-      now: SYSTEM_CLOCK.now(),
+      now: this.#context.clock.now(),
     });
   }
 

@@ -112,13 +112,3 @@ export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> 
     work.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }
-
-/** The real clock. Its timers do not keep the process alive. */
-export const SYSTEM_CLOCK = {
-  now: (): number => performance.now(),
-  /** Calls `wake` at time `at`. Returns a function that cancels the call. */
-  wakeAt: (at: number, wake: () => void): (() => void) => {
-    const timer = startTimer(wake, Math.max(0, at - performance.now())).unref();
-    return () => clearTimeout(timer);
-  },
-};

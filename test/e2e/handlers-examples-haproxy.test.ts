@@ -9,6 +9,7 @@ import { ipBytes } from '../../src/base/address.ts';
 import type { MemberEventType } from '../../src/events/event.ts';
 import { HandlerRunner } from '../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../src/handlers/spec.ts';
+import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import { clusterFacts } from '../support/member.ts';
@@ -271,6 +272,7 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
     ],
     context: {
       self: () => ({ name: 'balancer', tags: new Map() }),
+      clock: SYSTEM_CLOCK,
       facts: () => clusterFacts([], { nobodyToJoin: true }),
       respond: () => {},
       log: (level, text) => {

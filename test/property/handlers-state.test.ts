@@ -105,10 +105,10 @@ class World {
     const spec = supervised('h', { kind: 'state', run: 'true' });
     const guards = { ...spec.policy.guards, allowEmpty: true };
     const policy = { guards, wait: { minMs: 1_000, maxMs: 5_000 }, splayMs: 500, resyncMs: RESYNC_MS };
-    const host = {
+    const clock = {
       now: () => this.now,
-      wakeAt: (at: number, wake: () => void) => {
-        const entry = { at, wake };
+      after: (ms: number, wake: () => void) => {
+        const entry = { at: this.now + ms, wake };
         this.#wakes.push(entry);
         return () => {
           this.#wakes = this.#wakes.filter((known) => known !== entry);
@@ -116,12 +116,17 @@ class World {
       },
     };
     const retry = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 8_000, jitter: 0 };
-    return new StateUnit({ ...spec, policy, retry }, this.#parts(), host, ({ view }) => {
-      const ok = this.#results.shift() ?? true;
-      if (ok) this.seen = view.members.map(shown).sort();
-      const outcome: RunOutcome = plainOutcome(ok, ok ? 'exit status 0' : 'exit status 1');
-      return { done: Promise.resolve(outcome), stop: () => undefined };
-    });
+    const parts = this.#parts();
+    return new StateUnit(
+      { ...spec, policy, retry },
+      { ...parts, context: { ...parts.context, clock } },
+      ({ view }) => {
+        const ok = this.#results.shift() ?? true;
+        if (ok) this.seen = view.members.map(shown).sort();
+        const outcome: RunOutcome = plainOutcome(ok, ok ? 'exit status 0' : 'exit status 1');
+        return { done: Promise.resolve(outcome), stop: () => undefined };
+      },
+    );
   }
 
   #parts(): UnitParts {

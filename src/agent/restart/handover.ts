@@ -1,23 +1,22 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { reconfiguredTags } from '../../feature/agent-tags.ts';
-import type { FeatureHost, RestartState } from '../../feature/host.ts';
+import type { FeatureHost } from '../../feature/host.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { StartState } from '../start-node.ts';
 import type { Handover } from './messages.ts';
 
-/** Collects the state of an agent whose node has shut down. */
+/** Collects the state of an agent whose node and features have stopped. */
 export function handoverOf(
   host: FeatureHost<AgentConfig>,
   started: AgentConfig,
-  features: RestartState,
   needsReload: boolean,
 ): Handover {
   const config = host.config();
   const { node, keys } = host.cluster.resumeState();
   return {
     node,
-    features,
+    features: host.stores.restartState(),
     tags: { current: [...host.tags.given], configured: [...config.tags] },
     keys: { current: keys.map(encodeBase64), configured: encodeBase64(started.encryptKey ?? NO_BYTES) },
     needsReload,

@@ -1,6 +1,6 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
-import type { RestartState } from '../../feature/host.ts';
+import type { RestartState } from '../../platform/stores.ts';
 import type { ResumeState } from '../../serf/config.ts';
 import type { AgentConfig } from '../config/config.ts';
 

@@ -5,13 +5,12 @@ import type { ClusterEvent } from '../../events/event.ts';
 import type { Balancer } from '../../policy/balancer.ts';
 import type { ViewEntry } from '../../policy/entries.ts';
 import type { Action, GovernorOptions } from '../../policy/governor-types.ts';
-import { type Clock, type Governed, GovernorLoop } from '../../policy/loop.ts';
+import { type Governed, GovernorLoop } from '../../policy/loop.ts';
 import { isSameSettings, NO_SETTINGS } from '../../policy/settings-input.ts';
 import { changeBetween, isUnchanged, select } from '../../policy/view.ts';
 import type { ProgramRun, RunOutcome } from '../../process/outcome.ts';
 import { runSupervised, supervisedVariables } from '../../process/program.ts';
 import { recordedRun } from '../../process/runner.ts';
-import { SYSTEM_CLOCK } from '../../system/timers.ts';
 import { stateInput, viewText } from '../input/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { DryRun, HandlerUnit, UnitParts } from '../unit.ts';
@@ -41,13 +40,13 @@ export class StateUnit implements HandlerUnit, Governed {
   /** The callbacks that are waiting for the outcome of the next run. */
   #waiting: ((outcome: Promise<RunOutcome> | undefined) => void)[] = [];
 
-  constructor(spec: SupervisedSpec, parts: UnitParts, clock: Clock = SYSTEM_CLOCK, start?: StartRun) {
+  constructor(spec: SupervisedSpec, parts: UnitParts, start?: StartRun) {
     this.#spec = spec;
     this.#parts = parts;
     this.#start = start ?? ((action, current) => programRun(action, current, parts, this.#input(action)));
-    this.#loop = new GovernorLoop(this, parts.context, clock, parts.context.memory?.restore(spec.name));
+    this.#loop = new GovernorLoop(this, parts.context, parts.context.memory?.restore(spec.name));
     this.#loop.governor.foundContent(leftContent(parts, spec.name));
-    clock.wakeAt(clock.now(), () => this.#loop.wake());
+    parts.context.clock.after(0, () => this.#loop.wake());
   }
 
   get spec(): SupervisedSpec {

@@ -9,6 +9,7 @@ import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { viewFilter } from '../../../src/policy/view.ts';
 import type { RunHistory } from '../../../src/process/history.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { DEFAULT_GUARDS } from '../policy/samples.ts';
 
@@ -25,6 +26,8 @@ class FakeContext implements HandlerContext {
   self() {
     return { name: 'node-a', tags: this.tags };
   }
+
+  readonly clock = SYSTEM_CLOCK;
 
   facts() {
     return clusterFacts(this.table, { nobodyToJoin: true });

@@ -31,6 +31,7 @@ function node(bind = '10.0.0.5') {
     history: { network: (isWell: boolean, text: string) => recorded.push(`${isWell} ${text}`) },
     log: { write: (level: string, _source: string, text: string) => logged.push(`${level} ${text}`) },
     config: () => ({ profile: 'lan' }),
+    clock: { now: () => 1_000_000 },
     now: () => new Date(2026, 10, 20, 14, 3),
   };
   const network = new NetworkMonitor(
@@ -39,7 +40,6 @@ function node(bind = '10.0.0.5') {
       if (state.refusal !== undefined) throw state.refusal;
       return state.addresses;
     },
-    () => 1_000_000,
   );
   network.check();
   return { state, logged, recorded, network, said: () => [...network.problems().values()] };

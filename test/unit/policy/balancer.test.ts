@@ -38,8 +38,7 @@ function rig(filter = IN_SERVICE, guards: Partial<GuardConfig> = {}, saved?: rea
   const facts = () => clusterFacts([member('lb'), state.target, member('web2', 'alive', WEB)], { services });
   const loop = new GovernorLoop(
     { kind: 'renderer', options: () => options, act },
-    { facts, log: () => {} },
-    { now: () => state.now, wakeAt: () => () => {} },
+    { facts, log: () => {}, clock: { now: () => state.now, after: () => () => {} } },
     saved && { applied: saved, seen: [], agoMs: 0 },
   );
   loop.wake();

@@ -7,6 +7,7 @@ import { runFile } from '../../../src/process/history-file.ts';
 import { attemptRecorder } from '../../../src/render/feature.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { clusterFacts } from '../../support/member.ts';
@@ -46,6 +47,7 @@ async function start(history: RunHistory, more: Parameters<typeof spec>[1] = {})
     await prepareRenderer(spec(join(folder, 'f'), { template: join(folder, 't'), ...more })),
     {
       self: () => host('me', 1),
+      clock: SYSTEM_CLOCK,
       facts: () => clusterFacts(cluster.members),
       isStaying: () => true,
       log: () => undefined,

@@ -8,6 +8,7 @@ import type { RenderContext } from '../../../src/render/context.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
 import type { RendererSpec } from '../../../src/render/spec.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { until } from '../../support/until.ts';
@@ -42,6 +43,7 @@ async function rig(
   };
   const context: RenderContext = {
     self: () => host('me', 1),
+    clock: SYSTEM_CLOCK,
     facts: () => clusterFacts(cluster.members, cluster),
     isStaying: () => cluster.staying,
     log: (level, line) => logs.push(`${level} ${line}`),

@@ -1,0 +1,30 @@
+import { describe, expect, it } from 'vitest';
+import { modulesOf, productSources, type Source } from './source.ts';
+
+/** The code that the simulator runs. It must reach time, randomness, the network and the disk only through the platform. */
+const SIMULATED = /^src\/(?:duties|jobs|settings|services|maintenance|checks|catalog|feature|platform)\//;
+/** The scripts and probes, which the simulator replaces, and code that only commands run. */
+const REAL =
+  /^src\/(?:checks\/probes\/|jobs\/(?:inspect\/|signing\/|target\/(?:scripts|system|host-identity)\.ts))/;
+const AMBIENT =
+  /\b(?:performance\.now|Date\.now|new Date\(\)|Math\.random|setImmediate|process\.(?:hrtime|pid))/;
+const SYSTEM_MODULES = /^node:(?:fs|os|net|dgram|child_process)|\/system\/(?:timers|files)\.ts$/;
+
+function bypasses(source: Source): string[] {
+  const code = source.ast.text.replace(/^\s*(?:\/?\*|\/\/).*$/gm, '');
+  const modules = modulesOf(source).map(({ specifier }) => specifier);
+  return [...(AMBIENT.exec(code) ?? []), ...modules.filter((name) => SYSTEM_MODULES.test(name))];
+}
+
+describe('simulated features', () => {
+  it('do not bypass the platform', () => {
+    const sources = productSources().filter(({ path }) => SIMULATED.test(path) && !REAL.test(path));
+    expect(sources.length).toBeGreaterThan(100);
+    expect(sources.flatMap((source) => bypasses(source).map((use) => `${source.path}: ${use}`))).toEqual([]);
+  });
+
+  it('would be found out if they did, as the scripts of jobs are', () => {
+    const scripts = productSources().find(({ path }) => path === 'src/jobs/target/scripts.ts');
+    expect(bypasses(scripts)).not.toEqual([]);
+  });
+});
