@@ -15,15 +15,15 @@ import { ClusterSettings } from '../settings/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';
 import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
+import type { createHostFeatures } from './host-features.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
-import type { Surroundings } from './surroundings.ts';
 
 interface FeatureSources {
   readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
-  readonly surroundings: Pick<Surroundings, 'createHostFeatures'>;
+  readonly surroundings: { readonly createHostFeatures: typeof createHostFeatures };
 }
 
 export type Features = Awaited<ReturnType<typeof startFeatures>>;
