@@ -82,7 +82,7 @@ describe('reeve restart', () => {
   it('starts with the configuration of a reload that arrived while the restart waited for a job', async () => {
     const folder = folderOfTest();
     const [config, events, go] = ['web.json', 'events', 'go'].map((name) => join(folder, name));
-    
+
     const jobs = { backup: { run: `echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done` } };
     writeFileSync(config, JSON.stringify({ jobs, services: { old: { port: 1 } } }));
     const web = await startReeve({
