@@ -1,7 +1,6 @@
 import { uptime } from 'node:os';
-import { join } from 'node:path';
 import { type RunRecord, shownHandler } from '../api/handlers.ts';
-import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
+import type { HistoryEntry } from '../api/history.ts';
 import type { Verdict } from '../api/service.ts';
 import { SERVICES_TAG, type ServiceCatalog } from '../api/services.ts';
 import { hostPort, ipText } from '../base/address.ts';
@@ -9,14 +8,14 @@ import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { Finding } from '../serf/findings.ts';
 import type { Unanswered } from '../swim/findings.ts';
 import { clock } from '../system/local-time.ts';
-import { RecordFile, type RecordStores } from '../system/record-file.ts';
+import type { RecordStores } from '../system/record-file.ts';
 import { describeEntry } from './describe.ts';
+import { historyFile } from './file.ts';
 import { type JobChange, JobCounters, jobFact } from './jobs.ts';
 import { type Fact, Journal } from './journal.ts';
 import { HistoryRateLimiter } from './rate-limit.ts';
 import { serviceHealthChanges } from './service-changes.ts';
 
-const FILE = 'history.jsonl';
 /** If this node rediscovers a known member within this time after a restart, no join is recorded. */
 const RETURN_MS = 60_000;
 /** An ongoing name conflict is recorded again after this time. */
@@ -58,11 +57,7 @@ export class HistoryRecorder {
 
   constructor({ nodeName, values, now, stores, warn }: HistoryParts) {
     const { state_dir: directory, history_size: entries, history_age: ageMs } = values;
-    const path = join(directory, FILE);
-    const isSaved = directory !== '' && stores !== undefined;
-    const file = isSaved
-      ? new RecordFile({ path, what: 'history', isRecord: isEntry, stores, warn })
-      : undefined;
+    const file = directory === '' ? undefined : stores && historyFile(directory, stores, warn);
     this.journal = new Journal({ entries, ageMs }, file, now);
     this.jobCounters = new JobCounters(nodeName);
     this.#self = nodeName;
@@ -316,13 +311,4 @@ function safeExit(exit: string | undefined): string | undefined {
   return /^(?:exit status \d+|signal: [\w ]+|ended [\w. ]+|replaced|created|unchanged|confirmed|in-place)/.exec(
     exit ?? '',
   )?.[0];
-}
-
-const isText = (value: unknown): boolean => value === undefined || typeof value === 'string';
-
-function isEntry(json: unknown): json is HistoryEntry {
-  if (typeof json !== 'object' || json === null) return false;
-  const { id, at, type, node, by, name, text, address } = json as Readonly<Record<string, unknown>>;
-  if (!Number.isSafeInteger(id) || typeof at !== 'string' || Number.isNaN(Date.parse(at))) return false;
-  return HISTORY_TYPES.some((known) => known === type) && [node, by, name, text, address].every(isText);
 }

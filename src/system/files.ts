@@ -1,38 +1,18 @@
 import { randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  fsyncSync,
-  ftruncateSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  type Stats,
-  unlinkSync,
-  writeSync,
-} from 'node:fs';
-import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/promises';
+import { closeSync, constants, fstatSync, lstatSync, openSync, readFileSync, type Stats } from 'node:fs';
+import { type FileHandle, mkdir, open, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
-import { makeDirectories } from '../base/make-directories.ts';
 import { inFileSlot } from './disk-slots.ts';
 import { codeOf } from './errors.ts';
+import { type Attributes, PRIVATE_MODE, temporaryPath, writeAll, writeNewFile } from './new-file.ts';
 import { isTrustedUser, locate, type PinnedPath, refuseUntrustedPath } from './safe-path.ts';
 
 /**
  * Safe file writes. After a crash or a full disk, a file has either its complete old content or its complete new
  * content. Other users cannot redirect a write, because all access uses descriptors opened without following symlinks.
+ * No write blocks the event loop. Reads and path checks are synchronous.
  */
-
-/** Only the owner may read the agent's files, because the files may contain keys. */
-const PRIVATE_MODE = 0o600;
 
 /**
  * Maximum size of a file that is read. The limit is needed because another user could plant a huge file. The
@@ -44,6 +24,9 @@ const MAX_SMALL_FILE_BYTES = 1 << 20;
 
 /** Errors meaning that the file cannot be replaced by renaming, as with a bind mount or a read-only directory. */
 const NO_RENAME: ReadonlySet<string> = new Set(['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS']);
+
+/** Errors of `fsync` which mean that the data did not reach the disk. */
+const DISK_FAILURES: ReadonlySet<string> = new Set(['EIO', 'ENOSPC', 'EDQUOT']);
 
 /** Flags that make `open` fail on a symlink, and prevent `open` from blocking on a pipe or a device. */
 const SAFE_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -63,39 +46,6 @@ export function isSameFile(a: Stats | undefined, b: Stats | undefined): boolean 
 /** True if the error means that the file can only be overwritten in place. */
 export function needsWritingInPlace(error: unknown): boolean {
   return NO_RENAME.has(codeOf(error));
-}
-
-/**
- * Replaces a file atomically and durably. An existing file keeps its mode unless `mode` is given. An existing file also
- * keeps its ownership, unless another user could have planted the file to obtain a secret. A new file is accessible
- * only to the user who owns it. If renaming is impossible, as with a bind mount in a container, the file is written in
- * place. Throws a system error or an error from `locate`. After an error, the old content is intact.
- *
- * @param isSynced false to return without waiting for the disk; a power failure may then damage the file
- */
-export function replaceFileSync(
-  path: string,
-  content: string | Uint8Array,
-  mode?: number,
-  isSynced = true,
-): void {
-  const place = locate(path);
-  try {
-    const bytes = typeof content === 'string' ? Buffer.from(content) : asBuffer(content);
-    const known = lstatSync(place.at(), { throwIfNoEntry: false });
-    if (known !== undefined) requireFile(known);
-    const wanted = mode ?? (known === undefined ? PRIVATE_MODE : known.mode & 0o777);
-    const isTrap = known !== undefined && mode === PRIVATE_MODE && isForeign(place, known);
-    const owner = isTrap ? {} : { uid: known?.uid, gid: known?.gid };
-    try {
-      replaceInSync(place, place.name, bytes, { mode: wanted, ...owner, isSynced });
-    } catch (error) {
-      if (known === undefined || isTrap || !needsWritingInPlace(error)) throw error;
-      overwriteFileSync(place, bytes, known, mode);
-    }
-  } finally {
-    place.close();
-  }
 }
 
 /** True if another user may have planted the file. That user could then read whatever the agent writes to the file. */
@@ -127,104 +77,6 @@ export async function openToAppend(path: string): Promise<FileHandle> {
     throw error;
   } finally {
     place.close();
-  }
-}
-
-/** Replaces the named file by renaming a new file over it. */
-export function replaceInSync(
-  place: PinnedPath,
-  name: string,
-  bytes: Uint8Array,
-  attributes: Attributes,
-): void {
-  const beside = place.at(`${name}.${process.pid}.tmp`);
-  removeIfThereSync(beside);
-  try {
-    writeNewFileSync(beside, bytes, attributes);
-    renameSync(beside, place.at(name));
-  } catch (error) {
-    removeIfThereSync(beside);
-    throw error;
-  }
-  if (attributes.isSynced !== false) syncDirectorySync(place);
-}
-
-export interface Attributes {
-  readonly mode: number;
-  readonly uid?: number | undefined;
-  readonly gid?: number | undefined;
-  /** False if the write must not wait for the disk. */
-  readonly isSynced?: boolean;
-}
-
-/** Creates a file durably. Throws if anything exists at the path, including a symlink. */
-export function writeNewFileSync(
-  at: string,
-  bytes: Uint8Array,
-  { mode, uid, gid, isSynced }: Attributes,
-): void {
-  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const file = openSync(at, flags, PRIVATE_MODE);
-  try {
-    writeAllSync(file, bytes);
-    if (uid !== undefined && gid !== undefined) setOwnerSync(file, uid, gid);
-    fchmodSync(file, mode);
-    if (isSynced !== false) fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-}
-
-/**
- * Sets a file's owner if the agent is permitted to do so. An unprivileged agent lacks that permission, but such an
- * agent usually owns the old file anyway.
- */
-function setOwnerSync(file: number, uid: number, gid: number): void {
-  const made = fstatSync(file);
-  if (made.uid === uid && made.gid === gid) return;
-  try {
-    fchownSync(file, uid, gid);
-  } catch (error) {
-    if (codeOf(error) !== 'EPERM') throw error;
-  }
-}
-
-/**
- * Overwrites an existing file from start to end, and truncates the file last. The content before the first changed byte
- * is therefore never disturbed. If the write fails, the old content is restored. Restoring works even on a
- * full disk, because the space for the old content is already allocated.
- * @param known the metadata of the file that the caller inspected. If the path now refers to a different file, nothing
- * is written.
- */
-export function overwriteFileSync(place: PinnedPath, bytes: Uint8Array, known?: Stats, mode?: number): void {
-  const file = openExisting(place, constants.O_RDWR);
-  try {
-    if (!isSameFile(fstatSync(file), known)) throw new Error('another process has just replaced the file');
-    const before = readFileSync(file);
-    try {
-      writeOverSync(file, bytes);
-    } catch (error) {
-      writeOverSync(file, before);
-      throw error;
-    }
-    if (mode !== undefined && (fstatSync(file).mode & 0o777) !== mode) fchmodSync(file, mode);
-  } finally {
-    closeSync(file);
-  }
-}
-
-function writeOverSync(file: number, bytes: Uint8Array): void {
-  writeAllSync(file, bytes, 0);
-  ftruncateSync(file, bytes.length);
-  fsyncSync(file);
-}
-
-/** Writes every byte or throws. A single write call may succeed after writing only some of the bytes. */
-export function writeAllSync(file: number, bytes: Uint8Array, from?: number): void {
-  for (let at = 0; at < bytes.length; ) {
-    const written = writeSync(file, bytes, at, bytes.length - at, from === undefined ? null : from + at);
-    if (written === 0) throw Object.assign(new Error('nothing was written'), { code: 'ENOSPC' });
-    at += written;
   }
 }
 
@@ -274,17 +126,6 @@ export function readState(
   }
 }
 
-function openExisting(place: PinnedPath, flags: number): number {
-  const file = openSync(place.at(), flags | SAFE_OPEN_FLAGS);
-  try {
-    requireOwnContent(place, fstatSync(file));
-    return file;
-  } catch (error) {
-    closeSync(file);
-    throw error;
-  }
-}
-
 /**
  * Rejects a file if it has a second hard link and is in a directory that other users can write to. An attacker may have
  * linked one of root's files into that directory, so that the agent overwrites root's file.
@@ -301,53 +142,6 @@ export function requireOwnContent(place: PinnedPath, stats: Stats): void {
 
 function requireFile(stats: Stats): void {
   if (!stats.isFile()) throw new CodedError('ERR_FILE_KIND', 'not a regular file');
-}
-
-/**
- * Creates a directory and any missing parents. Only the agent's user can enter the new directory. Throws a system error
- * or an error from `locate`.
- */
-export function makePrivateDirectorySync(path: string): void {
-  makeDirectories(path, (each) => {
-    const place = locate(each);
-    try {
-      mkdirSync(place.at(), { mode: 0o700 });
-    } finally {
-      place.close();
-    }
-  });
-}
-
-/** Makes renames and removals in a directory durable, if the file system supports syncing a directory. */
-export function syncDirectorySync(place: PinnedPath): void {
-  try {
-    const directory = openSync(place.at('.'), constants.O_RDONLY);
-    try {
-      fsyncSync(directory);
-    } finally {
-      closeSync(directory);
-    }
-  } catch {
-    // Some file systems cannot sync a directory. A power failure may then undo a rename; the old file stays intact.
-  }
-}
-
-/**
- * Renames a file to free its path for the agent. The file is not deleted, because another program created the
- * file and may still need it.
- */
-export function moveAsideSync(at: string): void {
-  renameSync(at, `${at}.${randomUUID()}`);
-}
-
-/** Removes one of the agent's files. If the path is a directory instead, the directory is moved aside. */
-export function removeIfThereSync(at: string): void {
-  try {
-    unlinkSync(at);
-  } catch (error) {
-    if (codeOf(error) === 'EISDIR') moveAsideSync(at);
-    else if (codeOf(error) !== 'ENOENT') throw error;
-  }
 }
 
 /**
@@ -402,8 +196,7 @@ export async function replaceIn(
   attributes: Attributes,
   signal?: AbortSignal,
 ): Promise<void> {
-  await removeLeftovers(place);
-  const beside = place.at(`.reeve-${process.pid}-${randomUUID()}.tmp`);
+  const beside = await temporaryPath(place);
   try {
     await writeNewFile(beside, bytes, attributes);
     signal?.throwIfAborted();
@@ -413,59 +206,6 @@ export async function replaceIn(
     throw error;
   }
   await syncDirectory(place);
-}
-
-/** The name of a temporary file of `replaceIn`. The group is the writer's PID. */
-const TEMPORARY_NAME = /^\.reeve-(\d+)-[0-9a-f-]{36}\.tmp$/;
-
-/** The cleanup of each directory that this process has written to. */
-const cleanups = new Map<string, Promise<void>>();
-
-/** Removes the temporary files that crashed processes left. Runs before this process first writes to a directory. */
-function removeLeftovers(place: PinnedPath): Promise<void> {
-  const clean = async (): Promise<void> => {
-    for (const name of await readdir(place.at('.'))) {
-      const pid = Number(TEMPORARY_NAME.exec(name)?.[1]);
-      // `reeve restart` keeps the PID, and so does a container.
-      const isLeft = pid === process.pid || (pid > 0 && !existsSync(`/proc/${pid}`));
-      if (isLeft) await unlink(place.at(name));
-    }
-  };
-  const cleanup = cleanups.get(place.directory) ?? clean().catch(() => undefined);
-  cleanups.set(place.directory, cleanup);
-  return cleanup;
-}
-
-/** Creates a file durably. Rejects if anything exists at the path, including a symlink. */
-export async function writeNewFile(
-  at: string,
-  bytes: Uint8Array,
-  { mode, uid, gid }: Attributes,
-): Promise<void> {
-  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const file = await open(at, flags, PRIVATE_MODE);
-  try {
-    await writeAll(file, bytes);
-    if (uid !== undefined && gid !== undefined) await setOwner(file, uid, gid);
-    await file.chmod(mode);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-}
-
-/**
- * Sets a file's owner if the agent is permitted to do so. An unprivileged agent lacks that permission, but such an
- * agent usually owns the old file anyway.
- */
-async function setOwner(file: FileHandle, uid: number, gid: number): Promise<void> {
-  const made = fstatSync(file.fd);
-  if (made.uid === uid && made.gid === gid) return;
-  try {
-    await file.chown(uid, gid);
-  } catch (error) {
-    if (codeOf(error) !== 'EPERM') throw error;
-  }
 }
 
 /**
@@ -503,15 +243,6 @@ async function writeOver(file: FileHandle, bytes: Uint8Array): Promise<void> {
   await writeAll(file, bytes);
   await file.truncate(bytes.length);
   await file.sync();
-}
-
-/** Writes every byte from the start of the file. A single write call may succeed after writing only some bytes. */
-export async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; ) {
-    const { bytesWritten } = await file.write(bytes, at, bytes.length - at, at);
-    if (bytesWritten === 0) throw Object.assign(new Error('nothing was written'), { code: 'ENOSPC' });
-    at += bytesWritten;
-  }
 }
 
 /**
@@ -555,9 +286,6 @@ export async function syncDirectory(place: PinnedPath): Promise<void> {
     if (DISK_FAILURES.has(codeOf(error))) throw error;
   }
 }
-
-/** Errors of `fsync` which mean that the data did not reach the disk. */
-const DISK_FAILURES: ReadonlySet<string> = new Set(['EIO', 'ENOSPC', 'EDQUOT']);
 
 /**
  * Removes one of the agent's files durably. A missing file or directory is not an error. If the path is a symlink, the

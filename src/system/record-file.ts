@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../base/errors.ts';
 import { makePrivateDirectory, openToAppend, replaceFile } from './files.ts';
-import { MAX_STATE_FILE_BYTES, StateFile, versionedLine } from './state-file.ts';
+import { LinesFile, MAX_STATE_FILE_BYTES, versionedLine } from './state-file.ts';
 import { mapSteps, runInSlices } from './time-slices.ts';
 import { repeat } from './timers.ts';
 
@@ -67,7 +67,7 @@ interface Identity {
  */
 export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
   readonly #options: RecordFileOptions<T>;
-  readonly #state: StateFile;
+  readonly #state: LinesFile;
   readonly #writer: RecordWriter;
   readonly #closed = new AbortController();
   #file: FileHandle | undefined;
@@ -85,7 +85,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   constructor(options: RecordFileOptions<T>) {
     const { path, what, stores, warn } = options;
     this.#options = options;
-    this.#state = new StateFile(path, warn, 'lines');
+    this.#state = new LinesFile(path, warn);
     const consequence = 'new entries would be lost in a crash';
     this.#writer = stores.writer(path, { what: 'state', subject: `the ${what}`, consequence });
   }
@@ -125,7 +125,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #read(): readonly T[] {
     const { path, what, isRecord, warn } = this.#options;
     this.#known = identityOf(path);
-    let found: ReturnType<StateFile['read']>;
+    let found: ReturnType<LinesFile['read']>;
     try {
       found = this.#state.read();
     } catch (error) {

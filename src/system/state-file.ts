@@ -1,6 +1,6 @@
 import { type Stats, statSync } from 'node:fs';
 import { jsonIn } from '../base/text.ts';
-import { isSameFile, readFile, removeIfThereSync, replaceFileSync } from './files.ts';
+import { isSameFile, readFile } from './files.ts';
 
 /**
  * The format version of reeve's state files. A JSON file stores the version in its `version` field. A JSON Lines file
@@ -11,9 +11,6 @@ export const STATE_VERSION = 1;
 
 /** The maximum size of a state file. The limit is large enough for a cluster with 100,000 members. */
 export const MAX_STATE_FILE_BYTES = 64 << 20;
-
-/** Only the agent's user may read state files, because these files can contain the output of handlers. */
-const STATE_FILE_MODE = 0o600;
 
 export interface NewerFile {
   readonly path: string;
@@ -51,20 +48,15 @@ export function versionedLine(content: object): string {
   return `${JSON.stringify({ version: STATE_VERSION, ...content })}\n`;
 }
 
-/**
- * A state file that holds either one JSON value or one JSON value per line. If a newer release wrote the file, this
- * release never uses or changes the file.
- */
-export class StateFile {
+/** Reads a state file that holds one JSON value per line. If a newer release wrote the file, this release never uses it. */
+export class LinesFile {
   readonly path: string;
   readonly #warn: (text: string) => void;
-  readonly #layout: 'json' | 'lines';
 
   /** @param warn called once if the file has a newer format version than this release supports */
-  constructor(path: string, warn: (text: string) => void, layout: 'json' | 'lines' = 'json') {
+  constructor(path: string, warn: (text: string) => void) {
     this.path = path;
     this.#warn = warn;
-    this.#layout = layout;
   }
 
   /**
@@ -78,7 +70,7 @@ export class StateFile {
     const wasNewer = newerFiles.delete(path);
     if (found === undefined) return undefined;
     const text = found.bytes.toString('utf8');
-    const parts = this.#layout === 'json' ? [text] : text.split('\n').filter((line) => line !== '');
+    const parts = text.split('\n').filter((line) => line !== '');
     const values = parts.map((part) => jsonIn(part));
     const version = values.reduce<number>((highest, value) => Math.max(highest, versionOf(value)), 0);
     if (version <= STATE_VERSION) return { text, values: values.map(withoutVersion) };
@@ -103,22 +95,6 @@ export class StateFile {
       // reports the error.
     }
     return newerFiles.has(this.path);
-  }
-
-  /**
-   * Replaces the file atomically with these values. Throws as `replaceFileSync` does.
-   *
-   * @returns the size in bytes, or undefined if a newer release wrote the file, which is then left untouched
-   */
-  write(values: () => readonly object[], { isSynced = true } = {}): number | undefined {
-    if (this.isNewer()) return undefined;
-    const bytes = Buffer.from(values().map(versionedLine).join(''));
-    replaceFileSync(this.path, bytes, STATE_FILE_MODE, isSynced);
-    return bytes.length;
-  }
-
-  remove(): void {
-    if (!this.isNewer()) removeIfThereSync(this.path);
   }
 }
 

@@ -7,7 +7,7 @@ const BLOCKING =
 
 /** The files and folders that may call such functions, with the reason. */
 export const MAY_BLOCK: Readonly<Record<string, string>> = {
-  'bin/': 'writes the code cache outside the life of an agent',
+  'bin/': 'writes the code cache at installation, or once when the process exits',
   'src/cli/': 'runs in client commands',
   'src/recipes/': 'runs in client commands',
   'src/jobs/signing/sign.ts': 'runs in client commands',

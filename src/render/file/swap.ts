@@ -11,8 +11,8 @@ import {
   removeIfThere,
   replaceIn,
   syncDirectory,
-  writeNewFile,
 } from '../../system/files.ts';
+import { writeNewFile } from '../../system/new-file.ts';
 import { type BlockSpec, joinBlock, splitAtBlock } from './block.ts';
 import { writeInPlace } from './in-place.ts';
 import type { Staged } from './stage.ts';
