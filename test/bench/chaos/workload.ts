@@ -54,8 +54,15 @@ export async function work(
 /** A value that differs from the recent ones, and is valid as a port. */
 const newValue = (random: Random): number => 1_024 + random.below(60_000);
 
-function changeSetting({ lab, random }: Operator): Promise<void> {
-  const [host, key] = [pick(lab.hosts, random), pick(SETTING_KEYS, random)];
+/** Prefers a running agent, because a write without a reply leaves the checker in doubt about the key's value. */
+function runningHost({ lab, random }: Operator): Host {
+  const running = lab.hosts.filter(({ isUp }) => isUp);
+  return pick(running.length > 0 ? running : lab.hosts, random);
+}
+
+function changeSetting(operator: Operator): Promise<void> {
+  const { lab, random } = operator;
+  const [host, key] = [runningHost(operator), pick(SETTING_KEYS, random)];
   const value = random.below(6) === 0 ? '' : String(newValue(random));
   const request = { key, by: 'chaos', timeoutMs: 5_000 };
   return lab.write(host, key, value, async () => {
@@ -65,8 +72,9 @@ function changeSetting({ lab, random }: Operator): Promise<void> {
   });
 }
 
-function changeRegistration({ lab, random }: Operator): Promise<void> {
-  const host = pick(lab.hosts, random);
+function changeRegistration(operator: Operator): Promise<void> {
+  const { lab, random } = operator;
+  const host = runningHost(operator);
   const port = random.below(4) === 0 ? undefined : newValue(random);
   return lab.write(host, `${host.name}/api`, String(port ?? ''), async () => {
     const reply = port
