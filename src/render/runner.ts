@@ -39,6 +39,8 @@ const MAX_ATTEMPTS_KEPT = 16;
  * so only a stalled disk reaches the limit. The render then ends when the disk recovers, and holds its lock until then.
  */
 const MAX_ABORT_MS = 3_000;
+/** The same wait if the render is only waiting for the disk. It is short, because it delays a restart. */
+const MAX_ABORT_WRITE_MS = 250;
 
 /** A step of a render that waits longer than this for the disk is reported by `health`. */
 const MAX_HEALTHY_WRITE_MS = 10_000;
@@ -246,7 +248,9 @@ export class RendererRunner implements Governed {
     this.#loop.stop();
     this.#watch.stop();
     const timer = startTimer(() => this.#abortController.abort(), graceMs);
-    if (this.#running !== undefined) await within(graceMs + MAX_ABORT_MS, this.#running);
+    if (this.#running !== undefined) await within(graceMs + MAX_ABORT_WRITE_MS, this.#running);
+    if (this.#running !== undefined && this.#writingSince === undefined)
+      await within(MAX_ABORT_MS, this.#running);
     clearTimeout(timer);
   }
 

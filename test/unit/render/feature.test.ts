@@ -118,7 +118,7 @@ describe('an attempt of a renderer', () => {
     vi.spyOn(performance, 'now').mockReturnValueOnce(Number.MAX_SAFE_INTEGER);
     expect(runner.isDiskStalled).toBe(true);
     const stopped = runner.stop(0);
-    await vi.advanceTimersByTimeAsync(4_000);
+    await vi.advanceTimersByTimeAsync(1_000);
     await stopped.finally(() => vi.useRealTimers());
     stall.resume();
     await until(() => attempts(history)[0]?.state === 'interrupted');
