@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { AgentChecks } from '../../../src/checks/feature.ts';
-import { DutyStateFile } from '../../../src/duties/state-file.ts';
+import { openDutyStore } from '../../../src/duties/state.ts';
 import { GuardStateFile } from '../../../src/feature/guard-state.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { runFile } from '../../../src/process/history-file.ts';
@@ -67,10 +67,12 @@ describe('the files that release 316f3049 added', () => {
   });
 
   it('yield the duty with its epoch', () => {
-    const { directory, warn, open } = rig('316f3049');
+    const { directory, warnings, open } = rig('316f3049');
     const { content, now } = open('duties.json');
     const held = new Map([['nightly', content.held.nightly]]);
-    expect(new DutyStateFile(directory, now, warn).read()).toEqual({ held, seen: content.seen });
+    const clock = { ...SYSTEM_CLOCK, wall: () => now().getTime() };
+    const { initial } = openDutyStore(testStores(directory, warnings), clock, () => undefined);
+    expect([initial, warnings]).toEqual([{ held, seen: content.seen }, []]);
   });
 
   it('yield the last result of the check', () => {
