@@ -7,7 +7,6 @@ import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { coordinatorFeature } from '../jobs/coordinator/feature.ts';
 import { drainFeature } from '../jobs/drain/feature.ts';
 import { announceJobs, targetFeature } from '../jobs/target/feature.ts';
-import { JobScripts } from '../jobs/target/scripts.ts';
 import { maintenanceFeature } from '../maintenance/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
@@ -55,7 +54,7 @@ export async function startFeatures(
   const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
-  const { runner, handlers, renderers, dns, health, why } = surroundings.createHostFeatures(host, {
+  const { runner, handlers, renderers, dns, health, why, jobSystem } = surroundings.createHostFeatures(host, {
     add,
     ownerReports: (duty) => duties.ownerReports(duty),
     problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
@@ -65,7 +64,7 @@ export async function startFeatures(
     checks: services,
     balancers: () => [...renderers.balancers(), ...runner.balancers()],
   });
-  const target = add(targetFeature(host, new JobScripts(host, runner.history), drain.service));
+  const target = add(targetFeature(host, jobSystem, drain.service));
   const coordinator = add(coordinatorFeature(host, { drain: drain.service, target }));
   const isJobRunning = target.isRunning;
   const restart = new Restart({ ...host, processes, isJobRunning, features: (): readonly Feature[] => all });

@@ -5,6 +5,8 @@ import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { handlersFeature, startHandlers } from '../handlers/feature.ts';
 import { healthFeature } from '../health/feature.ts';
+import { JobScripts } from '../jobs/target/scripts.ts';
+import type { JobSystem } from '../jobs/target/system.ts';
 import { Renderers } from '../render/feature.ts';
 import { whyFeature } from '../why/feature.ts';
 import type { AgentConfig } from './config/config.ts';
@@ -26,5 +28,6 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
   const dns = add(dnsFeature(host, sources.ownerReports));
   const health = add(healthFeature(host, sources.problems));
   const why = add(whyFeature(host, { ...health, renderers }));
-  return { runner, handlers, renderers, dns, health, why };
+  const jobSystem: JobSystem = new JobScripts(host, runner.history);
+  return { runner, handlers, renderers, dns, health, why, jobSystem };
 }

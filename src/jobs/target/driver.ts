@@ -103,6 +103,7 @@ export class TargetDriver {
       },
       bootId: () => system.bootId(),
       wallClock: () => clock.wall(),
+      uptime: () => clock.uptime(),
       formatTime: (ms) => new Date(ms).toISOString(),
     };
   }

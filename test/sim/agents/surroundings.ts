@@ -23,6 +23,7 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
         dns: idle,
         health: idle,
         why: idle,
+        jobSystem: { beginShutdown() {}, close() {} },
       };
       return Object.assign(parts, ...workloads.map((one) => one.hostFeatures?.(agent, host, sources)));
     },

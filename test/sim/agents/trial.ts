@@ -10,9 +10,10 @@ import { WORKLOADS } from './workloads.ts';
 
 const FAULT_PERIOD_MS: Millis = 25_000;
 const FAULT_LENGTHS_MS = [50, 400, 1_500, 3_000, 6_000, 12_000];
+const MAX_GAPS_MS = [20, 20, 500, 1_000, 2_000];
 const MAX_CLOCK_DRIFT = 0.01;
 const MAX_START_MS: Millis = 60_000;
-const MAX_RECOVERY_MS: Millis = 300_000;
+const MAX_RECOVERY_MS: Millis = 900_000;
 const POLL_MS: Millis = 250;
 
 export interface TrialOptions extends StageOptions {
@@ -20,6 +21,10 @@ export interface TrialOptions extends StageOptions {
   readonly workloads?: readonly CreateWorkload[] | undefined;
   /** The faults from which each seed chooses. By default, all of `FAULTS`. */
   readonly faults?: readonly FaultName[] | undefined;
+  readonly faultPeriodMs?: Millis | undefined;
+  readonly faultLengthsMs?: readonly Millis[] | undefined;
+  /** The time between two faults or commands is random, up to one of these limits. */
+  readonly maxGapsMs?: readonly Millis[] | undefined;
   /** If true, the network has no loss or delay apart from the faults. */
   readonly isNetworkIdeal?: boolean | undefined;
 }
@@ -42,7 +47,7 @@ export async function tryAgents(seed: number, options: TrialOptions = {}): Promi
       machine.clockRate = 1 + MAX_CLOCK_DRIFT * pick(stage.random, [-1, 1, 2 * stage.random.float() - 1]);
     await startAgents(stage, options.workloads ?? Object.values(WORKLOADS));
     if (options.isNetworkIdeal !== true) degradeNetwork(stage);
-    await applyFaults(stage, options.faults ?? (Object.keys(FAULTS) as FaultName[]));
+    await applyFaults(stage, options);
     await recover(stage);
     for (const workload of stage.workloads) if (stage.violation === undefined) await workload.finish?.();
   } catch (error) {
@@ -100,10 +105,15 @@ function degradeNetwork({ world, random, note }: Stage): void {
   note?.(JSON.stringify(world.conditions));
 }
 
-async function applyFaults(stage: Stage, faults: readonly FaultName[]): Promise<void> {
+async function applyFaults(stage: Stage, options: TrialOptions): Promise<void> {
+  const {
+    faultPeriodMs = FAULT_PERIOD_MS,
+    faultLengthsMs = FAULT_LENGTHS_MS,
+    maxGapsMs = MAX_GAPS_MS,
+  } = options;
   const { world, random, hosts, workloads } = stage;
   // Each seed uses only some kinds of fault, so that the same kinds often coincide.
-  const kinds = [...faults];
+  const kinds = [...(options.faults ?? (Object.keys(FAULTS) as FaultName[]))];
   shuffle(kinds, random);
   kinds.length = Math.min(kinds.length, 2 + random.below(5));
   const withCommands = workloads.filter(({ commands = {} }) => Object.keys(commands).length > 0);
@@ -116,10 +126,10 @@ async function applyFaults(stage: Stage, faults: readonly FaultName[]): Promise<
     host.backup = new Map(host.machine.disk.files);
   };
   hosts.forEach(backUp);
-  for (const endAt = world.now + FAULT_PERIOD_MS; world.now < endAt && stage.violation === undefined; ) {
+  for (const endAt = world.now + faultPeriodMs; world.now < endAt && stage.violation === undefined; ) {
     const favorite = random.below(2) === 0 ? pick(random, workloads)?.favorite?.() : undefined;
     const host = favorite ?? pick(random, hosts);
-    const forMs = pick(random, FAULT_LENGTHS_MS);
+    const forMs = pick(random, faultLengthsMs);
     const isCommand = withCommands.length > 0 && (kinds.length === 0 || random.below(3) > 0);
     if (host.isAwake && isCommand) {
       perform(...pick(random, Object.entries(pick(random, withCommands).commands ?? {})), host, forMs);
@@ -131,7 +141,7 @@ async function applyFaults(stage: Stage, faults: readonly FaultName[]): Promise<
       }
     }
     if (random.below(8) === 0) backUp(pick(random, hosts));
-    await pass(stage, upTo(random, [20, 20, 500, 1_000, 2_000]));
+    await pass(stage, upTo(random, maxGapsMs));
   }
 }
 

@@ -62,6 +62,15 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     to: 'return undefined;',
   },
   {
+    name: 'a failed write of a job is neither retried nor handed over, so a cancelled run continues after a restart',
+    jobInvariant: 'cancelled-run-starts-nothing',
+    file: 'src/platform/files.ts',
+    from: 'await writeUnlessNewer(disk, name, bytes, signal);',
+    to: "await writeUnlessNewer(disk, name, bytes, signal).catch((error) => { if (!Buffer.from(bytes ?? '').includes('\"cancel\"')) throw error; });",
+    // The copies on other members would hide the bug.
+    also: { file: `${COORDINATOR}/run-coordinator.ts`, from: 'storedStop(reply)', to: '{}' },
+  },
+  {
     name: 'a target that does not answer frees its slot in a job',
     jobInvariant: 'window',
     file: `${COORDINATOR}/scheduler.ts`,
@@ -72,8 +81,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a resumed job ignores the ledger',
     jobInvariant: 'window',
     file: `${COORDINATOR}/run-coordinator.ts`,
-    from: 'recover(ledger)',
-    to: 'recover()',
+    from: '=> recover(ledger)',
+    to: '=> recover()',
   },
   {
     name: 'one witness is enough to resume a job',
@@ -149,8 +158,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a planned restart does not wait for a running job',
     jobInvariant: 'survives-restarts',
     file: `${TARGET}/job-target.ts`,
-    from: ' || this.runningScripts().length > 0',
-    to: '',
+    from: '.some(isBusy)',
+    to: '.some(() => false)',
   },
   {
     name: 'a target never starts a job that it has given up once',

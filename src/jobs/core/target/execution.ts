@@ -22,7 +22,7 @@ import {
   withNote,
 } from './steps.ts';
 import type { Attempt } from './stored.ts';
-import { limitAfter, limitOf } from './time-limits.ts';
+import { limitAfter, limitOf, timeLeft } from './time-limits.ts';
 
 export interface ExecutionContext {
   readonly parts: TargetParts;
@@ -72,10 +72,7 @@ export class Execution {
     this.#attempt = attempt;
     this.#writer = new AttemptWriter(context.table, request.id, (...change) => this.#published(...change));
     this.#input = request.inputDigest === EMPTY_INPUT_DIGEST ? NO_BYTES : input;
-    // If the wall clock was set back, the stored deadline is too far away. The state's own limit therefore caps the
-    // deadline.
-    const limitMs = limitOf(attempt.record.state, attempt);
-    this.#deadline = now + Math.min(limitMs, attempt.deadline - context.parts.wallClock());
+    this.#deadline = now + timeLeft(attempt, context.parts);
   }
 
   get attempt(): Attempt {
@@ -295,10 +292,10 @@ export class Execution {
   }
 
   #advance(now: Millis, step: Step): void {
-    const { wallClock, drain } = this.#context.parts;
+    const { parts } = this.#context;
     const before = { attempt: this.#attempt, deadline: this.#deadline };
     this.pause();
-    this.#attempt = applyStep(this.#attempt, step, wallClock(), drain.isDrained());
+    this.#attempt = applyStep(this.#attempt, step, parts, parts.drain.isDrained());
     if (step.state !== before.attempt.record.state) this.#deadline = now + limitOf(step.state, this.#attempt);
     // Two decisions must be on disk before they take effect. If the decision to start the job were not saved, a
     // restarted agent would run the job twice. If the decision to give up were not saved, a restarted agent would start

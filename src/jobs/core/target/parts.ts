@@ -92,6 +92,8 @@ export interface TargetParts {
   bootId(): string | undefined;
   /** Returns the milliseconds since 1970. Unlike `now`, this clock continues across restarts, and it may jump. */
   wallClock(): number;
+  /** Returns the milliseconds since the host has booted. */
+  uptime(): number;
   /** Formats a value of `wallClock` in ISO 8601, in UTC. */
   formatTime(ms: number): string;
   /** Called when the target enters another state in a run, and when it refuses a run. */

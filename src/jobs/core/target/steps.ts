@@ -5,7 +5,7 @@ import { sha256Hex } from '../../../wire/digest.ts';
 import { MAX_INLINE_OUTPUT_BYTES } from '../messages.ts';
 import type { ScriptEnd } from './parts.ts';
 import type { Attempt, JobRules, Outcome, RunFiles } from './stored.ts';
-import { limitOf } from './time-limits.ts';
+import { type HostClocks, limitOf } from './time-limits.ts';
 
 /** Decides which state follows each event of a run. `Execution` saves the steps and performs them. */
 
@@ -26,13 +26,16 @@ export const CANCELLED = 'the run was cancelled before the job started';
 /** The exit codes of a shell whose command was killed by HUP, KILL or TERM, as happens when the host shuts down. */
 const SHUTDOWN_EXIT_CODES: readonly number[] = [129, 137, 143];
 
-export function applyStep(before: Attempt, step: Step, wallTime: number, isDrained: boolean): Attempt {
+export function applyStep(before: Attempt, step: Step, clocks: HostClocks, isDrained: boolean): Attempt {
+  const wallTime = clocks.wallClock();
   const { state, reason } = step;
   const { reason: _reason, drained: _drained, ...record } = before.record;
   return {
     ...before,
     ...step.attempt,
     deadline: state === record.state ? before.deadline : wallTime + limitOf(state, before),
+    ...(state === 'rebooting' &&
+      record.state !== state && { rebootByUptime: clocks.uptime() + limitOf(state, before) }),
     record: {
       ...record,
       ...step.record,

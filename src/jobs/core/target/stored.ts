@@ -33,6 +33,8 @@ const ATTEMPT = s.object({
   acceptedAt: s.number,
   /** The time by which the current state must end. */
   deadline: s.number,
+  /** In the state `rebooting`, the deadline as an uptime of the host, which a step of the wall clock does not change. */
+  rebootByUptime: s.optional(s.number),
   /** The host's boot ID at the time when the script started. A reboot job waits for this ID to change. */
   bootId: s.optional(s.text),
   /** True if the agent exited while the script was running. The script may have survived the agent. */

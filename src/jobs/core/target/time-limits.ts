@@ -1,4 +1,5 @@
 import type { TargetState } from '../../../api/jobs.ts';
+import type { TargetParts } from './parts.ts';
 import type { Attempt } from './stored.ts';
 
 /** How long a target can stay in each state of a run. */
@@ -41,6 +42,17 @@ export function limitOf(state: TargetState, { rules, peers, drainTimeoutMs }: Li
     default:
       return 0;
   }
+}
+
+export type HostClocks = Pick<TargetParts, 'wallClock' | 'uptime'>;
+
+/** Returns the time until the stored deadline of the current state, which may be from an earlier agent process. */
+export function timeLeft(attempt: Attempt, clocks: HostClocks): number {
+  const { record, deadline, rebootByUptime } = attempt;
+  const hasUptime = record.state === 'rebooting' && rebootByUptime !== undefined;
+  const leftMs = hasUptime ? rebootByUptime - clocks.uptime() : deadline - clocks.wallClock();
+  // If the wall clock was set back, the stored deadline is too far away.
+  return Math.min(limitOf(record.state, attempt), leftMs);
 }
 
 /** Returns the maximum total duration of the states that follow `state`. */

@@ -1,20 +1,24 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type JobPlan, MAX_JOB_OUTPUT_BYTES, type RunState } from '../../../../src/api/jobs.ts';
+import { JOBS_TAG, type JobPlan, MAX_JOB_OUTPUT_BYTES, type RunState } from '../../../../src/api/jobs.ts';
 import { CodedError } from '../../../../src/base/errors.ts';
+import { seededRandom } from '../../../../src/base/random.ts';
 import { CoordinatorService } from '../../../../src/jobs/coordinator/service.ts';
 import type { Settled } from '../../../../src/jobs/core/link.ts';
+import { JOB_MESSAGES } from '../../../../src/jobs/core/messages.ts';
+import { encodeJobsTag } from '../../../../src/jobs/core/tag.ts';
 import { EMPTY_INPUT_DIGEST } from '../../../../src/jobs/core/target/admission.ts';
 import { JobTarget, TARGET_TOPICS } from '../../../../src/jobs/core/target/job-target.ts';
 import type { TargetParts } from '../../../../src/jobs/core/target/parts.ts';
 import { EMPTY_STORE } from '../../../../src/jobs/core/target/stored.ts';
-import { JobLink } from '../../../../src/jobs/link.ts';
+import type { Stores } from '../../../../src/platform/stores.ts';
+import { type Requests, Topics } from '../../../../src/platform/topics.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import type { DirectChannel } from '../../../../src/system/direct-channel.ts';
 import { member } from '../../../support/member.ts';
+import { testStores } from '../../../support/platform.ts';
 import { usedBytes } from '../services/footprint.ts';
-import { fixedTags } from './host.ts';
-import { JOBS } from './stage.ts';
 
 /**
  * Measures the memory of the agent's whole coordinating side while each target prints 1 MiB, and while a client reads
@@ -27,6 +31,18 @@ const ID = '20270101-000000-memory';
 /** The number of measurements during the run, and again while the output is read. */
 const SAMPLES = 5;
 
+const RULES = {
+  drain: false,
+  reboot: false,
+  signed: false,
+  timeoutMs: 40_000,
+  stopGraceMs: 1_000,
+  drainWaitMs: 0,
+  checksTimeoutMs: 0,
+  rebootTimeoutMs: 0,
+};
+
+type Link = Requests<typeof JOB_MESSAGES>;
 type Handler = Parameters<DirectChannel['onRequest']>[1];
 
 export interface Footprint {
@@ -42,6 +58,7 @@ export async function measureCoordinator(count: number): Promise<Footprint> {
   const handlers = new Map<string, Handler>();
   const buffer = Buffer.alloc(MAX_JOB_OUTPUT_BYTES, 'output ');
   const directory = mkdtempSync(join(tmpdir(), 'reeve-footprint-'));
+  const stores = testStores(directory);
   const before = usedBytes();
   let peakBytes = 0;
   let outputs = 0;
@@ -56,9 +73,9 @@ export async function measureCoordinator(count: number): Promise<Footprint> {
     return buffer;
   };
   for (const name of names) startTarget(name, linkOf(name, handlers), () => outputOf(name));
-  const service = startCoordinator(names, linkOf(COORDINATOR, handlers), directory);
+  const service = startCoordinator(names, linkOf(COORDINATOR, handlers), stores);
   try {
-    let status = service.start({ plan: JSON.stringify(planOf(names)), input: '' });
+    let status = await service.start({ plan: JSON.stringify(planOf(names)), input: '' });
     while (status.state === 'running')
       status = await service.status({ id: ID, version: status.version, waitMs: 1_000 });
     let outputBytes = 0;
@@ -67,6 +84,8 @@ export async function measureCoordinator(count: number): Promise<Footprint> {
     return { state: status.state, outputBytes, peakBytes };
   } finally {
     service.own.stop();
+    await stores.flush(60_000);
+    stores.close();
     rmSync(directory, { recursive: true, force: true });
   }
 }
@@ -80,23 +99,25 @@ function planOf(targets: readonly string[]): JobPlan {
   };
 }
 
-/** Returns the shipped link over a direct channel that only passes bytes to the other member's handler. */
-function linkOf(self: string, handlers: Map<string, Handler>): JobLink {
+/** Returns the shipped topics over a direct channel that only passes bytes to the other member's handler. */
+function linkOf(self: string, handlers: Map<string, Handler>): Link {
   const direct: Pick<DirectChannel, 'request' | 'onRequest'> = {
     request: async (to, topic, payload) => (handlers.get(`${to} ${topic}`) as Handler)(self, payload),
     onRequest: (topic, handler) => void handlers.set(`${self} ${topic}`, handler),
   };
-  return new JobLink(direct as DirectChannel);
+  return new Topics(direct as DirectChannel).requests(JOB_MESSAGES);
 }
 
-function startCoordinator(names: readonly string[], link: JobLink, directory: string): CoordinatorService {
-  const tags = new Map(Object.entries(fixedTags('web')));
+function startCoordinator(names: readonly string[], link: Link, stores: Stores): CoordinatorService {
+  const tags = new Map([[JOBS_TAG, encodeJobsTag([{ name: 'plain', ...RULES }])]]);
   const members = [COORDINATOR, ...names].map((name) => member(name, { tags }));
   const none = (): never[] => [];
   const service = new CoordinatorService({
     self: COORDINATOR,
-    directory,
-    link,
+    files: stores.files,
+    clock: SYSTEM_CLOCK,
+    random: seededRandom(1),
+    requests: link,
     services: {
       version: 1,
       instancesOf: none,
@@ -107,18 +128,17 @@ function startCoordinator(names: readonly string[], link: JobLink, directory: st
     },
     survey: unused,
     members: () => members,
-    now: () => new Date(),
     warn: (text) => unused(text),
     record: none,
   });
-  link.answer('job-report', (from, message) => {
+  link.serve('job-report', (from, message) => {
     service.answerReport(from, message);
     return {};
   });
   return service;
 }
 
-function startTarget(self: string, link: JobLink, output: () => Uint8Array): void {
+function startTarget(self: string, link: Link, output: () => Uint8Array): void {
   const soon = <T>(settled: Settled<T>, outcome: () => T): void =>
     void setImmediate(() => settled(performance.now(), outcome()));
   const parts: TargetParts = {
@@ -127,6 +147,8 @@ function startTarget(self: string, link: JobLink, output: () => Uint8Array): voi
       save: (_run, _files, settled) => soon(settled, () => undefined),
       read: (_id, _file, settled) => soon(settled, output),
       evict: unused,
+      correct: unused,
+      isSaved: () => true,
     },
     scripts: {
       start: (_request, _input, settled) => {
@@ -137,24 +159,26 @@ function startTarget(self: string, link: JobLink, output: () => Uint8Array): voi
     },
     drain: {
       isDrained: () => false,
+      isDrainedFor: unused,
       enter: unused,
       leave: unused,
       awaitDrained: unused,
       awaitReturned: unused,
       awaitChecks: unused,
     },
-    send: (to, topic, message) => void link.ask(to, topic, message),
-    rulesOf: (job) => JOBS[job],
+    send: (to, topic, message) => void link.ask(to, topic, message as never, { timeoutMs: 10_000 }),
+    rulesOf: () => RULES,
     hasJobs: () => true,
     verify: unused,
     bootId: () => 'boot',
     wallClock: Date.now,
+    uptime: unused,
     formatTime: (ms) => new Date(ms).toISOString(),
     onChange: () => undefined,
   };
   const target = new JobTarget(parts, EMPTY_STORE);
   for (const topic of TARGET_TOPICS) {
-    link.answer(
+    link.serve(
       topic,
       (from, message) =>
         new Promise((resolve, reject) =>

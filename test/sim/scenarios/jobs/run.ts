@@ -1,7 +1,6 @@
 import { readArguments, wholeNumber } from '../../../../scripts/lib/arguments.ts';
+import { tryJobs } from '../../agents/jobs/trial.ts';
 import { MAX_FOOTPRINT_BYTES, measureCoordinator } from './footprint.ts';
-import { SITUATIONS } from './stage.ts';
-import { tryJobs } from './trial.ts';
 
 /** Checks the invariants of jobs for a range of seeds. Exits with 1 if any seed violates an invariant. */
 
@@ -21,7 +20,7 @@ const from = wholeNumber(USAGE, 'from', values.from, 0);
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (values.memory) await printFootprint();
-else checkSeeds();
+else await checkSeeds();
 
 async function printFootprint(): Promise<void> {
   const { state, outputBytes, peakBytes } = await measureCoordinator(1_000);
@@ -33,25 +32,19 @@ async function printFootprint(): Promise<void> {
   if (state !== 'succeeded' || peakBytes > MAX_FOOTPRINT_BYTES) process.exitCode = 1;
 }
 
-function checkSeeds(): void {
-  const counts = new Map(SITUATIONS.map((situation) => [situation, 0]));
-  const total = { actions: 0, scripts: 0, violations: 0 };
+async function checkSeeds(): Promise<void> {
+  const totals = new Map<string, number>();
+  let violations = 0;
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const { violation, situations, actions, scripts } = tryJobs(seed, {
-      trace: values.trace ? print : undefined,
-    });
-    for (const situation of situations) counts.set(situation, (counts.get(situation) ?? 0) + 1);
-    total.actions += actions.length;
-    total.scripts += scripts;
+    const { violation, counts } = await tryJobs(seed, { trace: values.trace ? print : undefined });
+    for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
     if (violation === undefined) continue;
-    total.violations += 1;
+    violations += 1;
     process.exitCode = 1;
     print(`seed ${seed}: ${violation.check}: ${violation.text}`);
   }
-  print('| Situation | Seeds |\n|---|---|');
-  for (const [situation, count] of counts) print(`| ${situation} | ${count} |`);
-  print(
-    `\n${seeds} seeds, ${total.actions} faults and commands, ${total.scripts} scripts, ${total.violations} violations`,
-  );
-  if (total.violations > 0) print('To replay a seed, add: --from SEED --seeds 1 --trace');
+  print('| Fault, command or situation | Count |\n|---|---|');
+  for (const [name, count] of [...totals].sort()) print(`| ${name} | ${count} |`);
+  print(`\n${seeds} seeds, ${violations} violations`);
+  if (violations > 0) print('To replay a seed, add: --from SEED --seeds 1 --trace');
 }

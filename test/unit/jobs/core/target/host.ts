@@ -83,6 +83,7 @@ export class Host {
   bootId = 'boot 1';
   orphanPid: number | undefined;
   now = 0;
+  wallErrorMs = 0;
   target = this.#newTarget();
   readonly #queue: (() => void)[] = [];
   readonly #scripts = new Map<string, Settled<ScriptEnd>>();
@@ -239,7 +240,8 @@ export class Host {
           signature === `round ${request.round}` ? { signer: 'ann' } : { refusal: 'bad signature' },
         ),
       bootId: () => this.bootId,
-      wallClock: () => Date.UTC(2026, 11, 26, 6) + this.now,
+      wallClock: () => Date.UTC(2026, 11, 26, 6) + this.now + this.wallErrorMs,
+      uptime: () => this.now,
       formatTime: (ms) => new Date(ms).toISOString(),
       onChange: () => undefined,
     };

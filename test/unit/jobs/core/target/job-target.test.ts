@@ -387,6 +387,16 @@ describe('crashes and disk errors', () => {
     expect([host.state().record?.state, host.isDrained]).toEqual(['succeeded', false]);
   });
 
+  it('keeps waiting for a reboot if the agent restarts while the wall clock is ahead', () => {
+    const host = hostWith({ job: 'reboot' });
+    host.endScript();
+    host.wallErrorMs = 3_600_000;
+    host.crash({ downMs: 1_000 });
+    expect(host.state().record?.state).toBe('rebooting');
+    host.advance(299_000);
+    expect(host.state().record?.state).toBe('timed-out');
+  });
+
   it('lets a restart proceed if the disk stalls', () => {
     const host = new Host();
     let isReady = false;

@@ -2,17 +2,21 @@ import {
   isFailure,
   isResult,
   type JobPlan,
+  type RunStatus,
   type TargetRecord,
   type TargetState,
 } from '../../../../src/api/jobs.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import { isSupersededBy, type SavedRun, type Term } from '../../../../src/jobs/core/messages.ts';
+import { isSupersededBy, type Term } from '../../../../src/jobs/core/messages.ts';
 import type { JobRules } from '../../../../src/jobs/core/target/stored.ts';
 import { sha256Hex } from '../../../../src/wire/digest.ts';
-import type { Host } from './host.ts';
+import type { JobHost as Host } from './job-host.ts';
 import type { Script } from './scripts.ts';
 
 /** The ground truth of a simulation: what has really happened in each run, on each host. */
+
+/** A duration on a host's clock is at least this fraction of the true duration. */
+export const MIN_CLOCK_RATE = 0.98;
 
 /** Everything that follows from one acceptance of a run by one host. */
 export interface Work {
@@ -29,6 +33,12 @@ export interface Work {
   /** True once the host has been drained or the script has started. */
   hasBegun?: boolean;
   script?: Script;
+  /** The members that must confirm the drain. */
+  readonly balancers: readonly string[];
+  /** True if the host has seen the balancer go down in maintenance mode, so that it need not confirm. */
+  isBalancerExcused?: boolean;
+  /** True if the host has lost its state directory since. */
+  isForgotten?: boolean;
   /** The time at which the agent exited while the disk said that the script was running. */
   interruptedAt?: Millis;
   /** The time of the host's first boot after the script may have started. */
@@ -42,19 +52,34 @@ export interface Work {
   wasUndrainedByOperator?: boolean;
 }
 
+/** A status that a coordinator has reported. */
+export interface Report {
+  readonly status: RunStatus;
+  readonly term: Term;
+}
+
 export interface RunHistory {
-  /** The run as its first coordinator saved it. */
-  readonly first: SavedRun;
-  /** In base64. */
-  readonly input: string;
+  readonly plan: JobPlan;
+  /** The member that was asked to start the run. */
+  readonly origin: Host;
+  /** Every term in which a member has coordinated the run, without fences, in order of appearance. */
+  readonly terms: Term[];
   readonly works: Work[];
   /** The latest status from each coordinator. */
-  readonly reports: Map<Host, SavedRun>;
+  readonly reports: Map<Host, Report>;
+  /** The replies to `reeve job cancel`. */
+  cancels: Report[];
+  /** True if a member has lost its state directory since the run began. That gives up the guarantees of the rollout. */
+  hasLostState: boolean;
   /** The successes that the operator has seen before starting each term, as returned by `successKey`. */
   readonly knownSuccesses: Set<string>;
   /** True after `job resume -force`, which gives up the guarantees of the rollout. */
   isForced: boolean;
 }
+
+/** True if the status warns that the coordinator has not saved it. */
+export const isUnsaved = ({ notes }: RunStatus): boolean =>
+  notes.some((note) => note.includes('not on disk yet'));
 
 export const successKey = ({ epoch, coordinator }: Term, node: string): string =>
   `${epoch} ${coordinator} ${node}`;
@@ -113,9 +138,13 @@ export function isTrue(run: RunHistory, record: TargetRecord, term: Term, readAt
     case 'refused':
     case 'unreachable':
     case 'not-started':
-      return !onHost.some(
-        ({ script, term: started }) =>
-          script !== undefined && script.startedAt <= readAt && !isSupersededBy(term, started),
+      // A witness that has lost its ledger may make a coordinator overlook a start.
+      return (
+        run.hasLostState ||
+        !onHost.some(
+          ({ script, term: started }) =>
+            script !== undefined && script.startedAt <= readAt && !isSupersededBy(term, started),
+        )
       );
     default:
       return true;
@@ -131,7 +160,6 @@ function matches({ plan, script }: Work, { round, exitCode, outputDigest }: Targ
 }
 
 function hasMissedReboot({ host, rules, script, rebootedAt }: Work): boolean {
-  const dueAt = (script?.end?.at ?? Number.POSITIVE_INFINITY) + rules.rebootTimeoutMs;
-  // The wall clock has a resolution of 1 ms.
-  return rules.reboot && (rebootedAt ?? host.stage.world.now) >= dueAt - 1;
+  const dueAt = (script?.end?.at ?? Number.POSITIVE_INFINITY) + MIN_CLOCK_RATE * rules.rebootTimeoutMs;
+  return rules.reboot && (rebootedAt ?? host.base.stage.world.now) >= dueAt;
 }

@@ -1,0 +1,116 @@
+import { MAX_JOB_TARGETS, type Rollout } from '../../../../src/api/jobs.ts';
+import type { Millis } from '../../../../src/base/machine.ts';
+import type { TrialOptions } from '../trial.ts';
+import type { CommandName } from './commands.ts';
+
+/**
+ * Restricts the random choices of a seed. Some guarantees are at risk only if several conditions coincide, which
+ * unrestricted choices rarely achieve. A seed picks one value from each list.
+ */
+export interface Focus {
+  readonly jobs: readonly string[];
+  readonly maxRuns: number;
+  /** Replaces the random options of each run. */
+  readonly rollouts: readonly Partial<Rollout>[];
+  /** The limit for a script, and for a reboot. */
+  readonly timeoutMs: Millis;
+  readonly drainTimeoutMs: Millis;
+  readonly maxScriptMs: readonly Millis[];
+  readonly scriptFailureRates: readonly number[];
+  /** The commands while a run is active. If absent, a seed chooses some of all commands. */
+  readonly commands?: readonly CommandName[];
+  /** True if nothing but planned restarts disturbs the only run, which must then succeed without a resume. */
+  readonly isPlanned?: boolean;
+}
+
+/** Short jobs, for the simulation of all features together. */
+export const COMBINED: Focus = {
+  jobs: ['plain', 'plain', 'plain', 'deploy', 'deploy', 'deploy', 'deploy', 'reboot', 'drain-and-reboot'],
+  maxRuns: 2,
+  rollouts: [{}],
+  timeoutMs: 10_000,
+  drainTimeoutMs: 5_000,
+  maxScriptMs: [500, 2_000, 6_000],
+  scriptFailureRates: [0, 0.15, 0.3, 0.6],
+};
+
+/** A focus for a simulation of jobs alone, with its cluster sizes and its faults. */
+export interface Scenario extends Focus {
+  readonly hosts: readonly number[];
+  readonly trial: TrialOptions;
+}
+
+const ANYTHING: Scenario = {
+  ...COMBINED,
+  hosts: [2, 3, 4, 4, 5, 5, 6, 7],
+  maxRuns: 4,
+  timeoutMs: 40_000,
+  maxScriptMs: [1_000, 1_000, 6_000, 35_000],
+  trial: {
+    faultPeriodMs: 40_000,
+    maxGapsMs: [100, 2_000, 4_000],
+    faultLengthsMs: [100, 1_000, 3_000, 5_000, 15_000, 30_000, 80_000],
+  },
+};
+
+/** Hosts become unreachable while they run long jobs, and no failure budget stops the run. */
+const LOST_HOSTS: Scenario = {
+  ...ANYTHING,
+  hosts: [4, 6, 6],
+  jobs: ['plain', 'deploy', 'deploy'],
+  rollouts: [1, 1, 2].map((batch) => ({ maxFailures: MAX_JOB_TARGETS, minHealthy: 0, batch })),
+  maxScriptMs: [35_000],
+  scriptFailureRates: [0],
+  commands: ['job resume', 'job resume on both sides of a partition', 'repeat a fault at a step of a job'],
+  trial: {
+    faultPeriodMs: 50_000,
+    maxGapsMs: [100, 15_000],
+    faultLengthsMs: [25_000, 40_000],
+    faults: ['partition', 'graceful stop', 'power loss'],
+  },
+};
+
+/** Scripts and drains fail often, and operators repeat and cancel the runs. */
+const FAILURES: Scenario = {
+  ...ANYTHING,
+  hosts: [3, 4],
+  jobs: ['deploy', 'deploy', 'plain'],
+  rollouts: [0, 1].map((maxFailures) => ({ batch: 1, maxFailures, minHealthy: 0 })),
+  maxScriptMs: [1_000, 3_000, 10_000],
+  scriptFailureRates: [0.5],
+  commands: ['job run', 'job resume', 'job cancel', 'held balancer', 'end the maintenance of a job'],
+  trial: {
+    faultPeriodMs: 40_000,
+    maxGapsMs: [100, 4_000],
+    faultLengthsMs: [500, 3_000, 8_000],
+    faults: ['full disk', 'read-only disk', 'crash', 'reeve restart'],
+  },
+};
+
+const PLANNED: Scenario = {
+  ...ANYTHING,
+  jobs: ['plain', 'deploy'],
+  maxRuns: 1,
+  rollouts: [{ minHealthy: 0 }],
+  drainTimeoutMs: 60_000,
+  maxScriptMs: [3_000],
+  scriptFailureRates: [0],
+  commands: ['job status'],
+  isPlanned: true,
+  trial: { faultPeriodMs: 15_000, faultLengthsMs: [1_000], faults: ['reeve restart'], isNetworkIdeal: true },
+};
+
+const CYCLE = [
+  PLANNED,
+  ANYTHING,
+  LOST_HOSTS,
+  ANYTHING,
+  FAILURES,
+  ANYTHING,
+  LOST_HOSTS,
+  ANYTHING,
+  FAILURES,
+  ANYTHING,
+];
+
+export const scenarioOf = (seed: number): Scenario => CYCLE[seed % CYCLE.length] as Scenario;

@@ -1,0 +1,89 @@
+import { ACTIVE_STATES, MAX_JOB_TARGETS, type TargetState } from '../../../../src/api/jobs.ts';
+import { pick, type Violation } from '../stage.ts';
+import { hasSucceeded, type RunHistory } from './history.ts';
+import type { JobHost } from './job-host.ts';
+import { lookUp, resumeRun } from './operator.ts';
+import type { Scene } from './scene.ts';
+
+/** The time for delayed requests and for the last gossip about a host to arrive. */
+const QUIET_MS = 1_000;
+
+/** Checks that all runs end after the faults, and that one resume then completes each run. */
+export class Recovery {
+  readonly #scene: Scene;
+  /** Each step begins when no run is active. */
+  #steps: (() => unknown)[] | undefined;
+  #busyAt = 0;
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+  }
+
+  /** Takes the next step if possible. Call it only while all members see each other. */
+  unsettled(): Violation | undefined {
+    const {
+      hosts,
+      pendingCommands,
+      stage: { world },
+    } = this.#scene;
+    const busy = hosts.filter((host) => this.#isBusy(host)).map(({ name }) => name);
+    if (busy.length > 0 || pendingCommands > 0 || this.#busyAt === 0) this.#busyAt = world.now;
+    if (world.now >= this.#busyAt + QUIET_MS) {
+      this.#steps ??= this.#plan();
+      const step = this.#steps.shift();
+      if (step === undefined) return undefined;
+      if (step() !== undefined) this.#busyAt = world.now;
+    }
+    return { check: 'run-ends', text: `a run or a command is still active on ${busy.join(', ')}` };
+  }
+
+  #isBusy(host: JobHost): boolean {
+    const isActive = (state: TargetState | undefined): boolean =>
+      ACTIVE_STATES.some((each) => each === state);
+    return (
+      host.isRebooting ||
+      host.agent?.features.coordinator.runs().some(({ state }) => state === 'running') !== false ||
+      [...this.#scene.monitor.runs.keys()].some((id) => isActive(host.storedRun(id)?.attempt?.record.state))
+    );
+  }
+
+  #plan(): (() => unknown)[] {
+    const { hosts, monitor, focus } = this.#scene;
+    for (const host of hosts) {
+      monitor.checkUndrained(host);
+      host.scripts.killOrphans();
+      host.setChecks(true);
+    }
+    // A run that no member has saved does not exist.
+    const runs = [...monitor.runs.values()].filter(
+      ({ terms, hasLostState }) => terms.length > 0 && !hasLostState,
+    );
+    return runs.flatMap((run) => {
+      const { id } = run.plan.request;
+      // If no target has stored a run, only a coordinator has its input.
+      const host = run.works.length > 0 ? pick(this.#scene.stage.random, hosts) : run.origin;
+      if (focus.isPlanned) return [() => this.#verify(host, run, 'survives-restarts')];
+      const rollout = { minHealthy: 0, maxFailures: MAX_JOB_TARGETS };
+      return [
+        () => resumeRun(host, id, { retryFailed: true, rollout }),
+        () => this.#verify(host, run, 'resume-completes'),
+      ];
+    });
+  }
+
+  async #verify(
+    host: JobHost,
+    { plan, works }: RunHistory,
+    check: 'survives-restarts' | 'resume-completes',
+  ): Promise<void> {
+    const { hosts, monitor } = this.#scene;
+    const { id, targets } = plan.request;
+    const status = await lookUp(host, id);
+    for (const target of hosts.filter(({ name, service }) => service && targets.includes(name))) {
+      const record = status?.targets.find(({ node }) => node === target.name);
+      if (record?.state !== 'succeeded' || !works.some((work) => work.host === target && hasSucceeded(work)))
+        monitor.fail(check, `${id} has not succeeded on ${target.name}: ${JSON.stringify(record)}`);
+      monitor.checkUndrained(target);
+    }
+  }
+}
