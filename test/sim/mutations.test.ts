@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
-import { mutate } from './mutations/mutation.ts';
+import { changesOf, mutate } from './mutations/mutation.ts';
 import { MUTATIONS } from './mutations/table.ts';
 
 describe('protocol mutations', () => {
@@ -10,7 +10,7 @@ describe('protocol mutations', () => {
     expect(new Set(MUTATIONS.map(({ name }) => name)).size).toBe(MUTATIONS.length);
   });
 
-  it.each(MUTATIONS.map((mutation) => [mutation.name, mutation] as const))(
+  it.each(MUTATIONS.flatMap(changesOf).map((mutation) => [mutation.name, mutation] as const))(
     'apply to the source and leave it syntactically valid: %s',
     (_name, mutation) => {
       const source = readFileSync(new URL(`../../${mutation.file}`, import.meta.url), 'utf8');

@@ -1,7 +1,6 @@
+import { tryJobs } from '../agents/jobs/trial.ts';
 import { scenarioOf } from '../randomized/generate.ts';
 import { runScenario } from '../randomized/run.ts';
-import type { Invariant } from '../scenarios/jobs/monitor.ts';
-import { tryJobs } from '../scenarios/jobs/trial.ts';
 import { tryLeases } from '../scenarios/leases/trial.ts';
 import type { VariantName } from '../scenarios/leases/variants.ts';
 import { trySettings } from '../scenarios/settings/trial.ts';
@@ -18,17 +17,19 @@ if (from === undefined || count === undefined)
   );
 const scenarios = process.argv[4] ?? 'random';
 
-function firstViolation(seed: number): { readonly check: string; readonly text: string } | undefined {
+async function firstViolation(
+  seed: number,
+): Promise<{ readonly check: string; readonly text: string } | undefined> {
   if (scenarios === 'random') return runScenario(scenarioOf(seed)).violations[0];
   if (scenarios === 'settings') return trySettings(seed).violation;
-  if (scenarios === 'jobs') return tryJobs(seed, { only: process.argv[5] as Invariant }).violation;
+  if (scenarios === 'jobs') return (await tryJobs(seed, { only: process.argv[5] })).violation;
   return tryLeases(seed, { variant: scenarios as VariantName }).violation;
 }
 
 let found: { readonly seed: number; readonly check: string; readonly text: string } | null = null;
 for (let seed = from; seed < from + count && found === null; seed += 1) {
   process.stderr.write(`seed ${seed}\n`);
-  const first = firstViolation(seed);
+  const first = await firstViolation(seed);
   if (first !== undefined) found = { seed, check: first.check, text: first.text };
 }
 process.stdout.write(`${JSON.stringify(found)}\n`);

@@ -62,7 +62,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     to: 'return undefined;',
   },
   {
-    name: 'a failed write of a job is neither retried nor handed over, so a cancelled run continues after a restart',
+    name: 'the failed write of a job cancellation is neither retried nor handed over, so the run continues after a restart',
     jobInvariant: 'cancelled-run-starts-nothing',
     file: 'src/platform/files.ts',
     from: 'await writeUnlessNewer(disk, name, bytes, signal);',

@@ -1,4 +1,4 @@
-import type { Invariant } from '../scenarios/jobs/monitor.ts';
+import type { Invariant } from '../agents/jobs/monitor.ts';
 import type { VariantName } from '../scenarios/leases/variants.ts';
 
 /** A deliberate protocol bug: one piece of product source, and what it becomes. */
@@ -10,6 +10,8 @@ export interface Mutation {
   /** Stands exactly once in that file. */
   readonly from: string;
   readonly to: string;
+  /** A change in another file, for a bug that a second safeguard would hide. */
+  readonly also?: Pick<Mutation, 'file' | 'from' | 'to'>;
   /** The variant of the lease scenarios that must find the bug. Without it, the random gossip scenarios must find it. */
   readonly leaseVariant?: VariantName;
   /** Set if the scenarios of this feature must find the bug. */
@@ -17,6 +19,10 @@ export interface Mutation {
   /** The invariant of the job simulation that must find the bug. The other invariants are not checked. */
   readonly jobInvariant?: Invariant;
 }
+
+/** Returns the changes of a bug, one for each file. */
+export const changesOf = (mutation: Mutation): Mutation[] =>
+  mutation.also === undefined ? [mutation] : [mutation, { ...mutation, ...mutation.also }];
 
 /** The source with its bug, or throws when the place it belongs to is not there exactly once. */
 export function mutate(source: string, mutation: Mutation): string {

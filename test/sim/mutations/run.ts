@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
-import { type Mutation, mutate } from './mutation.ts';
+import { changesOf, type Mutation, mutate } from './mutation.ts';
 import { MUTATIONS } from './table.ts';
 
 /**
@@ -51,9 +51,9 @@ function copyWith(mutation: Mutation | undefined): string {
   for (const part of ['src', 'test/sim', 'package.json', 'tsconfig.json'])
     cpSync(join(ROOT, part), join(folder, part), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  if (mutation !== undefined) {
-    const path = join(folder, mutation.file);
-    writeFileSync(path, mutate(readFileSync(path, 'utf8'), mutation));
+  for (const change of mutation === undefined ? [] : changesOf(mutation)) {
+    const path = join(folder, change.file);
+    writeFileSync(path, mutate(readFileSync(path, 'utf8'), change));
   }
   return folder;
 }

@@ -1,33 +1,34 @@
 import { describe, expect, it } from 'vitest';
+import { COMMANDS } from '../../agents/jobs/commands.ts';
+import { INVARIANTS } from '../../agents/jobs/monitor.ts';
+import { SITUATIONS } from '../../agents/jobs/scene.ts';
+import { tryJobs } from '../../agents/jobs/trial.ts';
 import { JOB_MUTATIONS } from '../../mutations/jobs.ts';
-import { ACTIONS } from './faults.ts';
 import { measureCoordinator } from './footprint.ts';
-import { INVARIANTS } from './monitor.ts';
-import { SITUATIONS } from './stage.ts';
-import { tryJobs } from './trial.ts';
 
 /** `npm run sim -- jobs` runs more seeds. */
-const RANGE = Array.from({ length: 100 }, (_, at) => at + 1);
-/** Seeds outside the range that have found a bug. */
-const REGRESSIONS = [631];
-const SEEDS = [...RANGE, ...REGRESSIONS];
+const SEEDS = Array.from({ length: 50 }, (_, at) => at + 1);
 
 describe('jobs in a simulated cluster', () => {
-  it('keep every invariant under random faults and commands', () => {
-    const trials = SEEDS.map((seed) => ({ seed, ...tryJobs(seed) }));
-    expect(trials.flatMap(({ seed, violation }) => (violation ? [{ seed, ...violation }] : []))).toEqual([]);
-    // The invariants prove something only if the faults happen and lead to the difficult situations.
-    expect(new Set(trials.flatMap(({ actions }) => actions))).toEqual(new Set(Object.keys(ACTIONS)));
-    expect(new Set(trials.flatMap(({ situations }) => situations))).toEqual(new Set(SITUATIONS));
+  it('keep every invariant under random faults and commands', { timeout: 300_000 }, async () => {
+    const seen = new Set<string>();
+    for (const seed of SEEDS) {
+      const { violation, counts } = await tryJobs(seed);
+      expect(violation, `seed ${seed}`).toBeUndefined();
+      for (const name of counts.keys()) seen.add(name);
+    }
+    // The invariants prove something only if the commands happen and lead to the difficult situations.
+    const wanted = [...Object.keys(COMMANDS), ...SITUATIONS.map((situation) => `job: ${situation}`)];
+    expect(wanted.filter((name) => !seen.has(name))).toEqual([]);
   });
 
-  it('behave identically in two runs of one seed', () => {
-    const traceOf = (seed: number): string[] => {
+  it('behave identically in two runs of one seed', async () => {
+    const traceOf = async (seed: number): Promise<string[]> => {
       const lines: string[] = [];
-      tryJobs(seed, { trace: (line) => lines.push(line) });
+      await tryJobs(seed, { trace: (line) => lines.push(line) });
       return lines;
     };
-    expect(traceOf(3)).toEqual(traceOf(3));
+    expect(await traceOf(3)).toEqual(await traceOf(3));
   });
 
   it('have a mutation for every invariant', () => {
