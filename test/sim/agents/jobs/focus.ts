@@ -17,6 +17,8 @@ export interface Focus {
   readonly drainTimeoutMs: Millis;
   readonly maxScriptMs: readonly Millis[];
   readonly scriptFailureRates: readonly number[];
+  /** The probability that a connection is cut, which leaves its requests in doubt. */
+  readonly streamCuts: readonly number[];
   /** The commands while a run is active. If absent, a seed chooses some of all commands. */
   readonly commands?: readonly CommandName[];
   /** True if nothing but planned restarts disturbs the only run, which must then succeed without a resume. */
@@ -32,6 +34,7 @@ export const COMBINED: Focus = {
   drainTimeoutMs: 5_000,
   maxScriptMs: [500, 2_000, 6_000],
   scriptFailureRates: [0, 0.15, 0.3, 0.6],
+  streamCuts: [0],
 };
 
 /** A focus for a simulation of jobs alone, with its cluster sizes and its faults. */
@@ -44,6 +47,7 @@ const ANYTHING: Scenario = {
   ...COMBINED,
   hosts: [2, 3, 4, 4, 5, 5, 6, 7],
   maxRuns: 4,
+  streamCuts: [0, 0.05, 0.2],
   timeoutMs: 40_000,
   maxScriptMs: [1_000, 1_000, 6_000, 35_000],
   trial: {
@@ -87,6 +91,23 @@ const FAILURES: Scenario = {
   },
 };
 
+/** Agents crash while their scripts run, and operators soon start the same job again. */
+const CRASHES: Scenario = {
+  ...ANYTHING,
+  hosts: [2, 3],
+  jobs: ['plain', 'plain', 'reboot'],
+  rollouts: [{ batch: 0, maxFailures: MAX_JOB_TARGETS }],
+  maxScriptMs: [15_000],
+  streamCuts: [0, 0.3],
+  commands: ['job run', 'job resume', 'job status', 'repeat a fault at a step of a job'],
+  trial: {
+    faultPeriodMs: 30_000,
+    maxGapsMs: [100, 3_000],
+    faultLengthsMs: [100, 1_000],
+    faults: ['crash', 'reset connections'],
+  },
+};
+
 const PLANNED: Scenario = {
   ...ANYTHING,
   jobs: ['plain', 'deploy'],
@@ -96,6 +117,7 @@ const PLANNED: Scenario = {
   maxScriptMs: [3_000],
   scriptFailureRates: [0],
   commands: ['job status'],
+  streamCuts: [0],
   isPlanned: true,
   trial: { faultPeriodMs: 15_000, faultLengthsMs: [1_000], faults: ['reeve restart'], isNetworkIdeal: true },
 };
@@ -104,13 +126,13 @@ const CYCLE = [
   PLANNED,
   ANYTHING,
   LOST_HOSTS,
-  ANYTHING,
+  CRASHES,
   FAILURES,
   ANYTHING,
   LOST_HOSTS,
   ANYTHING,
   FAILURES,
-  ANYTHING,
+  CRASHES,
 ];
 
 export const scenarioOf = (seed: number): Scenario => CYCLE[seed % CYCLE.length] as Scenario;

@@ -29,12 +29,14 @@ export function jobWorkload(stage: Stage, focus: Focus = COMBINED): Workload {
   const recovery = new Recovery(scene);
   const kinds = focus.commands ?? someCommands(stage);
   const seen = hosts.map(() => ({ boots: 1, isLeaving: false }));
+  const streamCut = pick(random, focus.streamCuts);
   let lastFault: FaultName | undefined;
   const coordinators = (): JobHost[] =>
     hosts.filter(({ agent }) => agent?.features.coordinator.runs().some(({ state }) => state === 'running'));
   const operate: Action = (base, forMs) => {
     const isActive = coordinators().length > 0 || (focus.isPlanned && monitor.runs.size > 0);
     const name = monitor.runs.size === 0 ? 'job run' : pick(random, isActive ? kinds : STARTING_COMMANDS);
+    if (monitor.runs.size === 0 && streamCut > 0) Object.assign(stage.world.conditions, { streamCut });
     base.note?.(name.toUpperCase());
     stage.count(name);
     COMMANDS[name](of(base), forMs, lastFault);
