@@ -1,8 +1,9 @@
 import { type DutyPhase, type DutyStatus, ownedBy } from '../../api/duties.ts';
-import { MAINT_TAG, type Verdict } from '../../api/service.ts';
+import type { Verdict } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { HANDOVER, LOST, type Loss, lossOf } from './loss.ts';
 import {
   type ClusterState,
   type DutyRule,
@@ -33,15 +34,6 @@ export interface ViewConfidence {
   /** An additional reason, supplied by the caller, why this node must not own the duty. */
   readonly objection?: string | undefined;
 }
-
-/** Why an owner gives up a duty. A `handover` is planned, and may name the member that takes over. */
-export interface Loss {
-  readonly reason: 'handover' | 'lost';
-  readonly successor?: string | undefined;
-}
-
-export const LOST: Loss = { reason: 'lost' };
-export const HANDOVER: Loss = { reason: 'handover' };
 
 /**
  * The state of one duty on one node. While two nodes can communicate, the new owner acquires the duty only after the
@@ -302,7 +294,8 @@ export class Duty {
       else if (this.isIdle && !hasWon) this.#why = this.election.why;
       else if (this.isIdle)
         this.#claim(cluster, ownership, isRanking ? this.election.why : 'it had no owner');
-    } else if (against !== undefined) this.giveUp(against, this.#lossOf(cluster, ownership));
+    } else if (against !== undefined)
+      this.giveUp(against, lossOf(this.#rule, cluster, ownership, this.#standbys));
     else if (this.#phase === 'claiming') this.#confirmClaim(cluster, ownership, settledAt);
     if (this.#phase === 'owning' && this.#rivals.update(this.#rule, cluster)) this.repeatAcquired();
     this.#standbys = ownership.order;
@@ -317,18 +310,6 @@ export class Duty {
     const isKnown = cluster.now - Math.max(this.#since, settledAt) >= CLAIM_GOSSIP_MS;
     if (this.confirmFitness(cluster, this.#hasVacancy(ownership)) && isKnown)
       this.enter('owning', this.#epoch);
-  }
-
-  /**
-   * Decides whether this node lost the duty in a planned handover. The loss is not a handover if the new owner has just
-   * returned from a partition, because that member was not eligible at the last evaluation.
-   */
-  #lossOf({ self, members, cluster }: ClusterState, { isFit, above, wanted }: Ownership): Loss {
-    if (!isFit) return members.find(({ name }) => name === self)?.tags.get(MAINT_TAG) ? HANDOVER : LOST;
-    const successor = above[0] ?? wanted[0] ?? '';
-    const isPlanned =
-      hasQuorum(this.#rule.quorum, cluster) && successor !== self && this.#standbys.includes(successor);
-    return isPlanned ? { reason: 'handover', successor } : LOST;
   }
 
   /**

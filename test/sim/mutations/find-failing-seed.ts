@@ -1,8 +1,7 @@
 import { tryJobs } from '../agents/jobs/trial.ts';
 import { scenarioOf } from '../randomized/generate.ts';
 import { runScenario } from '../randomized/run.ts';
-import { tryLeases } from '../scenarios/leases/trial.ts';
-import type { VariantName } from '../scenarios/leases/variants.ts';
+import { tryLeases, type VariantName } from '../scenarios/leases/variants.ts';
 import { trySettings } from '../scenarios/settings/trial.ts';
 
 /**
@@ -23,7 +22,7 @@ async function firstViolation(
   if (scenarios === 'random') return runScenario(scenarioOf(seed)).violations[0];
   if (scenarios === 'settings') return trySettings(seed).violation;
   if (scenarios === 'jobs') return (await tryJobs(seed, { only: process.argv[5] })).violation;
-  return tryLeases(seed, { variant: scenarios as VariantName }).violation;
+  return (await tryLeases(seed, { variant: scenarios as VariantName })).violation;
 }
 
 let found: { readonly seed: number; readonly check: string; readonly text: string } | null = null;

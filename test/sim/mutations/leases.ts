@@ -2,6 +2,7 @@ import type { Mutation } from './mutation.ts';
 
 const VOTER = 'src/duties/core/paxos-lease/voter.ts';
 const PROPOSER = 'src/duties/core/paxos-lease/proposer.ts';
+const PROMISES = 'src/duties/core/paxos-lease/promises.ts';
 const GRANTS = 'src/duties/core/paxos-lease/grants.ts';
 const LEASED = 'src/duties/core/leased';
 
@@ -63,8 +64,14 @@ const BUGS: readonly Mutation[] = [
   {
     name: 'a voter votes although the write failed',
     file: VOTER,
-    from: 'if (!this.#save({ votes: [...others, next], evictedEpoch: this.#evictedEpoch })) return false;',
-    to: 'this.#save({ votes: [...others, next], evictedEpoch: this.#evictedEpoch });',
+    from: 'if (isSaved) record.durable =',
+    to: 'record.durable =',
+  },
+  {
+    name: 'a voter replies before its record is on disk',
+    file: VOTER,
+    from: 'if (!mustWait) this.#reply(',
+    to: 'if (true) this.#reply(',
   },
   {
     name: 'a voter forgets the highest epoch',
@@ -94,8 +101,8 @@ const BUGS: readonly Mutation[] = [
   {
     name: 'a claim is used again after its release',
     file: PROPOSER,
-    from: '    this.#repeatRelease(now);\n    this.#endClaim();',
-    to: '    this.#repeatRelease(now);',
+    from: 'this.#sendToVoters(request));\n    this.#endClaim();',
+    to: 'this.#sendToVoters(request));',
   },
   {
     name: 'a resumed claim releases its partial grants',
@@ -105,7 +112,7 @@ const BUGS: readonly Mutation[] = [
   },
   {
     name: 'a resumed claim always keeps its epoch',
-    file: PROPOSER,
+    file: PROMISES,
     from: 'resumedEpoch !== undefined && isMajority(confirmations)',
     to: 'resumedEpoch !== undefined',
   },
@@ -117,8 +124,8 @@ const BUGS: readonly Mutation[] = [
   },
   {
     name: 'one promise is enough',
-    file: PROPOSER,
-    from: 'if (!isMajority(this.#promises.size)) return;',
+    file: PROMISES,
+    from: 'if (!isMajority(this.#epochs.size)) return undefined;',
     to: '',
   },
   {
@@ -148,6 +155,27 @@ const BUGS: readonly Mutation[] = [
     file: `${LEASED}/candidates.ts`,
     from: 'const { name, status } = member;',
     to: 'const { name, status } = member;\nif (dutyStatusesOf(member).get(rule.name)?.hasLease === false) continue;',
+  },
+  {
+    name: 'a restart does not extend the lease',
+    leaseVariant: 'planned',
+    file: 'src/duties/restart.ts',
+    from: 'await leases.extend();',
+    to: '',
+  },
+  {
+    name: 'a duty that is given up before acquired has begun stays in the phase releasing',
+    leaseVariant: 'combined',
+    file: 'src/duties/core/duty.ts',
+    from: "if (this.#notified === 'lost') this.#become",
+    to: "if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become",
+  },
+  {
+    name: "a message to the agent's own voter is delivered inside send",
+    leaseVariant: 'combined',
+    file: 'src/runtime/direct.ts',
+    from: 'const run = (): Promise<unknown> => Promise.resolve().then(handler);',
+    to: 'const run = async (): Promise<unknown> => handler();',
   },
 ];
 

@@ -1,5 +1,6 @@
 import type { Millis } from '../../../base/machine.ts';
-import { type Duty, HANDOVER, LOST, type ViewConfidence } from '../duty.ts';
+import type { Duty, ViewConfidence } from '../duty.ts';
+import { HANDOVER, LOST } from '../loss.ts';
 import type { ClusterState } from '../ownership.ts';
 import { type LeaseReply, MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import { Campaign } from './campaign.ts';
@@ -8,7 +9,7 @@ import { Heartbeats } from './heartbeats.ts';
 import { Holders } from './holders.ts';
 import { type LeaseTransport, OwnLease, type SavedLease } from './own-lease.ts';
 import type { Signal } from './signals.ts';
-import { type LeaseStatus, reportedHolder, voterStatuses } from './status.ts';
+import { type LeaseStatus, leaseStatusOf } from './status.ts';
 import { CLAIM_CONTEST_MS, type Situation, Tenure } from './tenure.ts';
 
 const NEVER: Millis = Number.POSITIVE_INFINITY;
@@ -82,11 +83,11 @@ export class LeasedDuty {
     return this.#heartbeats.isQuiet && (this.#lease.proposer?.nextDeadline() ?? NEVER) === NEVER;
   }
 
-  /** True while this node is asking for the lease or announcing its release. A restart would interrupt both. */
+  /** True while this node is asking for the duty or announcing its release. A restart would interrupt both. */
   get isChangingHands(): boolean {
     const { phase } = this.#duty;
     if (phase === 'free') return !this.isQuiet || this.#campaign.isRequesting;
-    return phase === 'claiming' && this.#lease.basis !== undefined;
+    return phase === 'claiming';
   }
 
   /** True if the duty's work may be running under a lease that this node still renews. */
@@ -119,25 +120,9 @@ export class LeasedDuty {
 
   /** Returns the status of the lease, or undefined if the duty has no lease configured. */
   status(now: Millis): LeaseStatus | undefined {
-    const { rule, phase, epoch } = this.#duty;
-    if (rule.leaseMs === 0) return undefined;
-    const { proposer, basis, endsAt } = this.#lease;
-    const { self = '', withoutLease = [] } = this.#view?.candidates ?? {};
-    const own = basis !== undefined && endsAt > now ? { name: self, epoch, until: endsAt } : undefined;
-    const known = own ?? this.#holders.live(now)[0];
-    const isAdopting = phase === 'owning' && proposer !== undefined && basis !== 'votes';
-    let notInEffect = isAdopting ? 'a majority of the voters has not granted it yet' : undefined;
-    if (withoutLease.length > 0) notInEffect = `it is not configured on ${withoutLease.join(', ')}`;
-    const isAsking = proposer !== undefined && (proposer.state !== 'idle' || this.#campaign.isInquiring);
-    return {
-      leaseMs: rule.leaseMs,
-      notInEffect,
-      withoutLease,
-      holder: known
-        ? { name: known.name, epoch: known.epoch, remainingMs: known.until - now }
-        : reportedHolder(now, proposer),
-      voters: isAsking ? voterStatuses(now, rule.voters, proposer) : [],
-    };
+    const [duty, lease, { isInquiring }] = [this.#duty, this.#lease, this.#campaign];
+    const [other] = this.#holders.live(now);
+    return leaseStatusOf(now, { duty, lease, candidates: this.#view?.candidates, other, isInquiring });
   }
 
   /** Applies the current cluster view. Call this method instead of `Duty.evaluate`. */

@@ -1,6 +1,10 @@
 import type { Millis } from '../../../base/machine.ts';
+import type { Duty } from '../duty.ts';
 import type { Vote } from '../paxos-lease/messages.ts';
 import type { Proposer } from '../paxos-lease/proposer.ts';
+import type { Candidates } from './candidates.ts';
+import type { Holder } from './holders.ts';
+import type { OwnLease } from './own-lease.ts';
 
 /** What this node knows about the lease of a duty that is configured on this node. */
 export interface LeaseStatus {
@@ -36,7 +40,42 @@ export interface VoterStatus {
   readonly state: 'voting' | 'silent' | 'abstaining' | 'unavailable';
 }
 
-export function voterStatuses(now: Millis, voters: readonly string[], proposer: Proposer): VoterStatus[] {
+interface StatusSources {
+  readonly duty: Duty;
+  readonly lease: OwnLease;
+  readonly candidates: Candidates | undefined;
+  /** The other member whose heartbeats show a running lease. */
+  readonly other: Holder | undefined;
+  readonly isInquiring: boolean;
+}
+
+/** Returns undefined if the duty has no lease configured. */
+export function leaseStatusOf(
+  now: Millis,
+  { duty, lease, candidates, other, isInquiring }: StatusSources,
+): LeaseStatus | undefined {
+  const { rule, phase, epoch } = duty;
+  if (rule.leaseMs === 0) return undefined;
+  const { proposer, basis, endsAt } = lease;
+  const { self = '', withoutLease = [] } = candidates ?? {};
+  const own = basis !== undefined && endsAt > now ? { name: self, epoch, until: endsAt } : undefined;
+  const known = own ?? other;
+  const isAdopting = phase === 'owning' && proposer !== undefined && basis !== 'votes';
+  let notInEffect = isAdopting ? 'a majority of the voters has not granted it yet' : undefined;
+  if (withoutLease.length > 0) notInEffect = `it is not configured on ${withoutLease.join(', ')}`;
+  const isAsking = proposer !== undefined && (proposer.state !== 'idle' || isInquiring);
+  return {
+    leaseMs: rule.leaseMs,
+    notInEffect,
+    withoutLease,
+    holder: known
+      ? { name: known.name, epoch: known.epoch, remainingMs: known.until - now }
+      : reportedHolder(now, proposer),
+    voters: isAsking ? voterStatuses(now, rule.voters, proposer) : [],
+  };
+}
+
+function voterStatuses(now: Millis, voters: readonly string[], proposer: Proposer): VoterStatus[] {
   return voters.map((name) => ({ name, state: stateOf(proposer.reports.of(now, name)?.vote) }));
 }
 
@@ -46,7 +85,7 @@ function stateOf(vote: Vote | undefined): VoterStatus['state'] {
 }
 
 /** The holder that the voters report. */
-export function reportedHolder(now: Millis, proposer: Proposer | undefined): LeaseHolder | undefined {
+function reportedHolder(now: Millis, proposer: Proposer | undefined): LeaseHolder | undefined {
   const report = proposer?.reports.runningLease(now);
   return (
     report && {

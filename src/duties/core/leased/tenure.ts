@@ -1,5 +1,6 @@
 import type { Millis } from '../../../base/machine.ts';
-import { type Duty, HANDOVER } from '../duty.ts';
+import type { Duty } from '../duty.ts';
+import { HANDOVER } from '../loss.ts';
 import type { ClusterState } from '../ownership.ts';
 import { MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import type { Candidates } from './candidates.ts';

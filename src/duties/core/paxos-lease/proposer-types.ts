@@ -17,3 +17,13 @@ export interface LeaseTicket {
   readonly epoch: number;
   readonly claim: number;
 }
+
+export interface OpenRequest {
+  readonly sentAt: Millis;
+  readonly leaseMs: Millis;
+  /**
+   * The protocol step in which the request was sent. Replies count as votes only in that step. Undefined for an
+   * inquiry.
+   */
+  readonly step: number | undefined;
+}

@@ -1,7 +1,9 @@
 import type { Millis } from '../../../base/machine.ts';
 import { Grants, USABLE_LEASE_SHARE } from './grants.ts';
 import { type LeaseReply, type LeaseRequest, MAX_LEASE_MS, MAX_LEASE_NUMBER } from './messages.ts';
-import type { LeaseTicket, ProposerOptions } from './proposer-types.ts';
+import { Promises } from './promises.ts';
+import type { LeaseTicket, OpenRequest, ProposerOptions } from './proposer-types.ts';
+import { Releases } from './releases.ts';
 import { VoterReports } from './voter-reports.ts';
 
 const RENEWALS_PER_LEASE = 8;
@@ -10,13 +12,6 @@ const RENEWALS_PER_LEASE = 8;
  * the lease length.
  */
 const RETRY_SHARE = 1 / 32;
-/** A release gets no reply, so it is sent several times. */
-const RELEASE_COPIES = 3;
-/**
- * How many times a restarted proposer asks the voters that have not yet sent a promise. After the last try, the
- * proposer stops trying to keep its old epoch and uses a new epoch.
- */
-const MAX_CONFIRMATION_TRIES = 3;
 /** The number of recent requests that are remembered. Replies to older requests are ignored. */
 const MAX_OPEN_REQUESTS = 64;
 /**
@@ -24,16 +19,6 @@ const MAX_OPEN_REQUESTS = 64;
  * voters with slow disks could never catch up with a proposer that keeps starting again.
  */
 const MAX_WRITE_WAIT_MS: Millis = 30_000;
-
-interface OpenRequest {
-  readonly sentAt: Millis;
-  readonly leaseMs: Millis;
-  /**
-   * The protocol step in which the request was sent. Replies count as votes only in that step. Undefined for an
-   * inquiry.
-   */
-  readonly step: number | undefined;
-}
 
 type Stage = 'idle' | 'preparing' | 'proposing' | 'holding';
 
@@ -68,8 +53,7 @@ export class Proposer {
 
   #sequence = 0;
   readonly #open = new Map<number, OpenRequest>();
-  /** For each voter that has promised the current ballot, the highest epoch that the voter reported. */
-  readonly #promises = new Map<string, number>();
+  #promises = new Promises();
   #grants = new Grants();
   /** The deadline for the current ballot. If the proposer has not won the lease by then, it abandons the ballot. */
   #ballotEndsAt: Millis = 0;
@@ -81,7 +65,7 @@ export class Proposer {
    */
   #changedAt: Millis = -Infinity;
   #retries = 0;
-  #release: { readonly request: LeaseRequest; sendAt: Millis; copiesLeft: number } | undefined;
+  readonly #releases = new Releases();
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -123,11 +107,7 @@ export class Proposer {
   /** True while a majority has either accepted the current proposal or is writing its grant to disk. */
   isAwaitingWrites(now: Millis): boolean {
     if (this.#stage !== 'proposing' || now - this.#preparedAt > MAX_WRITE_WAIT_MS) return false;
-    const willGrant = (voter: string): boolean => {
-      const report = this.reports.of(now, voter);
-      return report?.epoch === this.#epoch && (report.isReserved || this.#grants.has(voter));
-    };
-    return this.#voters.filter(willGrant).length > this.#voters.length / 2;
+    return this.reports.willMajorityGrant(now, this.#epoch, this.#grants);
   }
 
   /** Applies a changed rule. Add or remove only one voter at a time, so that old and new majorities overlap. */
@@ -221,7 +201,7 @@ export class Proposer {
 
   tick(now: Millis): void {
     this.#expire(now);
-    this.#repeatRelease(now);
+    this.#releases.tick(now);
     if (now < this.#sendAt) return;
     if (this.#stage === 'holding' || now < this.#ballotEndsAt || this.isAwaitingWrites(now)) {
       this.#send(now);
@@ -236,12 +216,12 @@ export class Proposer {
 
   nextDeadline(): Millis {
     const expiresAt = this.#stage === 'holding' ? this.#heldUntil : Infinity;
-    return Math.min(this.#sendAt, expiresAt, this.#release?.sendAt ?? Infinity);
+    return Math.min(this.#sendAt, expiresAt, this.#releases.nextDeadline);
   }
 
   #prepare(now: Millis): void {
     this.#enter('preparing');
-    this.#promises.clear();
+    this.#promises = new Promises();
     this.#ballot = this.#nextBallot();
     this.#preparedAt = now;
     this.#ballotEndsAt = now + this.#leaseMs / 2;
@@ -249,21 +229,11 @@ export class Proposer {
   }
 
   #onPromise(now: Millis, voter: string, highestEpoch: number): void {
-    this.#promises.set(voter, highestEpoch);
-    const isMajority = (count: number): boolean => count > this.#voters.length / 2;
-    if (!isMajority(this.#promises.size)) return;
-    const resumedEpoch = this.#resumed?.epoch;
-    // If another member had held the lease in the meantime, at least one voter in every majority would report a higher
-    // epoch.
-    const confirmations = [...this.#promises.values()].filter((epoch) => epoch === resumedEpoch).length;
-    if (resumedEpoch !== undefined && isMajority(confirmations)) this.#epoch = resumedEpoch;
-    else if (
-      confirmations > 0 &&
-      this.#promises.size < this.#voters.length &&
-      this.#retries < MAX_CONFIRMATION_TRIES
-    )
-      return;
-    else this.#epoch = Math.max(Math.floor(now + this.#wallOffset), this.#highestEpoch + 1);
+    this.#promises.add(voter, highestEpoch);
+    const newEpoch = Math.max(Math.floor(now + this.#wallOffset), this.#highestEpoch + 1);
+    const epoch = this.#promises.epoch(this.#voters.length, this.#resumed?.epoch, newEpoch, this.#retries);
+    if (epoch === undefined) return;
+    this.#epoch = epoch;
     this.#enter('proposing');
     this.#ballotEndsAt = now + this.#leaseMs / 2;
     this.#send(now);
@@ -327,6 +297,10 @@ export class Proposer {
     const step = type === 'inquire' ? undefined : this.#step;
     this.#open.set(request.sequence, { sentAt: now, leaseMs: request.leaseMs, step });
     this.#open.delete(request.sequence - MAX_OPEN_REQUESTS);
+    this.#sendToVoters(request);
+  }
+
+  #sendToVoters(request: LeaseRequest): void {
     for (const voter of this.#voters) this.#options.send(voter, request);
   }
 
@@ -352,18 +326,9 @@ export class Proposer {
    * Ends the current claim. The next claim gets a new ID, so that a delayed release message cannot end the next lease.
    */
   #sendRelease(now: Millis): void {
-    this.#release = { request: this.#request('release'), sendAt: now, copiesLeft: RELEASE_COPIES };
-    this.#repeatRelease(now);
+    const request = this.#request('release');
+    this.#releases.begin(now, this.#leaseMs * RETRY_SHARE, () => this.#sendToVoters(request));
     this.#endClaim();
-  }
-
-  #repeatRelease(now: Millis): void {
-    const release = this.#release;
-    if (release === undefined || now < release.sendAt) return;
-    for (const voter of this.#voters) this.#options.send(voter, release.request);
-    release.sendAt = now + this.#leaseMs * RETRY_SHARE;
-    release.copiesLeft -= 1;
-    if (release.copiesLeft === 0) this.#release = undefined;
   }
 
   /** Becomes idle if the lease has expired. No release is sent, because the duty's work may still be running. */

@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/machine.ts';
-import { reachedByMajority } from './grants.ts';
+import { type Grants, reachedByMajority } from './grants.ts';
 import type { LeaseReply, Vote } from './messages.ts';
 
 /** The latest reply of one voter. */
@@ -54,6 +54,15 @@ export class VoterReports {
    */
   vacantAt(now: Millis): Millis {
     return -reachedByMajority(this.#voters, (voter) => -(this.of(now, voter)?.freeAt ?? Infinity));
+  }
+
+  /** True if a majority has either accepted this node's proposal of `epoch`, or has reserved the lease for it. */
+  willMajorityGrant(now: Millis, epoch: number, grants: Grants): boolean {
+    const willGrant = (voter: string): boolean => {
+      const report = this.of(now, voter);
+      return report?.epoch === epoch && (report.isReserved || grants.has(voter));
+    };
+    return this.#voters.filter(willGrant).length > this.#voters.length / 2;
   }
 
   /** Returns the report that names the unexpired lease with the highest epoch, or undefined if there is no such lease. */

@@ -25,7 +25,7 @@ const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
 if (values.row === undefined) await makeTable();
 else {
   const row = ROWS[wholeNumber(USAGE, 'row', values.row, 1) - 1];
-  if (row !== undefined) process.stdout.write(`${tableRow(row, seeds)}\n`);
+  if (row !== undefined) process.stdout.write(`${await tableRow(row, seeds)}\n`);
 }
 
 async function makeTable(): Promise<void> {

@@ -1,44 +1,30 @@
 import { ascending, quantile } from '../../../../src/base/math.ts';
-import type { DutyRule } from '../../../../src/duties/core/ownership.ts';
-import { FAULTS, type FaultName } from './faults.ts';
+import { SITUATIONS, type SituationName } from './situations.ts';
 import { type Trial, tryFault } from './trial.ts';
-
-/** How a cluster of profile lan shares out a duty unless the configuration says otherwise. */
-export const RULE: DutyRule = {
-  name: 'vip',
-  count: 1,
-  weight: 1,
-  sticky: true,
-  quorum: 0,
-  graceMs: 10_000,
-  leaseMs: 0,
-  voters: [],
-  checks: [],
-  hasRank: false,
-};
 
 /** Where it matters whether there is a quorum. */
 const BY_QUORUM: readonly string[] = [
   'cut-off',
   'partition',
   'partition-beside',
-] satisfies readonly FaultName[];
+] satisfies readonly SituationName[];
 
 interface Row {
-  readonly fault: FaultName;
+  readonly fault: SituationName;
   readonly quorum: number;
 }
 
-export const ROWS: readonly Row[] = (Object.keys(FAULTS) as FaultName[]).flatMap((fault) =>
+export const ROWS: readonly Row[] = (Object.keys(SITUATIONS) as SituationName[]).flatMap((fault) =>
   (BY_QUORUM.includes(fault) ? [0, 0.5] : [0.5]).map((quorum) => ({ fault, quorum })),
 );
 
 /** What came of one fault with the seeds 1 to `seeds`, as a row of a table for people. */
-export function tableRow({ fault, quorum }: Row, seeds: number): string {
-  const trials = Array.from({ length: seeds }, (_, i) => tryFault(fault, { ...RULE, quorum }, i + 1));
+export async function tableRow({ fault, quorum }: Row, seeds: number): Promise<string> {
+  const trials: Trial[] = [];
+  for (let seed = 1; seed <= seeds; seed += 1) trials.push(await tryFault(fault, quorum, seed));
   const how = BY_QUORUM.includes(fault) ? `; ${quorum === 0 ? 'no quorum' : '`"quorum": "50%"`'}` : '';
   const cell = (value: (trial: Trial) => number): string => spanOf(trials.map(value));
-  return `| ${FAULTS[fault].what}${how} | ${cell((trial) => trial.twoMs)} | ${cell((trial) => trial.nobodyMs)} |`;
+  return `| ${SITUATIONS[fault].what}${how} | ${cell((trial) => trial.twoMs)} | ${cell((trial) => trial.nobodyMs)} |`;
 }
 
 export function tableOf(rows: readonly string[]): string {

@@ -1,15 +1,14 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
-import type { DutyRule } from '../../../../src/duties/core/ownership.ts';
-import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
-import { FAULTS, type FaultName } from './faults.ts';
-import { HostedDuty } from './hosted.ts';
+import { DutyCluster } from './cluster.ts';
+import { SITUATIONS, type SituationName } from './situations.ts';
 
 const SECOND = 1_000;
 const SIZES = [3, 5, 9, 15];
 /** By then a cluster that has just formed has one owner. */
-const FORMED_MS = 40 * SECOND;
+const FORMED_MS = 20 * SECOND;
+const SCRIPT_MS = 250;
 /** How long it is watched after the fault is over. */
 const AFTERMATH_MS = 90 * SECOND;
 /** What came of one fault. */
@@ -28,30 +27,26 @@ export interface Trial {
  * Lets one fault strike the owner of a duty; the seed decides how large the cluster is, when it strikes, and what chance
  * decides.
  */
-export function tryFault(fault: FaultName, rule: DutyRule, seed: number): Trial {
+export async function tryFault(situation: SituationName, quorum: number, seed: number): Promise<Trial> {
   const random = seededRandom(seed, 'trial');
-  const cluster = new SimCluster({ seed });
-  const { world } = cluster;
-  const nodes = Array.from({ length: SIZES[random.below(SIZES.length)] ?? 5 }, (_, i) =>
-    cluster.add(`n${i + 1}`),
-  );
-  for (const node of nodes.slice(1)) node.join(nodes.slice(0, 1));
-  const meter = new Meter(() => world.now);
-  const hosts = nodes.map((node) => new HostedDuty(cluster, node, rule, () => meter.changed(atWork())));
-  const atWork = (): readonly HostedDuty[] => hosts.filter((host) => host.isAtWork && !host.node.isPaused);
-  cluster.watch({
-    published(node, event) {
-      if ('members' in event) world.after(0, () => hosts.find((host) => host.node === node)?.look());
-    },
-  });
-  world.run(FORMED_MS + random.float() * 10 * SECOND);
+  const cluster = new DutyCluster(seed, SIZES[random.below(SIZES.length)] ?? 5);
+  const { world, hosts } = cluster.stage;
+  cluster.scriptMs = () => SCRIPT_MS;
+  for (const host of hosts) cluster.configure(host, quorum === 0 ? {} : { quorum: `${quorum * 100}%` });
+  await cluster.start();
+  await cluster.run(FORMED_MS + random.float() * 10 * SECOND);
+  const atWork = () => cluster.work.hosts.filter(({ stalledUntil }) => world.now >= stalledUntil);
   const [owner, ...more] = atWork();
   assert(owner !== undefined && more.length === 0, `seed ${seed}: one owner before the fault`);
+  const meter = new Meter(() => world.now);
+  const measure = (): void => meter.changed(atWork());
   meter.begin(1);
-  const overAt = world.now + FAULTS[fault].strike({ cluster, hosts, owner, seed });
-  meter.changed(atWork());
-  world.run(overAt - world.now + AFTERMATH_MS);
-  meter.changed(atWork());
+  cluster.onChange = measure;
+  const overAt = world.now + SITUATIONS[situation].begin(cluster, owner);
+  measure();
+  world.after(overAt - world.now, measure);
+  await cluster.run(overAt - world.now + AFTERMATH_MS);
+  measure();
   return { ...meter.result(overAt), owners: atWork().length };
 }
 

@@ -2,29 +2,12 @@ import type { Millis } from '../../../../src/base/machine.ts';
 import type { Random } from '../../../../src/base/random.ts';
 import type { VoterState } from '../../../../src/duties/core/paxos-lease/voter.ts';
 import { VoterService } from '../../../../src/duties/core/paxos-lease/voter-service.ts';
-import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import type { World } from '../../../../src/sim/world/world.ts';
 import type { BareNode } from './bare-node.ts';
+import type { ProposerCandidate } from './proposer-candidate.ts';
 
 /** How an agent's process ends. The work of a duty continues after a `crash` or a `restart`. */
 export type Exit = 'crash' | 'power-loss' | 'restart';
-
-/** The part of a host that competes for the lease. It outlives the agent's processes. */
-export interface Candidate {
-  /** The epoch with which this host may be doing the duty's work right now, or 0. */
-  readonly actingEpoch: number;
-  start(): void;
-  /** Called just before the agent's process is paused. */
-  pause?(): void;
-  exit(how: Exit): void;
-  loseState(): void;
-  /** Applies the host's current lease terms. */
-  reload(): void;
-  /** Performs an operator's action that moves the duty. */
-  move(): void;
-  /** Prepares for `reeve restart`, and calls `ready` unless the restart is cancelled. */
-  prepareRestart(ready: () => void): void;
-}
 
 export interface LeaseTerms {
   readonly leaseMs: Millis;
@@ -34,20 +17,16 @@ export interface LeaseTerms {
 /** A simulated host: its node, clocks and disk, the shipped voter, and optionally a candidate. */
 export class Host {
   readonly world: World;
-  readonly node: BareNode | SimNode;
+  readonly node: BareNode;
   readonly random: Random;
-  candidate: Candidate | undefined;
+  candidate: ProposerCandidate | undefined;
   terms: LeaseTerms;
-  /** False while the host runs a release without leases. */
-  isUpgraded = true;
   wallErrorMs: Millis = 0;
   isDiskBroken = false;
   /** The longest time that a write of the votes takes. */
   writeMs: Millis = 1;
   /** Adds a line to the trace. */
   note: ((text: string) => void) | undefined;
-  /** Called after each start of the agent. */
-  onStart: (() => void) | undefined;
   #clockRate = 1;
   #voter: VoterService | undefined;
   #votes: VoterState | undefined = { votes: [], evictedEpoch: 0 };
@@ -55,7 +34,7 @@ export class Host {
   #exits = 0;
   #overdue: (() => void)[] = [];
 
-  constructor(world: World, node: BareNode | SimNode, random: Random, terms: LeaseTerms) {
+  constructor(world: World, node: BareNode, random: Random, terms: LeaseTerms) {
     this.world = world;
     this.node = node;
     this.random = random;
@@ -119,9 +98,8 @@ export class Host {
       });
     };
     const parts = { direct: this.node.direct, now: () => this.now, state: restartState ?? this.#votes, save };
-    this.#voter = this.isUpgraded ? new VoterService(parts) : undefined;
+    this.#voter = new VoterService(parts);
     this.candidate?.start();
-    this.onStart?.();
   }
 
   /** Ends the agent's process, and starts the next process after `downMs`. */
@@ -141,7 +119,6 @@ export class Host {
 
   pause(forMs: Millis): void {
     const exits = this.#exits;
-    this.candidate?.pause?.();
     this.node.pause();
     this.world.after(forMs, () => {
       if (exits !== this.#exits) return;

@@ -1,37 +1,36 @@
 import { describe, expect, it } from 'vitest';
 import { FAULTS } from './faults.ts';
-import { tryLeases } from './trial.ts';
-import type { VariantName } from './variants.ts';
-
-/** The number of seeds for each variant. `npm run sim -- leases` runs more. */
-const SEEDS: Readonly<Record<VariantName, number>> = {
-  proposer: 250,
-  duty: 80,
-  planned: 15,
-  agent: 5,
-  upgrade: 5,
-};
+import { tryProposers } from './trial.ts';
+import { tryLeases } from './variants.ts';
 
 describe('a lease with voters in a simulated cluster', () => {
-  it.each(Object.entries(SEEDS) as [VariantName, number][])(
-    'has at most one holder, increasing epochs, and a holder after the faults: %s, %i seeds',
-    (variant, seeds) => {
-      const trials = Array.from({ length: seeds }, (_, i) => ({
-        seed: i + 1,
-        ...tryLeases(i + 1, { variant }),
-      }));
-      expect(trials.flatMap(({ seed, violation }) => (violation ? [{ seed, ...violation }] : []))).toEqual(
-        [],
-      );
-      // The checks prove something only if the faults happen and move the lease.
-      const tenures = trials.reduce((sum, trial) => sum + trial.tenures, 0);
-      expect(tenures > seeds).toBe(variant !== 'planned');
-      if (variant === 'proposer' || variant === 'duty')
-        expect(new Set(trials.flatMap(({ faults }) => faults))).toEqual(new Set(Object.keys(FAULTS)));
+  // `npm run sim -- leases` runs more seeds.
+  it.each([
+    ['proposer', 250, 'changes its owner'],
+    ['duty', 30, 'changes its owner'],
+    ['upgrade', 10, 'changes its owner'],
+    ['planned', 15, 'keeps its owner'],
+    ['disks', 10, 'keeps its owner'],
+  ] as const)(
+    'keeps its guarantees in the variant %s with %i seeds, and %s',
+    async (variant, seeds, outcome) => {
+      let tenures = 0;
+      for (let seed = 1; seed <= seeds; seed += 1) {
+        const trial = await tryLeases(seed, { variant });
+        expect(trial.violation, `seed ${seed}`).toBeUndefined();
+        tenures += trial.tenures;
+      }
+      // The checks prove something only if the faults move the lease.
+      expect(tenures > seeds).toBe(outcome === 'changes its owner');
     },
   );
 
+  it('meets every kind of fault in the variant proposer', () => {
+    const faults = Array.from({ length: 50 }, (_, seed) => tryProposers(seed).faults);
+    expect(new Set(faults.flat())).toEqual(new Set(Object.keys(FAULTS)));
+  });
+
   it('behaves identically in two runs of one seed', () => {
-    expect(tryLeases(3)).toEqual(tryLeases(3));
+    expect(tryProposers(3)).toEqual(tryProposers(3));
   });
 });

@@ -2,7 +2,7 @@ import type { Millis } from '../../../../src/base/machine.ts';
 import type { Host } from './host.ts';
 
 export interface Violation {
-  readonly check: 'one-holder' | 'increasing-epochs' | 'recovery' | 'no-handover';
+  readonly check: 'one-holder' | 'increasing-epochs' | 'recovery';
   readonly text: string;
 }
 
@@ -48,8 +48,7 @@ export class Monitor {
     this.#last = { host, epoch };
     this.changedAt = host.world.now;
     this.tenures += 1;
-    // A release without leases resumes its saved epoch after a crash, even if another member has owned the duty since.
-    if (last === undefined || epoch > last.epoch || !host.isUpgraded) return;
+    if (last === undefined || epoch > last.epoch) return;
     this.fail(
       'increasing-epochs',
       `${host.name} has epoch ${epoch} after ${last.host.name} had ${last.epoch}`,

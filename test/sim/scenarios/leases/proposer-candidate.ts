@@ -8,13 +8,13 @@ import {
 } from '../../../../src/duties/core/paxos-lease/messages.ts';
 import { Proposer } from '../../../../src/duties/core/paxos-lease/proposer.ts';
 import type { LeaseTicket } from '../../../../src/duties/core/paxos-lease/proposer-types.ts';
-import type { Candidate, Exit, Host } from './host.ts';
+import type { Exit, Host } from './host.ts';
 
 /**
  * The hardest user of a `Proposer`. It competes for the lease all the time, and relies on the lease until its very
  * last moment, even while its agent is paused or dead.
  */
-export class ProposerCandidate implements Candidate {
+export class ProposerCandidate {
   readonly #host: Host;
   #proposer: Proposer | undefined;
   #wakeAt: (at: Millis) => void = () => undefined;
@@ -33,6 +33,7 @@ export class ProposerCandidate implements Candidate {
     this.#host = host;
   }
 
+  /** The epoch with which this host may be doing the duty's work right now, or 0. */
   get actingEpoch(): number {
     return this.#host.now < Math.max(this.#reliesUntil, this.#orphanedUntil) ? this.#epoch : 0;
   }
@@ -92,6 +93,7 @@ export class ProposerCandidate implements Candidate {
     this.#step();
   }
 
+  /** Prepares for `reeve restart`, and calls `ready` unless the restart is cancelled. */
   prepareRestart(ready: () => void): void {
     const host = this.#host;
     this.#proposer?.extend(host.now, MAX_LEASE_MS);
