@@ -1,4 +1,5 @@
 import type { Millis } from '../../../../src/base/machine.ts';
+import { CLAIM_CONTEST_MS } from '../../../../src/duties/core/leased/tenure.ts';
 import { MAX_LEASE_MS } from '../../../../src/duties/core/paxos-lease/messages.ts';
 import type { FaultName } from '../faults.ts';
 import type { Host } from '../host.ts';
@@ -145,8 +146,10 @@ export class DutyWorkload implements Workload {
   }
 
   #onChange(): void {
-    const { loss, tailMs } = this.#stage.world.conditions;
-    if (this.#mode !== 'voters' && loss + tailMs > 0) this.monitor.isExclusive = false;
+    const { loss, tailMs, latencyMs, jitterMs } = this.#stage.world.conditions;
+    // Without voters, two simultaneous claims both take effect unless each arrives within the time to contest it.
+    const isSlow = this.#mode === 'heartbeats' && 2 * (latencyMs + jitterMs) >= CLAIM_CONTEST_MS;
+    if (this.#mode !== 'voters' && (loss + tailMs > 0 || isSlow)) this.monitor.isExclusive = false;
     this.monitor.onChange();
   }
 
