@@ -108,6 +108,43 @@ const CRASHES: Scenario = {
   },
 };
 
+/** Operators cancel and repeat one run in quick succession, while connections are cut and coordinators crash. */
+const RETRIES: Scenario = {
+  ...ANYTHING,
+  hosts: [3],
+  jobs: ['deploy', 'deploy', 'plain'],
+  maxRuns: 1,
+  rollouts: [{ batch: 0, maxFailures: MAX_JOB_TARGETS, minHealthy: 0 }],
+  maxScriptMs: [100],
+  scriptFailureRates: [0.8],
+  streamCuts: [0, 0.4],
+  commands: ['job cancel', 'job status'],
+  trial: {
+    faultPeriodMs: 30_000,
+    maxGapsMs: [100, 1_500],
+    faultLengthsMs: [100, 3_000],
+    faults: ['crash'],
+    isNetworkIdeal: true,
+  },
+};
+
+/** Two operators resume a cancelled run at the same time, on different sides of a partition. */
+const SPLIT: Scenario = {
+  ...LOST_HOSTS,
+  jobs: ['plain'],
+  maxRuns: 1,
+  maxScriptMs: [4_000],
+  streamCuts: [0],
+  commands: ['job cancel', 'job cancel', 'job resume on both sides of a partition'],
+  trial: {
+    faultPeriodMs: 30_000,
+    maxGapsMs: [4_000],
+    faultLengthsMs: [3_000],
+    faults: [],
+    isNetworkIdeal: true,
+  },
+};
+
 const PLANNED: Scenario = {
   ...ANYTHING,
   jobs: ['plain', 'deploy'],
@@ -130,9 +167,9 @@ const CYCLE = [
   FAILURES,
   ANYTHING,
   LOST_HOSTS,
-  ANYTHING,
+  SPLIT,
   FAILURES,
-  CRASHES,
+  RETRIES,
 ];
 
 export const scenarioOf = (seed: number): Scenario => CYCLE[seed % CYCLE.length] as Scenario;

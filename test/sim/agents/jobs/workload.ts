@@ -16,8 +16,6 @@ import type { Scene } from './scene.ts';
 // Loading a module takes real time, which must not pass during a simulation.
 await loadCoordinator();
 
-/** Other commands are of little use while no run is active. */
-const STARTING_COMMANDS: readonly CommandName[] = ['job run', 'job resume', 'job resume'];
 const SERVICES = ['app', 'app', 'app', 'app', 'app', 'backend', undefined];
 
 /** Operators start, resume and cancel runs of jobs that drain and reboot the hosts (docs/protocol/jobs.md). */
@@ -28,6 +26,12 @@ export function jobWorkload(stage: Stage, focus: Focus = COMBINED): Workload {
   const of = (base: Host): JobHost => hosts[stage.hosts.indexOf(base)] as JobHost;
   const recovery = new Recovery(scene);
   const kinds = focus.commands ?? someCommands(stage);
+  // The other commands are of little use while no run is active.
+  const startingKinds: CommandName[] = [
+    'job run',
+    'job resume',
+    ...kinds.filter((name) => name.startsWith('job resume')),
+  ];
   const seen = hosts.map(() => ({ boots: 1, isLeaving: false }));
   const streamCut = pick(random, focus.streamCuts);
   let lastFault: FaultName | undefined;
@@ -35,7 +39,7 @@ export function jobWorkload(stage: Stage, focus: Focus = COMBINED): Workload {
     hosts.filter(({ agent }) => agent?.features.coordinator.runs().some(({ state }) => state === 'running'));
   const operate: Action = (base, forMs) => {
     const isActive = coordinators().length > 0 || (focus.isPlanned && monitor.runs.size > 0);
-    const name = monitor.runs.size === 0 ? 'job run' : pick(random, isActive ? kinds : STARTING_COMMANDS);
+    const name = monitor.runs.size === 0 ? 'job run' : pick(random, isActive ? kinds : startingKinds);
     if (monitor.runs.size === 0 && streamCut > 0) Object.assign(stage.world.conditions, { streamCut });
     base.note?.(name.toUpperCase());
     stage.count(name);
