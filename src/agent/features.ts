@@ -10,7 +10,7 @@ import { announceJobs, targetFeature } from '../jobs/target/feature.ts';
 import { maintenanceFeature } from '../maintenance/feature.ts';
 import { catalogFeature } from '../services/catalog/feature.ts';
 import { HostServices } from '../services/local/feature.ts';
-import { ClusterSettings } from '../settings/feature.ts';
+import type { ClusterSettings } from '../settings/feature.ts';
 import { probePort } from '../system/tcp-probe.ts';
 import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
@@ -22,7 +22,10 @@ interface FeatureSources {
   readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
-  readonly surroundings: { readonly createHostFeatures: typeof createHostFeatures };
+  readonly surroundings: {
+    readonly createSettings: (host: FeatureHost) => ClusterSettings;
+    readonly createHostFeatures: typeof createHostFeatures;
+  };
 }
 
 export type Features = Awaited<ReturnType<typeof startFeatures>>;
@@ -50,7 +53,7 @@ export async function startFeatures(
   announceJobs(startup);
 
   const nodeHost = await startNode();
-  const clusterSettings = add(new ClusterSettings(nodeHost));
+  const clusterSettings = add(surroundings.createSettings(nodeHost));
   const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));

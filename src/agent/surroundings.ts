@@ -1,5 +1,7 @@
+import type { FeatureHost } from '../feature/host.ts';
 import { type HistoryParts, HistoryRecorder } from '../history/recorder.ts';
 import { systemPlatform } from '../runtime/platform.ts';
+import { ClusterSettings } from '../settings/feature.ts';
 import { createHostFeatures } from './host-features.ts';
 import { holdPort } from './restart/hold-port.ts';
 import { startServers } from './start-servers.ts';
@@ -13,6 +15,7 @@ export const SYSTEM_SURROUNDINGS = {
   platform: systemPlatform,
   lockStateDirectory,
   createHistory: (parts: HistoryParts) => new HistoryRecorder(parts),
+  createSettings: (host: FeatureHost<unknown>) => new ClusterSettings(host),
   createHostFeatures,
   startServers,
   holdPort,

@@ -18,7 +18,7 @@ import { within } from '../platform/clock.ts';
 import { Driver } from '../platform/driver.ts';
 import { RAW } from '../platform/topics.ts';
 import type { Confirmations } from './core/confirmation.ts';
-import { totalSize } from './core/copy.ts';
+import { type Copy, totalSize } from './core/copy.ts';
 import { SETTINGS_TOPIC } from './core/messages.ts';
 import type { CopyChange } from './core/replica.ts';
 import { SettingsNode, type SettingsParts } from './core/settings-node.ts';
@@ -51,6 +51,11 @@ const MAX_COMMAND_WAIT_MS: Millis = 3_000;
  */
 const GREETING_WAIT_MS: Millis = 1_000;
 
+/** For simulations. */
+export interface SettingsOptions extends Pick<SettingsParts, 'retentionMs'> {
+  readonly onCopy?: (change: CopyChange) => void;
+}
+
 /** Connects the settings protocol to the direct channel, the state directory, the API, the handlers and the renderers. */
 export class ClusterSettings implements Feature<unknown>, SettingsSource {
   readonly operations = {
@@ -66,12 +71,11 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
   #values: SettingValues | undefined;
   #greetingsEndAt: Millis | undefined;
 
-  /** @param syncIntervalMs replaces the interval of anti-entropy, so that a simulation can cover months */
-  constructor(host: FeatureHost<unknown>, syncIntervalMs?: Millis) {
+  constructor(host: FeatureHost<unknown>, options: SettingsOptions = {}) {
     const { cluster, clock, stores, topics } = host;
     this.#host = host;
     this.#store = new SettingsStore(stores, () => this.#node.replica);
-    const node = new SettingsNode(this.#parts(), this.#store.initial, syncIntervalMs);
+    const node = new SettingsNode(this.#parts(options), this.#store.initial);
     const driver = new Driver(clock, node);
     this.#node = node;
     this.#driver = driver;
@@ -84,8 +88,12 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     driver.run((now) => node.tick(now));
   }
 
+  get copy(): Copy {
+    return this.#node.replica.copy;
+  }
+
   get values(): SettingValues {
-    this.#values ??= new Map(this.#node.replica.copy.live.map(({ key, value = '' }) => [key, value]));
+    this.#values ??= new Map(this.copy.live.map(({ key, value = '' }) => [key, value]));
     return this.#values;
   }
 
@@ -112,13 +120,14 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     this.#driver.stop();
   }
 
-  #parts(): SettingsParts {
+  #parts({ retentionMs, onCopy }: SettingsOptions): SettingsParts {
     const { nodeName, cluster, topics, random } = this.#host;
     const { directory } = cluster;
     const requests = topics.requests(TOPICS);
     return {
       self: nodeName,
       random,
+      retentionMs,
       peers: () => directory.reevePeers(),
       isPeer: (name) => directory.isReevePeer(name),
       anyPeer: () => directory.anyReevePeer(random),
@@ -132,7 +141,10 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
             this.#driver.run((now) => settled(now, reply));
           }),
       save: () => this.#store.save(),
-      changed: (change) => this.#changed(change),
+      changed: (change) => {
+        onCopy?.(change);
+        this.#changed(change);
+      },
       lookupFinished: () => this.#notify(),
     };
   }
@@ -193,7 +205,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
   async #list(): Promise<SettingList> {
     // The web UI and the metrics also list the settings. Listing must not cause traffic in a cluster without settings.
     if (this.#node.lookup === 'running') await this.#catchUp();
-    const { copy } = this.#node.replica;
+    const { copy } = this;
     return {
       node: this.#host.nodeName,
       settings: settingRecords(copy),
@@ -232,7 +244,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     }
     if (this.#node.lookup === 'running')
       warnings.push('this agent has not yet compared its settings with the settings of the cluster');
-    if (!this.#host.stores.hasDirectory && !this.#node.replica.copy.isEmpty) {
+    if (!this.#host.stores.hasDirectory && !this.copy.isEmpty) {
       warnings.push(
         "this agent has no state directory and keeps the settings only in memory; if no agent has a state directory and all agents stop at the same time, the settings are lost; set 'state_dir'",
       );
@@ -241,7 +253,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
   }
 
   #troubles(): readonly Pick<HealthProblem, 'text' | 'next'>[] {
-    const { live } = this.#node.replica.copy;
+    const { live } = this.copy;
     const bytes = totalSize(live);
     return [
       (live.length > MAX_SETTINGS || bytes > MAX_SETTINGS_BYTES) && {

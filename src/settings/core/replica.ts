@@ -20,8 +20,8 @@ import {
  */
 export const RETENTION_MS: Millis = 30 * 24 * 3_600_000;
 
-/** A copy whose content does not change is saved at this interval, so that the saved age stays accurate. */
-const AGE_SAVE_INTERVAL_MS: Millis = 3_600_000;
+/** A copy whose content does not change is saved this often per retention period (hourly), to keep its age accurate. */
+const AGE_SAVES_PER_RETENTION = 30 * 24;
 
 const WRITER_ID_BYTES = 9;
 
@@ -49,6 +49,8 @@ export interface CopyChange {
 export interface ReplicaParts {
   readonly self: string;
   readonly random: Random;
+  /** Replaces `RETENTION_MS`, so that a simulation can cover several retention periods. */
+  readonly retentionMs?: Millis | undefined;
   /** Begins to store the copy and its age. */
   save(): void;
   changed(change: CopyChange): void;
@@ -62,6 +64,7 @@ export interface ReplicaParts {
 export class Replica {
   readonly #parts: ReplicaParts;
   readonly #maxContactGapMs: Millis;
+  readonly #retentionMs: Millis;
   #copy: Copy;
   #age: Millis;
   #savedAge: Millis;
@@ -77,6 +80,7 @@ export class Replica {
   constructor(parts: ReplicaParts, saved: SavedCopy | undefined, maxContactGapMs: Millis) {
     this.#parts = parts;
     this.#maxContactGapMs = maxContactGapMs;
+    this.#retentionMs = parts.retentionMs ?? RETENTION_MS;
     this.#copy = saved?.copy ?? Copy.EMPTY;
     this.#age = saved?.age ?? 0;
     this.#savedAge = this.#age;
@@ -138,7 +142,7 @@ export class Replica {
 
   #merge(theirs: Copy, age: Millis): void {
     const own = this.#copy;
-    if (Math.abs(age - this.#age) <= RETENTION_MS || !haveCommonHistory(own, theirs)) {
+    if (Math.abs(age - this.#age) <= this.#retentionMs || !haveCommonHistory(own, theirs)) {
       const { copy, evicted } = merge(own, theirs);
       this.#adopt(copy, age, { evicted });
     } else if (age > this.#age) {
@@ -165,13 +169,13 @@ export class Replica {
   #adopt(copy: Copy, age: Millis, notes?: Partial<CopyChange>): void {
     if (copy.isEmpty) return;
     this.#age = Math.max(this.#age, age);
-    this.#commit(copy.withoutTombstonesUpTo(this.#age - RETENTION_MS), notes);
+    this.#commit(copy.withoutTombstonesUpTo(this.#age - this.#retentionMs), notes);
   }
 
   #commit(after: Copy, notes?: Partial<CopyChange>): void {
     const before = this.#copy;
     const isChanged = after.digest !== before.digest;
-    if (!isChanged && this.#age - this.#savedAge < AGE_SAVE_INTERVAL_MS) return;
+    if (!isChanged && this.#age - this.#savedAge < this.#retentionMs / AGE_SAVES_PER_RETENTION) return;
     if (isChanged) {
       this.#copy = after;
       this.#lastWrite = undefined;

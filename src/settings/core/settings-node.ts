@@ -56,7 +56,6 @@ export class SettingsNode {
   readonly counters = new Counters();
   readonly replica: Replica;
   readonly #parts: SettingsParts;
-  readonly #intervalMs: Millis;
   readonly #exchanges: Exchanges;
   readonly #lookup: Lookup;
   readonly #open = new Map<Confirmation, (result: Confirmations) => void>();
@@ -69,10 +68,9 @@ export class SettingsNode {
   #syncAt: Millis | undefined;
   #retryAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(parts: SettingsParts, saved: SavedCopy | undefined, intervalMs = SYNC_INTERVAL_MS) {
+  constructor(parts: SettingsParts, saved: SavedCopy | undefined) {
     this.#parts = parts;
-    this.#intervalMs = intervalMs;
-    this.replica = new Replica(parts, saved, MAX_CONTACT_GAP_INTERVALS * intervalMs);
+    this.replica = new Replica(parts, saved, MAX_CONTACT_GAP_INTERVALS * SYNC_INTERVAL_MS);
     this.#exchanges = new Exchanges({
       replica: this.replica,
       counters: this.counters,
@@ -205,7 +203,7 @@ export class SettingsNode {
 
   #syncPeriodically(now: Millis): void {
     if (this.#syncAt !== undefined) this.#exchangeWithAny(1);
-    this.#syncAt = now + this.#intervalMs * (0.5 + this.#parts.random.float());
+    this.#syncAt = now + SYNC_INTERVAL_MS * (0.5 + this.#parts.random.float());
     this.#lookup.start(now);
   }
 

@@ -1,5 +1,5 @@
 import { agentBackend } from '../../../src/agent/rpc-backend.ts';
-import type { Surroundings } from '../../../src/agent/surroundings.ts';
+import { type Surroundings, SYSTEM_SURROUNDINGS } from '../../../src/agent/surroundings.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import type { Agent } from './agent.ts';
 import { fakeRunner } from './programs.ts';
@@ -10,6 +10,7 @@ const nothing = async (): Promise<void> => undefined;
 export function simulatedSurroundings(agent: Agent): Surroundings {
   const { workloads } = agent.host.stage;
   const surroundings = {
+    createSettings: SYSTEM_SURROUNDINGS.createSettings,
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),
     createHistory: (parts) => new HistoryRecorder({ ...parts, stores: undefined }),

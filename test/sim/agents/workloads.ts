@@ -1,7 +1,13 @@
 import { DutyWorkload } from './duties/workload.ts';
+import { maintenanceWorkload } from './maintenance.ts';
+import { ServicesWorkload } from './services/workload.ts';
+import { SettingsWorkload } from './settings/workload.ts';
 import type { CreateWorkload } from './workload.ts';
 
 /** The workloads that run together on each node of the combined simulation. */
 export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   duties: (stage) => new DutyWorkload(stage),
+  settings: (stage) => new SettingsWorkload(stage),
+  services: (stage) => new ServicesWorkload(stage),
+  maintenance: maintenanceWorkload,
 };

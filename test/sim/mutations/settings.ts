@@ -38,20 +38,20 @@ const BUGS: readonly Mutation[] = [
   {
     name: 'a long-absent member keeps its copy',
     file: REPLICA,
-    from: 'Math.abs(age - this.#age) <= RETENTION_MS',
+    from: 'Math.abs(age - this.#age) <= this.#retentionMs',
     to: 'true',
   },
   {
     name: 'a member discards its copy after a short absence',
     file: REPLICA,
-    from: 'Math.abs(age - this.#age) <= RETENTION_MS',
-    to: 'Math.abs(age - this.#age) <= RETENTION_MS / 30',
+    from: 'Math.abs(age - this.#age) <= this.#retentionMs',
+    to: 'Math.abs(age - this.#age) <= this.#retentionMs / 30',
   },
   {
     name: 'tombstones expire after one day',
     file: REPLICA,
-    from: 'withoutTombstonesUpTo(this.#age - RETENTION_MS)',
-    to: 'withoutTombstonesUpTo(this.#age - RETENTION_MS / 30)',
+    from: 'withoutTombstonesUpTo(this.#age - this.#retentionMs)',
+    to: 'withoutTombstonesUpTo(this.#age - this.#retentionMs / 30)',
   },
   {
     name: 'time in isolation counts as contact',

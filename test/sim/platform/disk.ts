@@ -27,6 +27,10 @@ export class SimDisk {
     return this.#visible;
   }
 
+  get durableFiles(): Files {
+    return this.#durable;
+  }
+
   /** Returns the content of a JSON file as a power failure might leave it, or undefined if there is no such file. */
   durableJson(name: string): unknown {
     const bytes = this.#durable.get(name);

@@ -1,13 +1,25 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import type { ServiceDefinition } from '../../../../src/api/services.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import type { FetchSettled } from '../../../../src/catalog/fetcher.ts';
 import { ServiceReplica } from '../../../../src/catalog/replica.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { decodeTags, encodeTags } from '../../../../src/serf/members/tags.ts';
 import { member } from '../../../support/member.ts';
-import { statementOf } from '../../../support/services.ts';
-import { servicesOf } from './trial.ts';
+import { definition, statementOf } from '../../../support/services.ts';
+
+const SERVICES_PER_MEMBER = 20;
+
+/** The services of one kind of member. Different kinds have the same service names, but different ports. */
+function servicesOf(kind: number): ServiceDefinition[] {
+  return Array.from({ length: SERVICES_PER_MEMBER }, (_, index) =>
+    definition(`service-number-${index}`, {
+      port: 1_024 + kind,
+      tags: ['production', `version-${kind}.${index}`],
+    }),
+  );
+}
 
 /** Measures the memory of one full catalog, including its index and the members' tags, and the cost of an update. */
 export function measureCatalog(count: number, kinds: number) {

@@ -1,8 +1,11 @@
 import { expect, it } from 'vitest';
-import { trySettings } from './trial.ts';
+import { tryLongAbsences } from './trial.ts';
 
-it.each([1, 2, 3, 106, 1_038])('cluster settings converge and keep their invariants with seed %i', (seed) => {
-  const { writes, violation } = trySettings(seed);
-  expect(violation).toBeUndefined();
-  expect(writes).toBeGreaterThan(5);
-});
+it.each([1, 2, 3])(
+  'cluster settings keep their invariants through long absences with seed %i',
+  async (seed) => {
+    const { counts, violation } = await tryLongAbsences(seed);
+    expect(violation).toBeUndefined();
+    expect(counts.get('write of a setting')).toBeGreaterThan(5);
+  },
+);
