@@ -10,7 +10,7 @@ import {
   type SettingsSource,
   type SettingValues,
 } from '../api/settings.ts';
-import type { CodedError } from '../base/errors.ts';
+import { CodedError } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
@@ -219,6 +219,11 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     const { cluster, clock } = this.#host;
     const timeoutMs = Math.min(request.timeoutMs || DEFAULT_SETTING_TIMEOUT_MS, MAX_SETTING_TIMEOUT_MS);
     await this.#catchUp();
+    if (this.#driver.isStopped)
+      throw new CodedError(
+        'ERR_SHUTDOWN',
+        'the agent is stopping, so nothing was changed; run the command again',
+      );
     let confirm: (result: Confirmations) => void = () => undefined;
     const confirmed = new Promise<Confirmations>((resolve) => {
       confirm = resolve;
