@@ -33,7 +33,7 @@ const TOOLS = {
     file: 'test/sim/scenarios/services/run.ts',
   },
   settings: {
-    summary: 'Check that cluster settings converge, lose no write and resurrect no key under random faults',
+    summary: 'Check that cluster settings converge, lose no write and resurrect no key through long absences',
     file: 'test/sim/scenarios/settings/run.ts',
   },
   versions: {

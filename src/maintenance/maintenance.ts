@@ -40,6 +40,8 @@ interface Kept {
   readonly by: string;
   readonly since: string;
   readonly until?: string | undefined;
+  /** The requested duration. It limits the time that is left if `until` was saved while the wall clock was wrong. */
+  readonly forMs?: number | undefined;
   /** The reason that a job gave for keeping this host in maintenance mode. Absent if no job needs the mode. */
   readonly job?: string | undefined;
   /**
@@ -190,7 +192,14 @@ export class Maintenance {
   #begin(reason: string, by: string, forMs: number): void {
     const now = dateOf(this.#parts.clock);
     const until = forMs > 0 ? new Date(now.getTime() + forMs).toISOString() : undefined;
-    this.#apply({ reason, by, since: this.#kept?.since ?? now.toISOString(), until, job: this.#kept?.job });
+    this.#apply({
+      reason,
+      by,
+      since: this.#kept?.since ?? now.toISOString(),
+      until,
+      forMs: forMs || undefined,
+      job: this.#kept?.job,
+    });
   }
 
   /**
@@ -225,8 +234,10 @@ export class Maintenance {
   }
 
   #startExpiry(): void {
-    const until = this.#kept?.until;
-    this.#expiry = until === undefined ? undefined : new Expiry(this.#parts.clock, Date.parse(until));
+    const { clock } = this.#parts;
+    const { until, forMs = Infinity } = this.#kept ?? {};
+    this.#expiry =
+      until === undefined ? undefined : new Expiry(clock, Math.min(Date.parse(until), clock.wall() + forMs));
     this.#watch();
   }
 
@@ -267,12 +278,13 @@ function keptForJob(reason: string, since: string): Kept {
 }
 
 function isKept(value: unknown): value is Kept {
-  const { reason, by, since, until, job } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const { reason, by, since, until, forMs, job } = (value ?? {}) as Readonly<Record<string, unknown>>;
   const isTime = (text: unknown): boolean => typeof text === 'string' && !Number.isNaN(Date.parse(text));
   return (
     typeof reason === 'string' &&
     typeof by === 'string' &&
     isTime(since) &&
+    (forMs === undefined || (typeof forMs === 'number' && forMs > 0)) &&
     (job === undefined || typeof job === 'string') &&
     (until === undefined || isTime(until))
   );

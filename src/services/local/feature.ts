@@ -179,7 +179,7 @@ export class HostServices implements Feature<ServicesConfig> {
     const maintenance = this.#registry.maintenanceOf(service);
     const on = maintenance !== undefined;
     const notes = unsavedMaintNotes(on, this.#host.stores.hasDirectory, unsaved);
-    const { id: _, ...facts } = maintenance ?? { id: service };
+    const { id: _id, forMs: _forMs, ...facts } = maintenance ?? { id: service };
     return { node: this.#node, service, on, ...facts, notes };
   }
 

@@ -68,8 +68,10 @@ export class ServiceRegistry {
         );
       }
     }
-    for (const { until = '', ...maintenance } of saved.maintenance)
-      this.#maintenance.set(maintenance.id, { ...maintenance, expiry: this.#expiryAt(Date.parse(until)) });
+    for (const { until = '', ...maintenance } of saved.maintenance) {
+      const end = Math.min(Date.parse(until), parts.clock.wall() + (maintenance.forMs ?? Infinity));
+      this.#maintenance.set(maintenance.id, { ...maintenance, expiry: this.#expiryAt(end) });
+    }
     this.#endOrphanedMaintenance();
     this.expire();
   }
@@ -169,7 +171,7 @@ export class ServiceRegistry {
     for (const id of ids) {
       if (on) {
         const since = this.#maintenance.get(id)?.since ?? new Date(now).toISOString();
-        this.#maintenance.set(id, { id, reason, by, since, expiry });
+        this.#maintenance.set(id, { id, reason, by, since, ...(expiry && { forMs }), expiry });
         this.#parts.onMaintenance(`of service '${id}' begins, by ${by}${reason && `: ${reason}`}`, by);
       } else if (this.#maintenance.delete(id))
         this.#parts.onMaintenance(`of service '${id}' ends, by ${by}`, by);

@@ -14,6 +14,8 @@ const SERVICE_MAINTENANCE = s.object({
   by: s.text,
   since: s.time,
   until: s.optional(s.time),
+  /** The requested duration. It limits the time that is left if `until` was saved while the wall clock was wrong. */
+  forMs: s.optional(s.duration),
 });
 export type ServiceMaintenance = s.Infer<typeof SERVICE_MAINTENANCE>;
 

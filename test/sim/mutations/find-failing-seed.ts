@@ -1,8 +1,11 @@
 import { tryJobs } from '../agents/jobs/trial.ts';
+import { tryAgents } from '../agents/trial.ts';
+import { WORKLOADS } from '../agents/workloads.ts';
 import { scenarioOf } from '../randomized/generate.ts';
 import { runScenario } from '../randomized/run.ts';
 import { tryLeases, type VariantName } from '../scenarios/leases/variants.ts';
-import { trySettings } from '../scenarios/settings/trial.ts';
+import { tryRacks } from '../scenarios/services/trial.ts';
+import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 
 /**
  * Runs seeds in order until one breaks a rule, and prints which, as one line of JSON; prints null when none of them did.
@@ -12,7 +15,7 @@ import { trySettings } from '../scenarios/settings/trial.ts';
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)
   throw new Error(
-    'usage: find-failing-seed.ts FROM COUNT [random | settings | jobs INVARIANT | LEASE_VARIANT]',
+    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | jobs INVARIANT | LEASE_VARIANT]',
   );
 const scenarios = process.argv[4] ?? 'random';
 
@@ -20,7 +23,12 @@ async function firstViolation(
   seed: number,
 ): Promise<{ readonly check: string; readonly text: string } | undefined> {
   if (scenarios === 'random') return runScenario(scenarioOf(seed)).violations[0];
-  if (scenarios === 'settings') return trySettings(seed).violation;
+  const tryWorkloads = async (...names: string[]) =>
+    (await tryAgents(seed, { workloads: names.flatMap((name) => WORKLOADS[name] ?? []) })).violation;
+  if (scenarios === 'settings')
+    return (await tryWorkloads('settings')) ?? (await tryLongAbsences(seed)).violation;
+  if (scenarios === 'services') return (await tryRacks(seed)).violation;
+  if (scenarios === 'local-state') return tryWorkloads('services', 'maintenance');
   if (scenarios === 'jobs') return (await tryJobs(seed, { only: process.argv[5] })).violation;
   return (await tryLeases(seed, { variant: scenarios as VariantName })).violation;
 }

@@ -78,6 +78,12 @@ const BUGS: readonly Mutation[] = [
     to: "[member, 'confirmed']",
   },
   {
+    name: 'a member that has not saved a write counts as confirmed',
+    file: 'src/settings/core/confirmation.ts',
+    from: 'result.savedSeq ?? Infinity',
+    to: 'Infinity',
+  },
+  {
     name: 'nobody offers the copy to a new member',
     file: NODE,
     from: '< GREETERS',

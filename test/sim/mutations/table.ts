@@ -1,5 +1,6 @@
 import { JOB_MUTATIONS } from './jobs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
+import { LOCAL_STATE_MUTATIONS } from './local-state.ts';
 import type { Mutation } from './mutation.ts';
 import { SERF_MUTATIONS } from './serf.ts';
 import { SETTINGS_MUTATIONS } from './settings.ts';
@@ -13,5 +14,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SPEED_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...SETTINGS_MUTATIONS,
+  ...LOCAL_STATE_MUTATIONS,
   ...JOB_MUTATIONS,
 ];

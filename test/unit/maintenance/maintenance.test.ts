@@ -246,6 +246,15 @@ describe('maintenance', () => {
     },
   );
 
+  it('ends within its duration after a crash, if it was saved while the wall clock was in the future', async () => {
+    host.machine.wallErrorMs += 400 * HOUR;
+    await host.finish(start().maintenance.set({ ...ASK, forMs: HOUR }));
+    host.machine.wallErrorMs -= 400 * HOUR;
+    const { maintenance } = start();
+    await host.pass(HOUR + 10);
+    expect(maintenance.record.on).toBe(false);
+  });
+
   it('is announced before a stalled disk has finished, and the reply says so', async () => {
     host.disk.syncMs = HOUR;
     const { maintenance, tags } = start();

@@ -17,7 +17,7 @@ const KEYS = ['a', 'b', 'c', 'd', 'e'];
 
 export interface SettingsOptions {
   readonly retentionMs?: Millis;
-  /** If true, agents do not announce their copies, as if each had joined through a Serf agent. */
+  /** If true, agents ignore announcements, as if each had joined through a Serf agent. */
   readonly hidesAnnouncements?: boolean;
 }
 
@@ -137,7 +137,7 @@ function countOf(agent: Agent | undefined, counter: string): number {
 
 function withoutAnnouncements(node: FeatureHost): FeatureHost {
   const attachSettings: FeatureHost['cluster']['attachSettings'] = (hooks) =>
-    node.cluster.attachSettings({ ...hooks, announcement: () => '' });
+    node.cluster.attachSettings({ ...hooks, announced() {} });
   const cluster = new Proxy(node.cluster, {
     get(target, key) {
       const value = key === 'attachSettings' ? attachSettings : Reflect.get(target, key);

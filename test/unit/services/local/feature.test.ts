@@ -314,6 +314,15 @@ describe('maintenance of a service', () => {
     await expect(maint({ ...MAINT, service: 'wep' })).rejects.toThrow(/did you mean 'web'/);
   });
 
+  it('ends within its duration after a crash, if it was saved while the wall clock was in the future', async () => {
+    host.machine.wallErrorMs = 400 * HOUR;
+    await (await start(config)).maint({ ...MAINT, service: 'web', forMs: HOUR });
+    host.machine.wallErrorMs = 0;
+    const { health } = await start(config);
+    await host.pass(HOUR + 10);
+    expect(health()['web']).toBe('passing');
+  });
+
   it('outlasts an update of the registration, and ends with the registration', async () => {
     const { health, maint, register, deregister } = await start({});
     await register(WEB);
