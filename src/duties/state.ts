@@ -64,10 +64,11 @@ function parseRestartJson(found: unknown, clock: Clocks): DutyState | undefined 
 function parseLeases(found: object, elapsedMs: number | undefined): ReadonlyMap<string, SavedLease> {
   const leases = new Map<string, SavedLease>();
   for (const [name, lease] of Object.entries(found)) {
-    const { claim, heldForMs } = (lease ?? {}) as Readonly<Record<string, unknown>>;
+    const { claim, voters, heldForMs } = (lease ?? {}) as Readonly<Record<string, unknown>>;
     if (!isLeaseNumber(claim)) continue;
     const isTimed = typeof heldForMs === 'number' && elapsedMs !== undefined;
-    leases.set(name, isTimed ? { claim, heldForMs: heldForMs - elapsedMs } : { claim });
+    const saved = { claim, ...(typeof voters === 'string' && { voters }) };
+    leases.set(name, isTimed ? { ...saved, heldForMs: heldForMs - elapsedMs } : saved);
   }
   return leases;
 }

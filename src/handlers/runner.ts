@@ -82,7 +82,9 @@ export class HandlerRunner implements ProgramRunner {
 
   begin(spec: NamedProgram, work: SupervisedWork, cause: RunCause, attempt: number): ProgramRun {
     const start = { handler: spec.name, cause, attempt, about: work.subject };
-    return recordedRun(this.history, start, () => runSupervised(spec, this.#parts, work));
+    // The owner of a duty has only a fraction of its lease to stop the work.
+    const isUrgent = work.subject === 'duty-lost';
+    return recordedRun(this.history, start, () => runSupervised(spec, this.#parts, work), isUrgent);
   }
 
   async runQuietly(

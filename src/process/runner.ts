@@ -27,18 +27,21 @@ export interface ProgramRunner {
 /**
  * Starts a run, and records the run's start and end in the run history. The run can be stopped even before it has
  * started. Never rejects.
+ *
+ * @param isUrgent true if the run must not wait for its record to reach the disk
  */
 export function recordedRun(
   history: RunHistory,
   start: RunStart,
   begin: () => ProgramRun | Promise<ProgramRun>,
+  isUrgent = false,
 ): ProgramRun {
   const { id, saved } = history.begin(start);
   let run: ProgramRun | undefined;
   let stopped: { readonly graceMs: number; readonly reason: string } | undefined;
   const stopIfRequested = (): void => stopped && run?.stop(stopped.graceMs, stopped.reason);
   const execute = async (): Promise<RunOutcome> => {
-    await saved;
+    await (isUrgent ? undefined : saved);
     if (stopped !== undefined) return plainOutcome(false, `not started because ${stopped.reason}`);
     run = await begin();
     stopIfRequested();

@@ -146,7 +146,7 @@ const BUGS: readonly Mutation[] = [
     name: 'a resumed owner saves the claim of its previous process',
     leaseVariant: 'planned',
     file: `${LEASED}/own-lease.ts`,
-    from: 'this.#proposer?.ticket?.claim ?? this.#claim',
+    from: 'this.#proposer?.ticket ?? this.#claim',
     to: 'this.#claim',
   },
   {

@@ -100,7 +100,7 @@ export class LeasedDuty {
   /** Returns the lease to save for a restart. If `restartAt` is given, the result includes the minimum remaining time. */
   saved(restartAt?: Millis): SavedLease | undefined {
     const { saved, endsAt } = this.#lease;
-    if (this.#saved !== undefined) return { claim: this.#saved.claim };
+    if (this.#saved !== undefined) return { claim: this.#saved.claim, voters: this.#saved.voters };
     if (saved === undefined || restartAt === undefined || !this.#protectsWork) return saved;
     return { ...saved, heldForMs: Math.max(0, endsAt - restartAt) };
   }
@@ -276,7 +276,7 @@ export class LeasedDuty {
     if (duty.phase === 'free') return;
     const heldForMs = (saved.heldForMs ?? 0) - (now - saved.at);
     const isHeld = heldForMs > lease.terms.leaseMs / 2;
-    lease.resume(now, wall, duty.epoch, { claim: saved.claim, heldForMs: isHeld ? heldForMs : 0 });
+    lease.resume(now, wall, duty.epoch, { ...saved, heldForMs: isHeld ? heldForMs : 0 });
     this.#tenure.beginClaim(now, lease.terms.leaseMs / 2);
     if (isHeld && duty.phase === 'claiming') duty.enter('owning', duty.epoch);
   }

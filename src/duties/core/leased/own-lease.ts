@@ -25,6 +25,8 @@ export interface LeaseTransport {
 export interface SavedLease {
   /** The ID of the claim that the voters have granted, or 0 if the lease is based only on heartbeats. */
   readonly claim: number;
+  /** See `LeaseTicket.voters`. */
+  readonly voters?: string | undefined;
   /** The minimum remaining time of the lease. Present only during a planned restart. */
   readonly heldForMs?: Millis;
 }
@@ -41,8 +43,8 @@ export class OwnLease {
   #terms: LeaseTerms = { leaseMs: 0, voters: [] };
   #proposer: Proposer | undefined;
   #basis: 'heartbeats' | 'votes' | undefined;
-  /** The claim ID to save. The ID is kept after the lease expires, because the duty's work may still be running. */
-  #claim = 0;
+  /** The claim to save. It is kept after the lease expires, because the duty's work may still be running. */
+  #claim: SavedLease = { claim: 0 };
   /** The time when this node's last heartbeat expires. The other candidates do not take over before that time. */
   #heartbeatsUntil: Millis = Number.NEGATIVE_INFINITY;
   /**
@@ -91,9 +93,9 @@ export class OwnLease {
   }
 
   get saved(): SavedLease | undefined {
-    return (
-      this.#basis && { claim: this.#basis === 'votes' ? (this.#proposer?.ticket?.claim ?? this.#claim) : 0 }
-    );
+    if (this.#basis !== 'votes') return this.#basis && { claim: 0 };
+    const { claim, voters } = this.#proposer?.ticket ?? this.#claim;
+    return { claim, voters };
   }
 
   /** Returns the configured lease length, or the remaining time of a lease that was extended for a restart. */
@@ -118,20 +120,20 @@ export class OwnLease {
   /** Starts the lease. From now on, this node's claim on the duty ends when the lease ends. */
   begin(now: Millis, basis: 'heartbeats' | 'votes'): void {
     this.#basis = basis;
-    this.#claim = this.#proposer?.ticket?.claim ?? 0;
+    this.#claim = this.#proposer?.ticket ?? { claim: 0 };
     this.recordHeartbeat(now);
   }
 
   /** Continues the lease that this node held before its agent restarted. */
-  resume(now: Millis, wall: Millis, epoch: number, { claim, heldForMs = 0 }: SavedLease): void {
+  resume(now: Millis, wall: Millis, epoch: number, { claim, voters, heldForMs = 0 }: SavedLease): void {
     const proposer = this.#proposer;
     // If the agent restarted with newly configured voters, heartbeats maintain the lease until the voters have granted
     // the lease.
     const isVoted = proposer !== undefined && (claim !== 0 || heldForMs <= 0);
     if (heldForMs > 0) this.#extendedUntil = now + heldForMs;
     this.begin(now, isVoted ? 'votes' : 'heartbeats');
-    this.#claim = isVoted ? claim : 0;
-    if (isVoted) proposer.resume(now, wall, { epoch, claim }, heldForMs);
+    this.#claim = isVoted ? { claim, voters } : { claim: 0 };
+    if (isVoted) proposer.resume(now, wall, { epoch, claim, voters }, heldForMs);
   }
 
   /**

@@ -1,3 +1,6 @@
+import { votersDigestOf } from '../../../api/duties.ts';
+import type { LeaseTicket } from './proposer-types.ts';
+
 /**
  * How many times a restarted proposer asks the voters that have not yet sent a promise. After the last try, the
  * proposer stops trying to keep its old epoch and uses a new epoch.
@@ -38,4 +41,17 @@ export class Promises {
     const mayBeConfirmed = confirmations > 0 && this.#epochs.size < voters && tries < MAX_CONFIRMATION_TRIES;
     return mayBeConfirmed ? undefined : newEpoch;
   }
+}
+
+export function ticketOf(epoch: number, claim: number, voters: readonly string[]): LeaseTicket {
+  return { epoch, claim, voters: votersDigestOf(voters.toSorted()) };
+}
+
+/** Returns the ticket's epoch, unless the voters have changed. The new majority may never have heard of a later holder. */
+export function resumableEpoch(
+  ticket: LeaseTicket | undefined,
+  voters: readonly string[],
+): number | undefined {
+  const isChanged = ticket?.voters !== undefined && ticket.voters !== votersDigestOf(voters.toSorted());
+  return isChanged ? undefined : ticket?.epoch;
 }

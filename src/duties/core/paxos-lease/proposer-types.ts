@@ -16,6 +16,8 @@ export interface ProposerOptions {
 export interface LeaseTicket {
   readonly epoch: number;
   readonly claim: number;
+  /** The digest of the voters that granted the lease. Older releases did not save it. */
+  readonly voters?: string | undefined;
 }
 
 export interface OpenRequest {
@@ -27,3 +29,5 @@ export interface OpenRequest {
    */
   readonly step: number | undefined;
 }
+
+export type Stage = 'idle' | 'preparing' | 'proposing' | 'holding';

@@ -1,8 +1,8 @@
 import type { Millis } from '../../../base/machine.ts';
 import { Grants, USABLE_LEASE_SHARE } from './grants.ts';
 import { type LeaseReply, type LeaseRequest, MAX_LEASE_MS, MAX_LEASE_NUMBER } from './messages.ts';
-import { Promises } from './promises.ts';
-import type { LeaseTicket, OpenRequest, ProposerOptions } from './proposer-types.ts';
+import { Promises, resumableEpoch, ticketOf } from './promises.ts';
+import type { LeaseTicket, OpenRequest, ProposerOptions, Stage } from './proposer-types.ts';
 import { Releases } from './releases.ts';
 import { VoterReports } from './voter-reports.ts';
 
@@ -19,8 +19,6 @@ const MAX_OPEN_REQUESTS = 64;
  * voters with slow disks could never catch up with a proposer that keeps starting again.
  */
 const MAX_WRITE_WAIT_MS: Millis = 30_000;
-
-type Stage = 'idle' | 'preparing' | 'proposing' | 'holding';
 
 /**
  * The proposer of PaxosLease for one duty. This member holds the lease while `now < heldUntil`. After `acquire`, the
@@ -97,7 +95,7 @@ export class Proposer {
   }
 
   get ticket(): LeaseTicket | undefined {
-    return this.#stage === 'holding' ? { epoch: this.#epoch, claim: this.#claim } : undefined;
+    return this.#stage === 'holding' ? ticketOf(this.#epoch, this.#claim, this.#voters) : undefined;
   }
 
   holds(now: Millis): boolean {
@@ -231,7 +229,8 @@ export class Proposer {
   #onPromise(now: Millis, voter: string, highestEpoch: number): void {
     this.#promises.add(voter, highestEpoch);
     const newEpoch = Math.max(Math.floor(now + this.#wallOffset), this.#highestEpoch + 1);
-    const epoch = this.#promises.epoch(this.#voters.length, this.#resumed?.epoch, newEpoch, this.#retries);
+    const keptEpoch = resumableEpoch(this.#resumed, this.#voters);
+    const epoch = this.#promises.epoch(this.#voters.length, keptEpoch, newEpoch, this.#retries);
     if (epoch === undefined) return;
     this.#epoch = epoch;
     this.#enter('proposing');

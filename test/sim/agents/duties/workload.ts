@@ -68,11 +68,14 @@ export class DutyWorkload implements Workload {
     this.monitor.hasIncreasingEpochs = mode === 'voters';
     this.commands = {
       'duty: move': () => void pick(random, this.candidates).call('duty-take', { name: DUTY }).catch(ignore),
-      'duty: drain the candidates': (_host, forMs) => this.#drain(forMs),
-      'duty: failing script': (host, forMs) => {
-        this.#failsUntil.set(host, stage.world.now + forMs);
-        stage.endAfter(forMs, ignore);
-      },
+      // These two commands leave the duty without an owner most of the time, so only some seeds use them.
+      ...(random.below(3) === 0 && { 'duty: drain the candidates': (_host, forMs) => this.#drain(forMs) }),
+      ...(random.below(3) === 0 && {
+        'duty: failing script': (host, forMs) => {
+          this.#failsUntil.set(host, stage.world.now + forMs);
+          stage.endAfter(forMs, ignore);
+        },
+      }),
       ...(mode === 'voters' && { 'duty: changed terms': (host, forMs) => this.changeTerms(host, forMs) }),
     };
   }
@@ -158,7 +161,10 @@ export class DutyWorkload implements Workload {
     const isSlow = event === 'handover' && random.below(4) === 0;
     if (event !== 'acquired') this.#slowHosts[isSlow ? 'add' : 'delete'](host);
     const isFailing = event === 'acquired' && world.now < (this.#failsUntil.get(host) ?? 0);
-    return { tookMs: upTo(random, isSlow ? [MAX_HANDOVER_MS] : [5, MAX_SCRIPT_MS]), code: isFailing ? 1 : 0 };
+    return {
+      tookMs: upTo(random, isSlow ? [MAX_HANDOVER_MS] : [5, MAX_SCRIPT_MS, MAX_SCRIPT_MS]),
+      code: isFailing ? 1 : 0,
+    };
   }
 
   /** Puts the candidates into maintenance at about the same time, as a job with `-batch` does. */

@@ -1,5 +1,6 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { Random } from '../../../../src/base/random.ts';
+import { decodeLeaseReply } from '../../../../src/duties/core/paxos-lease/messages.ts';
 import type { VoterState } from '../../../../src/duties/core/paxos-lease/voter.ts';
 import { VoterService } from '../../../../src/duties/core/paxos-lease/voter-service.ts';
 import type { World } from '../../../../src/sim/world/world.ts';
@@ -23,6 +24,8 @@ export class Host {
   terms: LeaseTerms;
   wallErrorMs: Millis = 0;
   isDiskBroken = false;
+  /** True once the voter has sent a grant that was not on its disk. */
+  hasGrantedUnsaved = false;
   /** The longest time that a write of the votes takes. */
   writeMs: Millis = 1;
   /** Adds a line to the trace. */
@@ -97,7 +100,18 @@ export class Host {
         onEnd(!this.isDiskBroken);
       });
     };
-    const parts = { direct: this.node.direct, now: () => this.now, state: restartState ?? this.#votes, save };
+    const { direct } = this.node;
+    const send: typeof direct.send = (member, topic, payload) => {
+      const { vote, claim } = decodeLeaseReply(payload) ?? {};
+      if (vote === 'accepted' && this.#votes?.votes[0]?.claim !== claim) this.hasGrantedUnsaved = true;
+      direct.send(member, topic, payload);
+    };
+    const parts = {
+      direct: { ...direct, send },
+      now: () => this.now,
+      state: restartState ?? this.#votes,
+      save,
+    };
     this.#voter = new VoterService(parts);
     this.candidate?.start();
   }

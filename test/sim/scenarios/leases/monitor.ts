@@ -2,7 +2,7 @@ import type { Millis } from '../../../../src/base/machine.ts';
 import type { Host } from './host.ts';
 
 export interface Violation {
-  readonly check: 'one-holder' | 'increasing-epochs' | 'recovery';
+  readonly check: 'one-holder' | 'increasing-epochs' | 'durable-votes' | 'recovery';
   readonly text: string;
 }
 
@@ -28,6 +28,8 @@ export class Monitor {
     let holder: Host | undefined;
     let epoch = 0;
     for (const host of this.#hosts) {
+      if (host.hasGrantedUnsaved)
+        this.fail('durable-votes', `${host.name} has sent a grant before saving it`);
       const actingEpoch = host.candidate?.actingEpoch ?? 0;
       if (actingEpoch === 0) continue;
       if (holder !== undefined)

@@ -96,6 +96,16 @@ describe('a proposer', () => {
     expect([proposer.epoch, proposer.heldUntil]).toEqual([500, 2_190]);
   });
 
+  it('does not keep a resumed epoch that other voters have granted', () => {
+    const add = rig();
+    const [before, after] = [add('a'), add('a')];
+    before.acquire(0);
+    after.proposer.configure(100, ['v1'], 2_000);
+    after.proposer.resume(100, 900, before.proposer.ticket as LeaseTicket);
+    for (const now of [100, 300]) after.deliver(now);
+    expect(after.proposer.epoch).toBeGreaterThanOrEqual(900);
+  });
+
   it('does not revive a lease that has run out', () => {
     const { proposer, deliver, acquire } = rig()('a');
     acquire(0);
