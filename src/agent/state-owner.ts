@@ -49,7 +49,7 @@ export function ownDisk(disk: Disk, name: string, wall: number, warn: (text: str
   const entries = [...foreign()].sort();
   const moved = entries.length === 0 ? 'nothing' : `${entries.join(', ')} in '${disk.path}/${target}'`;
   warn(
-    `State directory '${disk.path}' belongs to node ${owner}, but this node is ${name}. The agent does not adopt the maintenance, registrations, runs, duties or votes of the other node, and sets aside ${moved}. If this host is not a clone, stop the agent, move the files back and use the old node name.`,
+    `State directory '${disk.path}' belongs to node ${owner}, but this node is ${name}. The agent does not adopt the maintenance, registrations, runs, duties or votes of the other node, and sets aside ${moved}. If the name changed by mistake, stop the agent, move the files back, delete ${OWNER_FILE} and start the agent as ${owner}.`,
   );
   let isClaimed = false;
   let claiming: Promise<void> | undefined;

@@ -35,6 +35,12 @@ describe('ownDisk', () => {
     ]);
   });
 
+  it('includes the file with the new name in the steps that undo a rename', () => {
+    expect(directoryOf('web1').host.warnings).toEqual([
+      expect.stringContaining('move the files back, delete node.json and start the agent as web1'),
+    ]);
+  });
+
   it('hides that state on a read-only disk, and does not mix new state with it', async () => {
     const { host, disk } = directoryOf('web1');
     const vote = () => host.finish(disk.write('votes.json', bytesOfText('{"own": true}'), LIVE));
