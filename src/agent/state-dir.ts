@@ -9,6 +9,7 @@ import { refuseUntrustedPath } from '../system/safe-path.ts';
 import { repeat } from '../system/timers.ts';
 
 const LOCK_NAME = 'agent.lock';
+const PROBE_NAME = 'restart.lock';
 
 /** Interval between attempts to use an unavailable directory. */
 const RETRY_MS = 30_000;
@@ -48,6 +49,19 @@ export async function lockStateDirectory(path: string, warn: (text: string) => v
       `${why}; no state is saved until the directory is usable; the agent retries every ${RETRY_MS / 1_000}s`,
     );
     return lockLater(path, file, warn);
+  }
+}
+
+/**
+ * Creates, writes and removes a file, as a restart does with the lock file and the RPC socket. Resolves when the disk has
+ * answered, even with an error, because an agent can start on a full or read-only disk.
+ */
+export async function probeStateDirectory(path: string): Promise<void> {
+  try {
+    refuseUntrustedPath(path);
+    await (await lockFile(join(path, PROBE_NAME), path, 0))?.release();
+  } catch {
+    // The new process reports the error.
   }
 }
 

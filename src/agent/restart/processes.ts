@@ -1,5 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import { FORWARDED_SIGNALS } from '../signals.ts';
+import { probeStateDirectory } from '../state-dir.ts';
 import { launcher, RESTART_VARIABLE } from './launch.ts';
 import { type FromSupervisor, Supervisor, type ToSupervisor } from './supervisor.ts';
 
@@ -25,6 +26,8 @@ export interface RestartProcesses {
   /** The connection to the old process that this process replaces. Undefined after an ordinary start. */
   readonly predecessor: Partner | undefined;
   spawn(): Successor;
+  /** Resolves when the state directory is responsive enough for a new process to start. Never rejects. */
+  probeDisk?(stateDir: string): Promise<void>;
 }
 
 /** Connects this process to the supervisor. In the original process, the supervisor is an object in the same process. */
@@ -34,6 +37,7 @@ export class AgentProcesses implements RestartProcesses {
   onSignal: (name: NodeJS.Signals) => void = () => undefined;
   readonly #supervisor: Supervisor | undefined;
   #inbox = new Inbox();
+  #probe: Promise<void> | undefined;
 
   constructor(isSingleExecutable: boolean) {
     const isSuccessor = process.env[RESTART_VARIABLE] !== undefined && process.send !== undefined;
@@ -63,6 +67,14 @@ export class AgentProcesses implements RestartProcesses {
       promote: () => this.#send({ type: 'promote' }),
       cancel: () => this.#send({ type: 'cancel' }),
     };
+  }
+
+  probeDisk(stateDir: string): Promise<void> {
+    // Repeated restarts share a stalled probe, because each probe occupies a thread.
+    this.#probe ??= probeStateDirectory(stateDir).finally(() => {
+      this.#probe = undefined;
+    });
+    return this.#probe;
   }
 
   /** Returns the exit code of this process. After a restart, the original process waits until the last agent exits. */

@@ -10,6 +10,8 @@ import type { RestartProcesses, Successor } from './processes.ts';
 
 /** How long the new process may take for each step of its startup. */
 const MAX_STEP_MS = 30_000;
+/** The probe and the handover, which waits for the disk about as long, must both fit into a duty's extended lease. */
+const MAX_PROBE_MS = 3_500;
 /** How often reloads may make one restart replace its new process. */
 const MAX_RESPAWNS = 10;
 
@@ -141,7 +143,8 @@ export class Restart implements Feature {
     let waiting = await this.#validate(spawn());
     onValidated?.();
     let respawns = 0;
-    for (const feature of this.#parts.features()) {
+    const disk = { prepareRestart: () => this.#refuseStalledDisk() };
+    for (const feature of [...this.#parts.features(), disk]) {
       cancelled.throwIfAborted();
       await Promise.race([waiting.lost, feature.prepareRestart?.()]);
       // A process reads its configuration once, so a reload needs a new process.
@@ -154,6 +157,18 @@ export class Restart implements Feature {
     cancelled.throwIfAborted();
     this.#stage = 'prepared';
     return waiting;
+  }
+
+  /** On a stalled disk, the handover would hang while neither process runs, and nothing would stop the work of a duty. */
+  async #refuseStalledDisk(): Promise<void> {
+    const { processes, clock } = this.#parts;
+    const path = this.#started.values.state_dir;
+    if (path === '' || processes?.probeDisk === undefined) return;
+    const answered = processes.probeDisk(path).then(() => true);
+    if (await within(clock, MAX_PROBE_MS, answered)) return;
+    throw refusal(
+      `state directory '${path}' did not respond within ${MAX_PROBE_MS / 1_000}s, so the new process could not start in time. Check the disk, and then try again.`,
+    );
   }
 
   /** Waits until the new process has accepted the configuration. */

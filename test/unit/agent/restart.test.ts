@@ -1,6 +1,6 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { invokedPath } from '../../../src/agent/restart/launch.ts';
 import { Restart, type RestartParts } from '../../../src/agent/restart/restart.ts';
 import { signalDeduplicator } from '../../../src/agent/signals.ts';
@@ -12,7 +12,11 @@ const VALIDATED = { type: 'validated', identity: 'web at 10.0.0.1:7946' };
 const never = <T>(): Promise<T> => new Promise(() => undefined);
 
 /** A restart whose new processes send the given first messages, one each, and then wait. */
-function restartWith(firsts: object[], prepareRestart: NonNullable<Feature['prepareRestart']>) {
+function restartWith(
+  firsts: object[],
+  prepareRestart: NonNullable<Feature['prepareRestart']>,
+  probeDisk = async (): Promise<void> => undefined,
+) {
   const successors = firsts.map((first) => {
     const messages = [first];
     return {
@@ -24,12 +28,12 @@ function restartWith(firsts: object[], prepareRestart: NonNullable<Feature['prep
   });
   const unused = [...successors];
   const feature = { operations: {}, prepareRestart: vi.fn(prepareRestart), cancelRestart: vi.fn() };
-  const config = { nodeName: 'web', bind: { ip: '10.0.0.1', port: 7946 } };
+  const config = { nodeName: 'web', bind: { ip: '10.0.0.1', port: 7946 }, values: { state_dir: '/state' } };
   const restart = new Restart({
     clock: SYSTEM_CLOCK,
     log: { write: vi.fn() },
     config: () => config,
-    processes: { predecessor: undefined, spawn: () => unused.shift() },
+    processes: { predecessor: undefined, spawn: () => unused.shift(), probeDisk },
     features: () => [feature],
   } as unknown as RestartParts);
   return { restart, successor: successors[0], successors, feature };
@@ -49,6 +53,19 @@ describe('Restart', () => {
   it('resumes the features if a feature rejects', async () => {
     const { restart, feature } = restartWith([VALIDATED], () => Promise.reject(new Error('no lease')));
     await expect(restart.operations.restart()).rejects.toThrow(/no lease.*keeps running/s);
+    expect(feature.cancelRestart).toHaveBeenCalledOnce();
+  });
+
+  it('keeps running if the state directory is stalled', async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { restart, successor, feature } = restartWith([VALIDATED], async () => undefined, never);
+    const refused = expect(restart.operations.restart()).rejects.toThrow(
+      /'.state' did not respond.*keeps running/s,
+    );
+    await vi.advanceTimersByTimeAsync(5_000);
+    await refused;
+    expect(successor.promote).not.toHaveBeenCalled();
     expect(feature.cancelRestart).toHaveBeenCalledOnce();
   });
 
