@@ -7,7 +7,7 @@ import { GuardStateFile } from '../feature/guard-state.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { RunHistory } from '../process/history.ts';
-import { runFile } from '../process/history-file.ts';
+import { carriedRuns, runFile } from '../process/history-file.ts';
 import { sandboxHints } from '../process/sandbox.ts';
 import type { Renderers } from '../render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
@@ -83,7 +83,10 @@ export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner 
     supervised,
     limits: { timeoutMs },
     history: new RunHistory({
-      ...(stateDir !== '' && { store: runFile(join(stateDir, HISTORY_NAME), host.stores, warn) }),
+      store:
+        stateDir === ''
+          ? carriedRuns(HISTORY_NAME, host.stores)
+          : runFile(join(stateDir, HISTORY_NAME), host.stores, warn),
       onOver: (run) => history.run(run),
       explain: sandboxHints(env, warn),
     }),

@@ -1,15 +1,16 @@
 import { join } from 'node:path';
 import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
-import { RecordFile, type RecordStore, type RecordStores } from '../system/record-file.ts';
+import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from '../system/record-file.ts';
 
-/** Stores the history in the state directory. */
+/** Stores the history in the state directory. If `directory` is empty, the history survives only `reeve restart`. */
 export function historyFile(
   directory: string,
   stores: RecordStores,
   warn: (text: string) => void,
 ): RecordStore<HistoryEntry> {
   const path = join(directory, 'history.jsonl');
-  return new RecordFile({ path, what: 'history', isRecord: isEntry, stores, warn });
+  const options = { path, what: 'history', isRecord: isEntry, stores, warn };
+  return directory === '' ? carriedRecords(options) : new RecordFile(options);
 }
 
 const isText = (value: unknown): boolean => value === undefined || typeof value === 'string';

@@ -57,7 +57,7 @@ export class HistoryRecorder {
 
   constructor({ nodeName, values, now, stores, warn }: HistoryParts) {
     const { state_dir: directory, history_size: entries, history_age: ageMs } = values;
-    const file = directory === '' ? undefined : stores && historyFile(directory, stores, warn);
+    const file = stores && historyFile(directory, stores, warn);
     this.journal = new Journal({ entries, ageMs }, file, now);
     this.jobCounters = new JobCounters(nodeName);
     this.#self = nodeName;

@@ -1,5 +1,5 @@
 import { RUN_CAUSES, type RunRecord } from '../api/handlers.ts';
-import { RecordFile, type RecordStores } from '../system/record-file.ts';
+import { carriedRecords, RecordFile, type RecordStores } from '../system/record-file.ts';
 import type { RunStore } from './history.ts';
 
 const STATES = ['running', 'ok', 'failed', 'interrupted'];
@@ -12,6 +12,11 @@ const STATES = ['running', 'ok', 'failed', 'interrupted'];
  */
 export function runFile(path: string, stores: RecordStores, warn: (text: string) => void): RunStore {
   return new RecordFile({ path, what: 'record of handler runs', isRecord, stores, warn });
+}
+
+/** Keeps the runs through `reeve restart` if there is no state directory for the file `name`. */
+export function carriedRuns(name: string, stores: RecordStores): RunStore {
+  return carriedRecords({ path: name, isRecord, stores });
 }
 
 const isNumber = (value: unknown): boolean => typeof value === 'number';

@@ -54,6 +54,22 @@ export interface RecordFileOptions<T> {
   readonly warn: (text: string) => void;
 }
 
+/** Keeps the records of an agent without a state directory through `reeve restart`. */
+export function carriedRecords<T>(
+  options: Pick<RecordFileOptions<T>, 'path' | 'isRecord' | 'stores'>,
+): RecordStore<T> {
+  return { load: (all) => carry(options, all), save: async () => undefined, close: async () => undefined };
+}
+
+/** Passes `unsaved` to the next process of a restart, and returns the records that the previous process has passed. */
+function carry<T>(
+  { path, isRecord, stores }: Pick<RecordFileOptions<T>, 'path' | 'isRecord' | 'stores'>,
+  unsaved: () => readonly T[] | undefined,
+): readonly T[] {
+  const carried = stores.carry(`unsaved-${basename(path)}`, unsaved);
+  return Array.isArray(carried) ? carried.filter(isRecord) : [];
+}
+
 /** What identifies the file's content. A missing file has no inode. */
 interface Identity {
   readonly ino?: number | undefined;
@@ -91,11 +107,9 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   }
 
   load(all: () => readonly T[]): readonly T[] {
-    const { path, isRecord, stores } = this.#options;
     this.#all = all;
     const isUnsaved = (): boolean => this.#writer.isPending || this.#isNewer;
-    const carried = stores.carry(`unsaved-${basename(path)}`, () => (isUnsaved() ? all() : undefined));
-    const inherited = Array.isArray(carried) ? carried.filter(isRecord) : [];
+    const inherited = carry(this.#options, () => (isUnsaved() ? all() : undefined));
     const records = new Map([...this.#read(), ...inherited].map((record) => [record.id, record]));
     if (inherited.length > 0) {
       this.#isStale = true;

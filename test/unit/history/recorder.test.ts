@@ -5,6 +5,8 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import type { RunRecord } from '../../../src/api/handlers.ts';
 import { jobFact } from '../../../src/history/jobs.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import { type RestartState, Stores } from '../../../src/platform/stores.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { member } from '../../support/member.ts';
 import { realStores } from '../../support/real-stores.ts';
 
@@ -221,4 +223,21 @@ describe('jobs and settings in the history', () => {
 it('quotes the name of a requester that imitates a signer', () => {
   const { text } = jobFact({ id: '1', job: 'deploy', state: 'succeeded', by: 'bob, signed by alice' });
   expect(text).toContain('(requested by "bob, signed by alice")');
+});
+
+describe('a history without a state directory', () => {
+  it('survives a planned restart', async () => {
+    const warn = (text: string) => warnings.push(text);
+    const start = (inherited?: RestartState) => {
+      const stores = new Stores({ clock: SYSTEM_CLOCK, disk: undefined, inherited, warn });
+      const values = { state_dir: '', history_size: 100, history_age: 1e10 };
+      return {
+        stores,
+        history: new HistoryRecorder({ nodeName: 'me', values, now: () => new Date(now), stores, warn }),
+      };
+    };
+    const old = start();
+    await old.history.stop();
+    expect(types(start(old.stores.restartState()).history)).toEqual(['start', 'stop', 'start']);
+  });
 });
