@@ -148,11 +148,11 @@ export class Writer {
 
   /** Logs only the beginning and the end of a series of failures. */
   #record(failure: Unsaved): void {
-    const { warn, report, path } = this.#parts;
+    const { warn, path } = this.#parts;
     const wasFailing = this.#failure !== undefined;
     this.#failure = failure;
     this.#retryMs = wasFailing ? Math.min(2 * this.#retryMs, MAX_RETRY_MS) : MIN_RETRY_MS;
-    if (failure === undefined && wasFailing) warn(`Saved ${report.subject} in '${path}' after a failure`);
+    if (failure === undefined && wasFailing) warn(`File '${path}' has no unsaved changes any more`);
     if (failure !== undefined && !wasFailing)
       warn(`The agent ${this.#describe(failure)}. It keeps retrying.`);
   }

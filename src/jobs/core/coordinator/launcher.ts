@@ -86,7 +86,7 @@ export class Launcher {
     const context = this.#context;
     const { deadlines, run } = context;
     const problem = (): string =>
-      `the run's progress is recorded on several members, and too few of them answer (missing: ${this.witnesses.missing.join(', ')})`;
+      `the run's progress is recorded on several members, and too few of them answer or can write to their disk (missing: ${this.witnesses.missing.join(', ')})`;
     if (this.witnesses.missing.length === 0 || activeTargets > this.#reserved.length)
       deadlines.cancel('witnesses');
     else if (deadlines.at('witnesses') === undefined) {
