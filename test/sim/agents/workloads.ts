@@ -1,4 +1,5 @@
 import { DutyWorkload } from './duties/workload.ts';
+import { jobWorkload } from './jobs/workload.ts';
 import { maintenanceWorkload } from './maintenance.ts';
 import { ServicesWorkload } from './services/workload.ts';
 import { SettingsWorkload } from './settings/workload.ts';
@@ -10,4 +11,5 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   settings: (stage) => new SettingsWorkload(stage),
   services: (stage) => new ServicesWorkload(stage),
   maintenance: maintenanceWorkload,
+  jobs: jobWorkload,
 };

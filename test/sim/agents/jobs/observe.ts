@@ -16,7 +16,7 @@ function wrap<T, K extends keyof T>(owner: T, name: K, around: (inner: T[K]) => 
 
 /** Must be called before the agent continues its runs. */
 export function observeNode(host: JobHost, agent: Agent, node: FeatureHost): void {
-  const { monitor, balancer } = host.scene;
+  const { monitor } = host.scene;
   host.node = node;
   monitor.agentStarts(host);
   wrap(node.history, 'job', (inner) => (change) => {
@@ -24,11 +24,15 @@ export function observeNode(host: JobHost, agent: Agent, node: FeatureHost): voi
     if (change.node === host.name) monitor.targetReports(host, change.id, change.state as TargetState);
     else if (change.state === 'started' || change.state === 'resumed') follow(host, agent, change.id);
   });
-  node.services.onChange(() => {
-    const member = node.cluster.directory.member(balancer.host.name);
-    if (member !== undefined && member.status !== 'alive' && isInMaintenance(member))
-      monitor.balancerIsExcused(host);
-  });
+  node.services.onChange(() => noteExcusedBalancer(host));
+}
+
+/** A drain does not wait for a balancer that has gone down in maintenance mode. */
+function noteExcusedBalancer(host: JobHost): void {
+  const { monitor, balancer } = host.scene;
+  const member = host.node?.cluster.directory.member(balancer.host.name);
+  if (member !== undefined && member.status !== 'alive' && isInMaintenance(member))
+    monitor.balancerIsExcused(host);
 }
 
 export function observeFeatures(host: JobHost, agent: Agent): void {
@@ -59,6 +63,7 @@ export function observeFeatures(host: JobHost, agent: Agent): void {
     return keepingOperator(inner);
   });
   wrap(drain.service, 'awaitDrained', (inner) => (peers, options) => {
+    noteExcusedBalancer(host);
     const drained = inner(peers, options);
     drained.catch(() => options.signal.aborted || monitor.drainFails(host));
     return drained;
