@@ -34,8 +34,10 @@ export class Confirmation {
     if (result === 'unsupported') this.settle(member, result);
     else if (result.copy.hasSeen(this.#entry)) {
       const state = this.#stateIn(result.copy);
-      if (state === 'superseded' || (result.savedSeq ?? Infinity) >= this.#entry.seq)
-        this.settle(member, state);
+      const isSaved = (result.savedSeq ?? Infinity) >= this.#entry.seq;
+      // A request from before this process's first write did not ask about the write.
+      if (state !== 'superseded' && result.writer !== this.#entry.writer) return;
+      if (state === 'superseded' || isSaved) this.settle(member, state);
       else if (this.#pending.has(member)) this.#states.set(member, 'unsaved');
     }
     // If this member has discarded its copy, the peer will never see the write.

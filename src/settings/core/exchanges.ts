@@ -12,6 +12,8 @@ export const MAX_CONCURRENT_EXCHANGES = 16;
 export interface PeerState {
   readonly copy: Copy;
   readonly isCurrent: boolean;
+  /** The writer ID in the request. The reply does not say whether the writes of another writer are saved. */
+  readonly writer: string;
   /** See `SyncMessage.savedSeq`. */
   readonly savedSeq: number | undefined;
 }
@@ -80,7 +82,7 @@ export class Exchanges {
       }
       receive(now, reply);
       if (!sendsCopy && copy !== sent && copy.digest !== replica.copy.digest) this.#send(member, true);
-      else this.#finish(now, member, { copy, isCurrent: reply.isCurrent, savedSeq: reply.savedSeq });
+      else this.#finish(now, member, { copy, isCurrent: reply.isCurrent, writer, savedSeq: reply.savedSeq });
     });
   }
 

@@ -77,10 +77,11 @@ export class ServicesWorkload implements Workload {
   readonly #highest = new WeakMap<Agent, Map<Host, number>>();
   /** The ports that each host announces. */
   readonly #announced = new Map<Host, readonly number[]>();
-  /** For each port that is no longer announced, the highest port that existed at that time. */
+  /** For each port that is no longer announced, the highest port that its host had announced before. */
   readonly #removed = new Map<number, number>();
   /** The ports that a host has announced again, because it had not saved their removal. */
   readonly #revived = new Set<number>();
+  readonly #highestAnnounced = new Map<Host, number>();
   #lastPort = 1_024;
 
   constructor(stage: Stage) {
@@ -208,9 +209,11 @@ export class ServicesWorkload implements Workload {
     const { host } = agent;
     const ports = listed(agent, host).map(({ port }) => port);
     const before = this.#announced.get(host) ?? [];
-    if (ports.length === 0 || agent.isExiting) return;
+    if (ports.length === 0) return;
+    const highest = this.#highestAnnounced.get(host) ?? 0;
+    this.#highestAnnounced.set(host, Math.max(highest, ...ports));
     this.#announced.set(host, ports);
-    for (const port of before) if (!ports.includes(port)) this.#removed.set(port, this.#lastPort);
+    for (const port of before) if (!ports.includes(port)) this.#removed.set(port, highest);
     for (const port of ports) if (this.#removed.has(port)) this.#revived.add(port);
     this.#siteOf(host).ledger.audit();
   }

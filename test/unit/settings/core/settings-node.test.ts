@@ -121,6 +121,18 @@ describe('the settings protocol', () => {
     expect(result).toEqual({ h0: 'confirmed', h1: 'confirmed', h2: state });
   });
 
+  it('does not take the reply to a request from before its first write as a confirmation', () => {
+    const { net, nodes, pass, write } = nodesOf(2);
+    net.stuck.set('h1', Copy.EMPTY);
+    nodes[0].lookUp(0);
+    const result = write(nodes[0], '1');
+    // The write reaches the peer through another member, before the request does.
+    const { copy } = nodes[0].replica;
+    nodes[1].replica.receive(0, { digest: copy.digest, age: 0, isCurrent: true, copy });
+    pass(6_000);
+    expect(result).toEqual({ h0: 'confirmed', h1: 'unsaved' });
+  });
+
   it('passes an unsaved copy to an older release that asks for it', () => {
     const { net, nodes, pass, write, values } = nodesOf(2);
     net.older.add('h0');
