@@ -1,11 +1,20 @@
+import type { HealthProblem } from '../api/health.ts';
 import * as s from '../api/schema.ts';
 import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
-import { STATE_VERSION, versionedLine, versionOf, withoutVersion } from '../system/state-file.ts';
+import {
+  describeNewerFile,
+  STATE_VERSION,
+  versionedLine,
+  versionOf,
+  withoutVersion,
+} from '../system/state-file.ts';
 import type { Disk } from './disk.ts';
 import type { Unsaved, WriteReport, Writer } from './writer.ts';
+
+const NEWER = 'a newer release wrote the file';
 
 /** The writes that a restart passes to the next process. A file without `base64` is to be removed. */
 const UNSAVED_FILES = s.list(
@@ -24,6 +33,7 @@ export type JsonFile<T> =
 export interface FilesParts {
   readonly disk: Disk | undefined;
   readonly writer: (path: string, report: WriteReport) => Writer;
+  readonly warn: (text: string) => void;
 }
 
 interface PendingFile {
@@ -40,6 +50,8 @@ interface PendingFile {
 export class StateFiles {
   readonly #parts: FilesParts;
   readonly #pending = new Map<string, PendingFile>();
+  /** The files that a newer release wrote, by name. */
+  readonly #newer = new Map<string, HealthProblem>();
 
   /** @param inherited the result of `restartState` in the previous process */
   constructor(parts: FilesParts, inherited: unknown) {
@@ -62,7 +74,20 @@ export class StateFiles {
 
   /** Returns undefined if the file does not exist. `parse` returns undefined for invalid content. Never throws. */
   readJson<T>(name: string, parse: (json: unknown) => T | undefined): JsonFile<T> | undefined {
-    return parseFile(() => this.read(name), parse);
+    const found = parseFile(() => this.read(name), parse);
+    const version = newerVersionOf(found);
+    if (version !== undefined && !this.#newer.has(name)) {
+      const { text, next } = describeNewerFile({ path: this.pathOf(name), version });
+      this.#parts.warn(`The ${text}. To fix this, ${next}`);
+      this.#newer.set(name, { what: 'state', severity: 'warning', text, next });
+    }
+    return found;
+  }
+
+  /** Reports the files of newer releases that `readJson` has found and that are still there, by path. */
+  newerProblems(): Map<string, HealthProblem> {
+    for (const name of this.#newer.keys()) if (!isNewer(this.#parts.disk, name)) this.#newer.delete(name);
+    return new Map([...this.#newer].map(([name, problem]) => [this.pathOf(name), problem]));
   }
 
   /** Returns the sorted names of the entries in a directory. Throws if the directory cannot be read. */
@@ -128,12 +153,20 @@ export function parseFile<T>(
     if (bytes === undefined) return undefined;
     const json = jsonIn(textOfBytes(bytes));
     const version = versionOf(json);
-    if (version > STATE_VERSION) return { reason: 'a newer release wrote the file', newerVersion: version };
+    if (version > STATE_VERSION) return { reason: NEWER, newerVersion: version };
     const value = parse(withoutVersion(json));
     return value === undefined ? { reason: 'the file is damaged' } : { value };
   } catch (error) {
     return { reason: messageOf(error) };
   }
+}
+
+function newerVersionOf(file: JsonFile<unknown> | undefined): number | undefined {
+  return file !== undefined && 'reason' in file ? file.newerVersion : undefined;
+}
+
+function isNewer(disk: Disk | undefined, name: string): boolean {
+  return name.endsWith('.json') && newerVersionOf(parseFile(() => disk?.read(name), Boolean)) !== undefined;
 }
 
 /**
@@ -146,8 +179,6 @@ export async function writeUnlessNewer(
   bytes: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const found = name.endsWith('.json') ? parseFile(() => disk.read(name), Boolean) : undefined;
-  if (found !== undefined && 'reason' in found && found.newerVersion !== undefined)
-    throw new Error(found.reason);
+  if (isNewer(disk, name)) throw new Error(NEWER);
   await (bytes === undefined ? disk.remove(name) : disk.write(name, bytes, signal));
 }

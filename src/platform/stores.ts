@@ -1,9 +1,8 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { Millis } from '../base/machine.ts';
-import { describeNewerFile } from '../system/state-file.ts';
 import { type Clock, within } from './clock.ts';
 import type { Disk } from './disk.ts';
-import { jsonBytes, parseFile, StateFiles, writeUnlessNewer } from './files.ts';
+import { jsonBytes, StateFiles, writeUnlessNewer } from './files.ts';
 import { type Unsaved, type WriteReport, Writer } from './writer.ts';
 
 /** The key under which the restart state holds the unsaved writes of `StateFiles`. */
@@ -64,13 +63,11 @@ export class Stores {
   readonly #closed = new AbortController();
   readonly #pending = new Set<Writer>();
   readonly #carried = new Map<string, () => unknown>();
-  /** The files that a newer release wrote, by path. */
-  readonly #newer = new Map<string, () => HealthProblem | undefined>();
 
   constructor(parts: StoresParts) {
     this.#parts = parts;
     const inherited = this.carry(FILES_KEY, () => this.files.restartState());
-    this.files = new StateFiles({ disk: parts.disk, writer: (...file) => this.writer(...file) }, inherited);
+    this.files = new StateFiles({ ...parts, writer: (...file) => this.writer(...file) }, inherited);
   }
 
   get hasDirectory(): boolean {
@@ -136,11 +133,10 @@ export class Stores {
 
   /** Reports the files of newer releases, and one file for each subject that cannot be saved. */
   problems(): readonly HealthProblem[] {
-    const problems = new Map<string, HealthProblem | undefined>();
-    for (const [path, problem] of this.#newer) problems.set(path, problem());
+    const problems = this.files.newerProblems();
     for (const { problem, path, subject } of this.#pending)
-      if (problem !== undefined && problems.get(path) === undefined) problems.set(subject, problem);
-    return [...problems.values()].filter((problem) => problem !== undefined);
+      if (problem !== undefined && !problems.has(path)) problems.set(subject, problem);
+    return [...problems.values()];
   }
 
   /** Tries to finish all writes, for at most `limitMs`. */
@@ -168,24 +164,12 @@ export class Stores {
   }
 
   #read<T>({ file, subject, parse, ifUnreadable }: StoreSpec<T>): T | undefined {
-    const { disk, warn } = this.#parts;
-    const path = this.files.pathOf(file);
-    const read = () =>
-      parseFile(
-        () => disk?.read(file),
-        (json) => parse(json, false),
-      );
-    const found = read();
+    const found = this.files.readJson(file, (json) => parse(json, false));
     if (found === undefined || 'value' in found) return found?.value;
-    if (found.newerVersion === undefined) {
-      warn(`Cannot read ${subject} from '${path}': ${found.reason}. ${ifUnreadable}`);
-      return undefined;
-    }
-    const { text, next } = describeNewerFile({ path, version: found.newerVersion });
-    warn(`The ${text}. To fix this, ${next}`);
-    this.#newer.set(path, () =>
-      'newerVersion' in (read() ?? {}) ? { what: 'state', severity: 'warning', text, next } : undefined,
-    );
+    if (found.newerVersion === undefined)
+      this.#parts.warn(
+        `Cannot read ${subject} from '${this.files.pathOf(file)}': ${found.reason}. ${ifUnreadable}`,
+      );
     return undefined;
   }
 }
