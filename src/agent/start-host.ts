@@ -5,7 +5,7 @@ import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { LocalServices } from '../feature/local-services.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { Announcer } from '../log/output.ts';
-import { dateOf } from '../platform/clock.ts';
+import { dateOf, within } from '../platform/clock.ts';
 import { type RestartState, Stores } from '../platform/stores.ts';
 import { Topics } from '../platform/topics.ts';
 import { ReachabilitySweep } from '../policy/reachability.ts';
@@ -19,6 +19,8 @@ import { type ClusterHooks, readStartState, type StartState, startCluster } from
 import { OWNER_FILE, OWNER_REPORT, ownDisk } from './state-owner.ts';
 import type { Surroundings } from './surroundings.ts';
 
+/** How long a starting agent waits for its disk. */
+const MAX_START_SYNC_MS = 10_000;
 /** How long a stopping agent waits for its disk. */
 const MAX_STOP_FLUSH_MS = 15_000;
 /** A restart waits only briefly for the disk, because the next process receives everything that is not saved. */
@@ -45,7 +47,7 @@ export async function prepareHost(
     const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
-  const stores = openStores(lifecycle, takeover?.handover.features, (text) => warn(oneLine(text)));
+  const stores = await openStores(lifecycle, takeover?.handover.features, (text) => warn(oneLine(text)));
   const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
@@ -81,15 +83,22 @@ export async function prepareHost(
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */
-function openStores(
+async function openStores(
   lifecycle: Lifecycle,
   inherited: RestartState | undefined,
   warn: (text: string) => void,
-): Stores {
+): Promise<Stores> {
   const { config, platform, cleanups } = lifecycle;
   const { clock } = platform;
   const { state_dir: path } = config.values;
   const owned = path === '' ? undefined : ownDisk(platform.disk(path), config.nodeName, clock.wall(), warn);
+  // Votes and settings that are read from a file count as saved. After a restart, the stores save them again instead.
+  if (owned !== undefined && inherited === undefined)
+    await within(
+      clock,
+      MAX_START_SYNC_MS,
+      owned.disk.sync().catch(() => undefined),
+    );
   const stores = new Stores({ clock, disk: owned?.disk, inherited, warn });
   if (owned?.claim !== undefined)
     void stores.writer(stores.files.pathOf(OWNER_FILE), OWNER_REPORT).write(owned.claim);

@@ -16,6 +16,8 @@ export interface Disk {
   write(name: string, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
   /** Removes a file durably. Succeeds if the file does not exist. */
   remove(name: string): Promise<void>;
+  /** Makes the files at the top of the directory durable. A process may have crashed between a rename and its `fsync`. */
+  sync(): Promise<void>;
   /** Renames a file or a directory, and creates the missing directories of `to`. */
   move(name: string, to: string): Promise<void>;
 }

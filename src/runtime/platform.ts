@@ -7,8 +7,8 @@ import type { Random } from '../base/random.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
 import { codeOf, systemText } from '../system/errors.ts';
-import { makePrivateDirectory, readFile, removeFile, replaceFile } from '../system/files.ts';
-import { refuseUntrustedPath } from '../system/safe-path.ts';
+import { makePrivateDirectory, readFile, removeFile, replaceFile, syncDirectory } from '../system/files.ts';
+import { locate, refuseUntrustedPath } from '../system/safe-path.ts';
 import { MAX_STATE_FILE_BYTES } from '../system/state-file.ts';
 import { startTimeout } from '../system/timers.ts';
 import { NetTransport } from './network/net-transport.ts';
@@ -78,6 +78,10 @@ function systemDisk(path: string): Disk {
         .then((file) => replaceFile(file, bytes, STATE_FILE_MODE, signal))
         .catch(failPlainly),
     remove: (name) => removeFile(join(path, name)).catch(failPlainly),
+    async sync() {
+      const place = locate(join(path, 'file'));
+      await syncDirectory(place).finally(() => place.close());
+    },
     move: (name, to) =>
       prepare(to)
         .then((file) => rename(join(path, name), file))

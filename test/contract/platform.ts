@@ -108,6 +108,7 @@ function diskContract(createLab: () => PlatformLab): void {
     const written = disk.write('runs/a', bytesOfText('one'), LIVE);
     expect(read('runs/a')).toBeUndefined();
     await lab.finish(written);
+    await lab.finish(disk.sync());
     expect([read('runs/a'), disk.list('runs'), disk.list('.')]).toEqual(['one', ['a'], ['runs']]);
     await lab.finish(disk.move('runs', 'old/runs'));
     expect([read('runs/a'), read('old/runs/a')]).toEqual([undefined, 'one']);

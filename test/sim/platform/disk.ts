@@ -87,6 +87,10 @@ export class SimDisk {
         await begin(false);
         await commit([[name, undefined]]);
       },
+      sync: async () => {
+        await sync();
+        this.#durable = new Map(this.#visible);
+      },
       move: async (from, to) => {
         await begin(false);
         const moved = [...this.#visible].filter(([name]) => name === from).concat(below(from));
