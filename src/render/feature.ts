@@ -42,13 +42,18 @@ type RenderConfig = ClusterFactsConfig & {
 export class Renderers implements Feature<RenderConfig> {
   readonly operations = {
     renderers: () => this.reports(),
-    'render-preview': ({ name }) => this.#preview(name),
-    render: ({ name }) => this.#run(name),
+    'render-preview': ({ name }) => this.#started.then(() => this.#preview(name)),
+    render: ({ name }) => this.#started.then(() => this.#run(name)),
   } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
   #runners: readonly RendererRunner[] = [];
   /** Renderers without a valid template, with the reason. */
   readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
+  #onStarted: () => void = () => undefined;
+  /** The RPC server starts before the renderers, so a request may have to wait until their templates have been read. */
+  readonly #started = new Promise<void>((resolve) => {
+    this.#onStarted = resolve;
+  });
   readonly #ended = new AbortController();
   /** The templates that `prepareReload` has read. The next call of `reload` uses these templates. */
   #prepared: readonly PreparedRenderer[] = [];
@@ -65,6 +70,7 @@ export class Renderers implements Feature<RenderConfig> {
   async start(specs: readonly RendererSpec[]): Promise<void> {
     for (const spec of specs) this.#waiting.set(spec.name, { spec, reason: '' });
     await this.#startWaiting();
+    this.#onStarted();
     if (this.#waiting.size > 0) {
       repeat(() => void this.#startWaiting(), TEMPLATE_RETRY_MS, this.#ended.signal);
     }

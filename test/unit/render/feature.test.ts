@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { RunHistory } from '../../../src/process/history.ts';
 import { runFile } from '../../../src/process/history-file.ts';
-import { attemptRecorder } from '../../../src/render/feature.ts';
+import { attemptRecorder, Renderers } from '../../../src/render/feature.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
 import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
@@ -65,6 +65,17 @@ async function start(history: RunHistory, more: Parameters<typeof spec>[1] = {})
 }
 
 const attempts = (history: RunHistory) => history.of('hosts', 'renderer');
+
+describe('a request that arrives while the agent starts', () => {
+  it('waits until the template has been read', async () => {
+    const agent = { env: {}, log: { write() {} }, clock: SYSTEM_CLOCK, stores: realStores() };
+    const renderers = new Renderers(agent as never, open());
+    const rendered = renderers.operations.render({ name: 'hosts' });
+    void renderers.start([spec(join(folder, 'f'), { template: join(folder, 'missing') })]);
+    await expect(rendered).rejects.toThrow(/missing/);
+    await renderers.stop();
+  });
+});
 
 describe('an attempt of a renderer', () => {
   it('is on record with reason, change, outcome, commands and output, also after a restart', async () => {
