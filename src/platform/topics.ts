@@ -24,7 +24,7 @@ type RequestTable = Readonly<Record<string, Readonly<Record<'request' | 'reply',
 
 /** Sends and serves the requests of one table of topics. */
 export interface Requests<Table extends RequestTable> {
-  /** Rejects as `DirectChannel.request` does, or with `ERR_DIRECT_MESSAGE` if the reply is invalid. */
+  /** Rejects as `DirectChannel.request` does, or if the reply is invalid. */
   ask<T extends keyof Table & string>(
     member: string,
     topic: T,
@@ -76,13 +76,14 @@ export class Topics {
     };
   }
 
-  requests<Table extends RequestTable>(table: Table): Requests<Table> {
+  /** @param code the code of the error for an invalid message */
+  requests<Table extends RequestTable>(table: Table, code = 'ERR_DIRECT_MESSAGE'): Requests<Table> {
     const formatsOf = (topic: string) => table[topic] as RequestTable[string];
     const valid = <T>(format: Format<unknown>, bytes: Uint8Array, topic: string, from: string): T => {
       const message = this.#decode(format, bytes);
       if (message !== undefined) return message as T;
       throw new CodedError(
-        'ERR_DIRECT_MESSAGE',
+        code,
         `A message from ${from} on topic '${topic}' is invalid and was ignored; check that both members run the same release of reeve`,
       );
     };

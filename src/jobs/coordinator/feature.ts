@@ -25,7 +25,7 @@ export interface CoordinatorSources {
 
 /** Coordinates runs of jobs, and finds the runs of other coordinators. The code is loaded when it is first needed. */
 export function coordinatorFeature(agent: FeatureHost<unknown>, { drain, target }: CoordinatorSources) {
-  const requests = agent.topics.requests(JOB_MESSAGES);
+  const requests = agent.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
   const host = coordinatorHost(agent, requests, drain);
   let service: CoordinatorService | undefined;
   let loading: Promise<CoordinatorService> | undefined;

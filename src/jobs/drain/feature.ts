@@ -30,7 +30,7 @@ export function drainFeature(
     const { dns } = config();
     return { balancers: balancers(), dnsTtlMs: dns && dns.ttlSeconds * 1_000 };
   };
-  const requests = topics.requests(DRAIN_MESSAGES);
+  const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
   requests.serve('drain-survey', () => surveyReply(local()));
   requests.serve('drain-confirm', (from, { maint }) => {
     const target = cluster.members().find(({ name }) => name === from);

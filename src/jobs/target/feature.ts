@@ -97,7 +97,7 @@ function connect(
   host: FeatureHost<TargetConfig>,
   sources: Pick<DriverParts, 'store' | 'content' | 'system' | 'drain'>,
 ) {
-  const requests = host.topics.requests(JOB_MESSAGES);
+  const requests = host.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
   const driver = new TargetDriver({
     ...sources,
     self: host.nodeName,

@@ -52,7 +52,8 @@ export function maintenanceWorkload(stage: Stage): Workload {
         else stage.count('maintenance change that is not saved yet');
         return record;
       };
-      finishWork(agent.host);
+      // The other workloads must first see the agent as it has started.
+      agent.process.later(0, () => finishWork(agent.host));
     },
     onLog: ({ host }, _level, text) => void (text?.startsWith('Maintenance') && changed.add(ledgerOf(host))),
     check() {

@@ -8,6 +8,7 @@ import { DUTY, type DutyWork, type Work } from './work.ts';
 const MAX_WAKE_MS: Millis = 800;
 /** After the last fault, a voter may abstain for 10 s, and gossip may need `grace` to forget a previous owner. */
 const MAX_RECOVERY_MS: Millis = 60_000;
+const MAX_POLL_GAP_MS: Millis = 5_000;
 
 /** Checks the guarantees of docs/duties.md against the runs of the duty's script. */
 export class DutyMonitor {
@@ -23,7 +24,8 @@ export class DutyMonitor {
   readonly #excused = new Set<Work>();
   #last: { readonly host: Host; readonly epoch: number } | undefined;
   #changedAt: Millis = 0;
-  #recoveringSince: Millis | undefined;
+  #recoveringSince: Millis = 0;
+  #polledAt: Millis = Number.NEGATIVE_INFINITY;
 
   constructor(stage: Stage, work: DutyWork) {
     this.#stage = stage;
@@ -85,7 +87,9 @@ export class DutyMonitor {
   /** After the faults, one host must do the work and keep it for `stableMs`, and every member must report that owner. */
   unsettled(stableMs: Millis) {
     const { now } = this.#stage.world;
-    this.#recoveringSince ??= now;
+    // The polls pause while a job reboots a host, and the recovery then begins again.
+    if (now - this.#polledAt > MAX_POLL_GAP_MS) this.#recoveringSince = now;
+    this.#polledAt = now;
     const text = this.#whyUnowned(now - Math.max(this.#changedAt, this.#recoveringSince) > stableMs);
     if (text === undefined) {
       this.#recoveringSince = now - stableMs;

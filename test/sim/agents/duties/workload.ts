@@ -108,6 +108,9 @@ export class DutyWorkload implements Workload {
   };
 
   unsettled() {
+    // A failed job leaves its host drained, so there may be no eligible candidate until the job is resumed.
+    const isEligible = ({ agent }: Host): boolean => !agent?.features.maintenance.mode.isKeptByJob;
+    if (!this.candidates.some(isEligible)) return undefined;
     return this.monitor.unsettled(1.5 * Math.max(this.terms.leaseMs, 1_000));
   }
 
