@@ -131,10 +131,10 @@ export class RunCoordinator {
    */
   restore(now: Millis): void {
     const { run, targets } = this.#saved;
-    // Without a ledger, any target may have been started since the last save.
-    for (const known of run.witnesses.length === 0 ? targets : []) {
+    // Any target may have been started since the last save. If the run has a ledger, `#recover` reads which ones were.
+    for (const known of targets) {
       const session = this.#sessions.get(known.node) as TargetSession;
-      session.record = knownRecord(known, undefined, run.plan.request.round, true);
+      session.record = knownRecord(known, undefined, run.plan.request.round, run.witnesses.length === 0);
     }
     this.#invalidate(this.#saved.term);
     this.#recover(now);

@@ -23,6 +23,14 @@ describe('a restarted coordinator', () => {
     expect(startsOf(rig)).toEqual([1, 1, 1, 0, 0]);
   });
 
+  it('does not report a started target as unreachable while it waits for the ledger', () => {
+    const rig = abandoned();
+    const saved = rig.disks.get('a');
+    rig.disks.set('a', { ...saved, targets: saved.targets.with(1, { node: 'web2', state: 'unreachable' }) });
+    for (const name of saved.run.witnesses) rig.host(name).isReachable = false;
+    expect(statesOf(rig.restart())[1]).toBe('waiting');
+  });
+
   it('reports unknown for a failed member of a run without a ledger', () => {
     const rig = new Rig(webs(1));
     rig.start();
