@@ -159,8 +159,12 @@ async function recover(stage: Stage): Promise<void> {
     }
     return unsavedState(stage);
   };
-  if (await passUntil(stage, () => unsettled() === undefined, MAX_RECOVERY_MS)) return;
-  const found = unsettled();
+  let found: Violation | undefined;
+  const isSettled = (): boolean => {
+    found = unsettled();
+    return found === undefined;
+  };
+  await passUntil(stage, isSettled, MAX_RECOVERY_MS);
   if (found !== undefined) stage.fail(found.check, found.text);
 }
 
