@@ -71,10 +71,12 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
       () => agent('web2', 'why', 'db1').split('\n')[0],
       /^db1 failed at .* the agent is not running\.$/,
     );
-    await until(
-      () => agent('web2', 'why', 'db2').split('\n')[0],
-      /its packets arrive, but the agent does not answer\.$/,
-    );
+    const verdict = (): string | undefined => {
+      // Without events to gossip, db2 may send its last datagram to web2 before web2 has declared db2 dead.
+      agent('db2', 'event', 'traffic');
+      return agent('web2', 'why', 'db2').split('\n')[0];
+    };
+    await until(verdict, /its packets arrive, but the agent does not answer\.$/);
     expect(agent('web2', 'why', 'db2')).toMatch(
       /\n {2}- On 10\.77\.6\.2: allow inbound UDP and TCP on port 7946/,
     );

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import type { StateInput } from '../../src/handlers/input/event-json.ts';
 import { folderOfTest } from '../support/folder.ts';
 import {
@@ -17,7 +17,7 @@ import { complaints, describeMixed, succeed } from './mixed.ts';
 
 const GROUP = 33;
 
-afterAll(stopAll);
+afterEach(stopAll);
 
 describeMixed('cluster settings', (real) => {
   it('reach members that join or return before their handlers run, and leave Serf undisturbed', async () => {
