@@ -28,7 +28,7 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '24' },
     events: { type: 'string', default: '25' },
     seconds: { type: 'string', default: '10' },
-    /** Idle agents, and one event at a time. */
+    /** Idle agents, and one event at a time: first plain (coalescing) events, then `-coalesce=false`. */
     singles: { type: 'boolean', default: false },
     /** Queries and changes of members. */
     changes: { type: 'boolean', default: false },
@@ -110,10 +110,10 @@ async function listen({ sent, heard }: Fleet, client: RpcClient): Promise<void> 
   })().catch(() => undefined);
 }
 
-async function send(fleet: Fleet, name: string, by: number): Promise<void> {
+async function send(fleet: Fleet, name: string, by: number, coalesce = false): Promise<void> {
   fleet.heard.set(name, []);
   fleet.sent.set(name, performance.now());
-  await fleet.clients[by % SIZE]?.event(name, new Uint8Array(10), false);
+  await fleet.clients[by % SIZE]?.event(name, new Uint8Array(10), coalesce);
 }
 
 const cpuOf = ({ agents }: Fleet): number => agents.reduce((sum, { pid }) => sum + usage(pid).cpuSeconds, 0);
@@ -160,7 +160,7 @@ function row(label: string, { each, last, delivered, cpuPerDelivery }: Figures, 
   const ratio =
     serf === undefined
       ? ''
-      : `, ${(cpuPerDelivery / serf.cpuPerDelivery).toFixed(2)} x Serf's; p50 ${(figure(each, 0.5) / figure(serf.each, 0.5)).toFixed(2)} x`;
+      : `, ${(cpuPerDelivery / serf.cpuPerDelivery).toFixed(2)} x Serf's; p50 ${(figure(each, 0.5) / figure(serf.each, 0.5)).toFixed(2)} x; last p50 ${(figure(last, 0.5) / figure(serf.last, 0.5)).toFixed(2)} x`;
   process.stdout.write(
     `${label.padEnd(28)} each p50 ${ms(each, 0.5)} p99 ${ms(each, 0.99)} ms; last p50 ${ms(last, 0.5)} ms; ` +
       `delivered ${(100 * delivered).toFixed(1)} %; CPU per delivery ${(1e6 * cpuPerDelivery).toFixed(0)} us${ratio}\n`,
@@ -269,6 +269,20 @@ async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
   }
 }
 
+/**
+ * Sends one event at a time. Serf's coalescing window is shared by all names, so a plain event is alone only after every
+ * agent has delivered the previous event.
+ */
+async function sendSingles(fleet: Fleet, coalesce: boolean): Promise<void> {
+  for (let i = 0; i < EVENTS; i += 1) {
+    const name = `${coalesce ? 'plain' : 'one'}-${i}`;
+    await send(fleet, name, 7 * i, coalesce);
+    await sleep(900 + 200 * Math.random());
+    const isDelivered = async (): Promise<boolean> => fleet.heard.get(name)?.length === SIZE;
+    if (coalesce) await until(name, isDelivered, SETTLE_MS).catch(() => undefined);
+  }
+}
+
 async function compareSingles(fleets: readonly Fleet[]): Promise<void> {
   const compareIdle = async (when: string, seconds: number): Promise<void> => {
     const before = fleets.map(cpuOf);
@@ -279,14 +293,9 @@ async function compareSingles(fleets: readonly Fleet[]): Promise<void> {
     );
   };
   await compareIdle('just formed', 10);
-  const single = async (fleet: Fleet): Promise<void> => {
-    for (let i = 0; i < EVENTS; i += 1) {
-      await send(fleet, `one-${i}`, 7 * i);
-      await sleep(900 + 200 * Math.random());
-    }
-  };
-  await compare('single events', fleets, single, 1000);
-  await compareIdle('a minute later', 40);
+  await compare('plain event', fleets, (fleet) => sendSingles(fleet, true), 1000);
+  await compare('-coalesce=false', fleets, (fleet) => sendSingles(fleet, false), 1000);
+  await compareIdle('after the events', 40);
 }
 
 async function live(): Promise<void> {
