@@ -110,7 +110,7 @@ function clusterOptions(config: AgentConfig, state: StartState, wall: number): C
     tags: state.tags,
     keys: state.keys,
     label: config.label,
-    coalesce: COALESCE,
+    coalesce: { ...COALESCE, userHoldMs: config.values.event_hold },
     ...(config.snapshotPath === '' ? {} : { snapshot: snapshotOf(config) }),
     swim: {
       ...protocol.swim,

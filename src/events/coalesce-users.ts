@@ -8,7 +8,7 @@ import { exactTimeOf, type UserEvent } from './event.ts';
 export const MAX_HELD_USER_EVENTS = 1024;
 
 /**
- * Holds the user events of one coalescing window. For each name, only the events with the highest Lamport time are kept
+ * Holds user events until their coalescing window ends. For each name, only the events with the highest Lamport time are kept
  * (serf.md 15.3). Several distinct events can share that time.
  */
 export class HeldUserEvents {
@@ -49,6 +49,6 @@ export class HeldUserEvents {
   }
 }
 
-function compareEvents(a: UserEvent, b: UserEvent): number {
+export function compareEvents(a: UserEvent, b: UserEvent): number {
   return compareTimes(exactTimeOf(a), exactTimeOf(b));
 }

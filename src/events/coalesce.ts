@@ -1,6 +1,6 @@
 import type { Millis } from '../base/machine.ts';
 import { HeldMembers } from './coalesce-members.ts';
-import { HeldUserEvents } from './coalesce-users.ts';
+import { UserEventWindows } from './coalesce-windows.ts';
 import type { ClusterEvent, MemberEvent, UserEvent } from './event.ts';
 import { QuietWindow } from './window.ts';
 
@@ -16,6 +16,11 @@ export interface CoalesceOptions {
   readonly memberQuiescentMs: number;
   readonly userPeriodMs: number;
   readonly userQuiescentMs: number;
+  /**
+   * How long a lone user event is held. If this value is absent or not below `userQuiescentMs`, every user event waits
+   * for one window that all names share, as in Serf.
+   */
+  readonly userHoldMs?: number | undefined;
 }
 
 export interface CoalescerOptions extends CoalesceOptions {
@@ -28,24 +33,19 @@ export interface CoalescerOptions extends CoalesceOptions {
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
  * event is emitted, the held events with the same name are released. Events with different names may be reordered.
  * Queries are never held. The first membership change after a quiet period is held only briefly, so that handlers react
- * immediately.
+ * immediately. `userHoldMs` does the same for user events.
  */
 export class Coalescer {
   readonly #sink: (event: ClusterEvent) => void;
   readonly #memberWindow: QuietWindow;
-  readonly #userWindow: QuietWindow;
   readonly #members = new HeldMembers();
-  readonly #users = new HeldUserEvents();
-  /**
-   * True while any event is held. The value is cached, because it is checked for every input and is nearly always
-   * false.
-   */
-  #isHolding = false;
+  readonly #users: UserEventWindows;
 
   constructor(options: CoalescerOptions) {
     this.#sink = options.sink;
     this.#memberWindow = new QuietWindow(options.memberPeriodMs, options.memberQuiescentMs, MEMBER_LEAD_MS);
-    this.#userWindow = new QuietWindow(options.userPeriodMs, options.userQuiescentMs);
+    const { userPeriodMs, userQuiescentMs, userHoldMs = userQuiescentMs } = options;
+    this.#users = new UserEventWindows(userPeriodMs, userQuiescentMs, userHoldMs);
   }
 
   /** Releases the events whose window has ended by `now`, then holds or emits the new event. */
@@ -65,21 +65,19 @@ export class Coalescer {
 
   /** Releases the events of every coalescing window that ends at or before `now`. */
   tick(now: Millis): void {
-    if (!this.#isHolding) return;
     if (this.#memberWindow.deadline() <= now) this.#flushMembers();
-    if (this.#userWindow.deadline() <= now) this.#flushUsers();
+    if (this.#users.deadline() <= now) this.#emit(this.#users.takeDue(now));
   }
 
   /** Releases all held events when the node stops. */
   flush(_now: Millis): void {
     this.#flushMembers();
-    this.#flushUsers();
+    this.#emit(this.#users.takeAll());
   }
 
   /** The time when `tick` must next be called; `Infinity` while nothing is held. */
   nextDeadline(): Millis {
-    if (!this.#isHolding) return Number.POSITIVE_INFINITY;
-    return Math.min(this.#memberWindow.deadline(), this.#userWindow.deadline());
+    return Math.min(this.#memberWindow.deadline(), this.#users.deadline());
   }
 
   #acceptMembers(now: Millis, event: MemberEvent): void {
@@ -91,31 +89,25 @@ export class Coalescer {
       if (this.#members.full) this.#flushMembers();
       this.#members.hold(event.type, member);
       this.#memberWindow.touch(now);
-      this.#isHolding = true;
     }
   }
 
   #acceptUser(now: Millis, event: UserEvent): void {
-    if (!event.coalesce || !this.#userWindow.enabled) {
-      for (const held of this.#users.takeName(event.name)) this.#sink(held);
+    if (!event.coalesce || !this.#users.enabled) {
+      this.#emit(this.#users.takeName(event.name));
       this.#sink(event);
       return;
     }
-    if (this.#users.full) this.#flushUsers();
-    this.#users.hold(event);
-    this.#userWindow.touch(now);
-    this.#isHolding = true;
+    if (this.#users.full) this.#emit(this.#users.takeAll());
+    this.#users.hold(now, event);
   }
 
   #flushMembers(): void {
     this.#memberWindow.close();
-    this.#isHolding = this.#userWindow.deadline() < Number.POSITIVE_INFINITY;
-    for (const event of this.#members.take()) this.#sink(event);
+    this.#emit(this.#members.take());
   }
 
-  #flushUsers(): void {
-    this.#userWindow.close();
-    this.#isHolding = this.#memberWindow.deadline() < Number.POSITIVE_INFINITY;
-    for (const event of this.#users.take()) this.#sink(event);
+  #emit(events: readonly ClusterEvent[]): void {
+    for (const event of events) this.#sink(event);
   }
 }

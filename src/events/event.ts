@@ -92,6 +92,8 @@ export interface UserEvent extends EventTime {
   readonly name: string;
   readonly payload: Uint8Array | null;
   readonly coalesce: boolean;
+  /** Present only if this node had already received an event with the same name and a higher Lamport time. */
+  readonly stale?: true;
 }
 
 /** A query from a member. Use `id` to respond. Only one response is allowed, which must be sent before the deadline. */

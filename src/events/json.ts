@@ -28,7 +28,13 @@ export function memberJson(member: MemberInfo): MemberJson {
 export function eventJson(event: ClusterEvent): object {
   switch (event.type) {
     case 'user':
-      return { event: 'user', name: event.name, ltime: event.ltime, ...payloadJson(event.payload) };
+      return {
+        event: 'user',
+        name: event.name,
+        ltime: event.ltime,
+        ...payloadJson(event.payload),
+        ...(event.stale && { stale: true }),
+      };
     case 'query':
       return {
         event: 'query',

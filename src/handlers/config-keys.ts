@@ -19,6 +19,11 @@ export const HANDLER_FIELDS = {
     default: ['*'],
     doc: 'Events to handle, such as `member-join`, `user:deploy` or `query:load`. The syntax is the same as in `event_handlers`. Not valid for `state` handlers.',
   },
+  skip_stale: {
+    type: 'bool',
+    default: false,
+    doc: 'Skip and log [stale user events](events.md#stale-events), which arrive after a newer event with the same name. Not valid for `state` handlers.',
+  },
   members: {
     type: 'block',
     fields: MEMBER_FIELDS,
@@ -119,6 +124,7 @@ export const FIELDS_OF_KINDS: Readonly<Record<string, readonly string[]>> = {
   acknowledge: ['persistent'],
   in_flight: ['persistent'],
   events: ['classic', 'persistent'],
+  skip_stale: ['classic', 'persistent'],
   queue: ['classic', 'persistent'],
   settings: ['state'],
   resync: ['state'],

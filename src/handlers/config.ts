@@ -38,6 +38,7 @@ function supervisedSpec(name: string, block: Block, sources: SpecSources): Super
     name,
     kind,
     filters: filtersOf(handler),
+    skipStale: handler.skip_stale,
     members: viewFilter(handler.members, handler.guards),
     settings: settingKeysOf(handler.settings),
     queue: handler.queue,

@@ -16,6 +16,8 @@ export type OverflowRule = (typeof OVERFLOW_RULES)[number];
 export interface SupervisedSpec extends NamedProgram {
   readonly kind: HandlerKind;
   readonly filters: readonly EventFilter[];
+  /** True if the handler does not receive stale user events. */
+  readonly skipStale: boolean;
   readonly members: ViewFilter;
   /** The keys of the cluster settings that a `state` handler receives. If absent, the handler receives all settings. */
   readonly settings?: readonly string[] | undefined;

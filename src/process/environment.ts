@@ -13,6 +13,9 @@ export const SECRET_VARIABLES: readonly string[] = [
   'REEVE_ENCRYPT_KEY',
 ];
 
+/** Set only for a stale user event. It is never inherited, because an inherited value would mark every event as stale. */
+const STALE_VARIABLE = 'REEVE_EVENT_STALE';
+
 /** The local node, as currently listed in the member table. */
 export interface ProgramSelf {
   readonly name: string;
@@ -55,7 +58,7 @@ export function supervisedEnvironment(
 ): ProgramEnvironment {
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(inherited)) {
-    if (value === undefined || SECRET_VARIABLES.includes(name)) continue;
+    if (value === undefined || name === STALE_VARIABLE || SECRET_VARIABLES.includes(name)) continue;
     if (rule.inherit?.includes(name) ?? true) variables[name] = value;
   }
   if (user !== undefined) Object.assign(variables, { HOME: user.home, USER: user.name, LOGNAME: user.name });
@@ -71,13 +74,14 @@ export function* selfVariables(self: ProgramSelf): Generator<readonly [string, s
   for (const [tag, value] of self.tags) yield [`SERF_TAG_${tagVariable(tag)}`, value];
 }
 
-/** The variables that Serf sets to describe an event. */
+/** The variables that describe an event. All but `REEVE_EVENT_STALE` are the same as in Serf. */
 export function* eventVariables(event: ClusterEvent): Generator<readonly [string, string]> {
   yield ['SERF_EVENT', event.type];
   switch (event.type) {
     case 'user':
       yield ['SERF_USER_EVENT', event.name];
       yield ['SERF_USER_LTIME', String(exactTimeOf(event))];
+      if (event.stale) yield [STALE_VARIABLE, '1'];
       return;
     case 'query':
       yield ['SERF_QUERY_NAME', event.name];

@@ -187,5 +187,6 @@ function coalesceConfig(coalesce: CoalesceOptions): Partial<SerfConfig> {
     quiescentPeriodMs: coalesce.memberQuiescentMs,
     userCoalescePeriodMs: coalesce.userPeriodMs,
     userQuiescentPeriodMs: coalesce.userQuiescentMs,
+    userEventHoldMs: coalesce.userHoldMs ?? SERF_DEFAULTS.userEventHoldMs,
   };
 }

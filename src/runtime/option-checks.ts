@@ -45,6 +45,7 @@ export function checkOptions(options: ClusterOptions): void {
   if (snapshot !== undefined) argument.text('snapshot.path', snapshot?.path);
   const periods = ['memberPeriodMs', 'memberQuiescentMs', 'userPeriodMs', 'userQuiescentMs'] as const;
   if (coalesce !== undefined) for (const key of periods) argument.number(`coalesce.${key}`, coalesce?.[key]);
+  if (coalesce?.userHoldMs !== undefined) argument.number('coalesce.userHoldMs', coalesce.userHoldMs);
   checkOverrides('serf', options.serf, SERF_DEFAULTS);
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS, lastIncarnation: 0 });
 }

@@ -107,6 +107,8 @@ export interface SerfConfig {
   /** The maximum delay and the quiet period for coalescing user events. */
   readonly userCoalescePeriodMs: number;
   readonly userQuiescentPeriodMs: number;
+  /** How long a lone user event is held. A value that is not below the quiet period gives Serf's behaviour. */
+  readonly userEventHoldMs: number;
   readonly enableNameConflictResolution: boolean;
   readonly disableCoordinates: boolean;
   readonly validateNodeNames: boolean;
@@ -185,6 +187,7 @@ export const SERF_DEFAULTS = {
   quiescentPeriodMs: 0,
   userCoalescePeriodMs: 0,
   userQuiescentPeriodMs: 0,
+  userEventHoldMs: Number.POSITIVE_INFINITY,
   enableNameConflictResolution: true,
   disableCoordinates: false,
   validateNodeNames: false,

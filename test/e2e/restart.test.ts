@@ -44,7 +44,7 @@ describe('reeve restart', () => {
       code: 1,
       stderr: expect.stringMatching(/nope.*the agent keeps running/s),
     });
-    writeFileSync(config, '{"tags":{"release":"new"}}');
+    writeFileSync(config, '{"tags":{"release":"new"},"event_hold":"1s"}');
 
     await using client = await RpcClient.connect({ address: { host: peer.ip, port: 7373 } });
     const sent: string[] = [];
@@ -69,7 +69,7 @@ describe('reeve restart', () => {
 
     await waitForMember(web, 'peer', 'alive');
     expect((await web.cli(['members', '-name=web'])).stdout).toMatch(/colour=blue.*maint=.*release=new/);
-    // The agent delays a coalesced event like a join event, so a repeated join would be logged by now.
+    // With this `event_hold`, the agent delays an event like a join event, so a repeated join would be logged by now.
     await client.event('deploy', Buffer.from('last'), true);
     await waitFor('the last event', () => linesOf(webLog).includes('last'));
     expect(linesOf(webLog).sort()).toEqual([...sent, 'last', 'peer', 'web'].sort());

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
@@ -12,11 +12,20 @@ describe('an agent that is killed and restarted', () => {
     const folder = folderOfTest();
     const log = join(folder, 'ran');
     const ran = (): string[] => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
+    const config = join(folder, 'web.json');
+    // Older releases hold every coalescing event for a second.
+    writeFileSync(config, '{"event_hold":"1s"}');
     const start = (...args: string[]): Promise<Daemon> =>
       startReeve({
         name: 'web',
         ip: '127.138.28.2',
-        args: [LAN, `-state-dir=${folder}/state`, `-event-handler=user,query=cat >> ${log}`, ...args],
+        args: [
+          LAN,
+          `-config-file=${config}`,
+          `-state-dir=${folder}/state`,
+          `-event-handler=user,query=cat >> ${log}`,
+          ...args,
+        ],
       });
     const peer = await startReeve({ name: 'peer', ip: '127.138.28.1', args: [LAN] });
     await using client = await RpcClient.connect({ address: { host: peer.ip, port: 7373 } });

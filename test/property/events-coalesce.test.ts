@@ -145,13 +145,14 @@ test('user events keep their order per name, those that do not coalesce are neve
     { maxLength: 50 },
   );
   fc.assert(
-    fc.property(events, (steps) => {
+    fc.property(events, fc.constantFrom(0, 100, 1000), (steps, userHoldMs) => {
       const taken: UserEvent[] = [];
       const coalescer = new Coalescer({
         memberPeriodMs: 0,
         memberQuiescentMs: 0,
         userPeriodMs: 3000,
         userQuiescentMs: 1000,
+        userHoldMs,
         sink: (event) => {
           if (event.type === 'user') taken.push(event);
         },

@@ -23,7 +23,14 @@ export function eventOfJson(json: unknown): ClusterEvent | undefined {
   const type = json['event'];
   const name = json['name'];
   if (type === 'user' && typeof name === 'string') {
-    return { type, name, ltime: count(json['ltime']), payload: payloadOf(json), coalesce: false };
+    const event = {
+      type,
+      name,
+      ltime: count(json['ltime']),
+      payload: payloadOf(json),
+      coalesce: false,
+    } as const;
+    return json['stale'] === true ? { ...event, stale: true } : event;
   }
   if (type === 'query' && typeof name === 'string') {
     const source = json['source'];

@@ -57,6 +57,7 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
         fingerprint: scriptFingerprint(spec),
         queue: { limit: limits.queueLength, overflow: 'drop-oldest' },
         concurrency: 1,
+        skipStale: false,
         retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
       },
       concerns: (event) => spec.filters.filter((filter) => matches(filter, event)).map(() => event),

@@ -7,6 +7,7 @@ import { backoffAfter, triesAgain } from '../../process/retry.ts';
 import { recordedRun } from '../../process/runner.ts';
 import { handlerInput } from '../../process/stdin.ts';
 import { sleep } from '../../system/timers.ts';
+import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { type DryRun, type HandlerUnit, notConcerned, type UnitParts, type UnitSpec } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
@@ -22,7 +23,7 @@ export interface Job {
 }
 
 export interface EventWork {
-  readonly spec: UnitSpec & Pick<SupervisedSpec, 'queue' | 'concurrency' | 'retry'>;
+  readonly spec: UnitSpec & Pick<SupervisedSpec, 'queue' | 'concurrency' | 'retry' | 'skipStale'>;
   /**
    * Filters an event for this handler. The handler runs once for each returned event. The returned events contain only
    * the members that the handler selects.
@@ -77,7 +78,10 @@ export class EventUnit implements HandlerUnit {
   }
 
   offer(event: ClusterEvent): void {
-    for (const part of this.#work.concerns(event)) this.#push({ event: part, cause: 'event' });
+    for (const part of this.#work.concerns(event)) {
+      if (isSkipped(this.spec, part)) this.#parts.context.log('INFO', skippedText(this.spec.name, part));
+      else this.#push({ event: part, cause: 'event' });
+    }
   }
 
   again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
@@ -88,8 +92,8 @@ export class EventUnit implements HandlerUnit {
   dryRun(event: ClusterEvent | undefined): DryRun {
     const parts = event === undefined ? [] : this.#work.concerns(event);
     const [first] = parts;
-    if (first === undefined) {
-      const verdict = `would not run: ${notConcerned(event)}`;
+    if (first === undefined || isSkipped(this.spec, first)) {
+      const verdict = `would not run: ${first === undefined ? notConcerned(event) : SKIPPED_AS_STALE}`;
       return { verdict, runs: false, environment: {}, input: NO_BYTES };
     }
     const times = parts.length === 1 ? 'once' : `${parts.length} times, once for each filter that matches`;

@@ -12,6 +12,7 @@ import { ScriptProcess } from '../../process/script.ts';
 import { exitText } from '../../system/programs.ts';
 import { sleep, startTimeout } from '../../system/timers.ts';
 import { selectEvent } from '../input/selection.ts';
+import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { type DryRun, type HandlerUnit, notConcerned, type UnitParts } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
@@ -75,7 +76,9 @@ export class PersistentUnit implements HandlerUnit {
     const { context } = this.#parts;
     if (this.#finishing) return;
     const part = selectEvent(this.spec.filters, this.spec.members, event, context.self().name);
-    if (part !== undefined) this.#take(part);
+    if (part === undefined) return;
+    if (isSkipped(this.spec, part)) context.log('INFO', skippedText(this.spec.name, part));
+    else this.#take(part);
   }
 
   /** Sends the event to the process. If `event` is undefined, restarts the process instead. */
@@ -92,14 +95,14 @@ export class PersistentUnit implements HandlerUnit {
     const self = this.#parts.context.self().name;
     const part =
       event === undefined ? undefined : selectEvent(this.spec.filters, this.spec.members, event, self);
+    const runs = part !== undefined && !isSkipped(this.spec, part);
     return {
-      verdict:
-        part === undefined
-          ? `would not receive the event: ${notConcerned(event)}`
-          : 'would receive the event on its standard input',
-      runs: part !== undefined,
+      verdict: runs
+        ? 'would receive the event on its standard input'
+        : `would not receive the event: ${part === undefined ? notConcerned(event) : SKIPPED_AS_STALE}`,
+      runs,
       environment: supervisedVariables(this.spec, PROCESS_VARIABLES, this.#parts),
-      input: bytesOfText(part === undefined ? '' : `${jsonText({ id: 1, ...eventJson(part) })}\n`),
+      input: bytesOfText(runs ? `${jsonText({ id: 1, ...eventJson(part) })}\n` : ''),
     };
   }
 

@@ -4,17 +4,19 @@ import type { ClusterEvent, QueryEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
 import { FlappingMembers } from './flapping.ts';
+import { StaleEvents } from './stale.ts';
 
 export interface EventWatcher {
   see(now: Millis, event: ClusterEvent): void;
 }
 
 /**
- * Passes each event through these stages: the watchers, the handler for internal queries, flap damping and coalescing.
- * The event then goes to the agent (serf.md 15.1).
+ * Passes each event through these stages: the watchers, the handler for internal queries, flap damping, marking of
+ * stale events, and coalescing. The event then goes to the agent (serf.md 15.1).
  */
 export class EventPipeline {
   readonly flapping: FlappingMembers;
+  readonly stale = new StaleEvents();
   readonly #watchers: readonly EventWatcher[];
   readonly #internal: (now: Millis, query: QueryEvent) => void;
   readonly #coalescer: Coalescer;
@@ -37,6 +39,7 @@ export class EventPipeline {
       memberQuiescentMs: config.quiescentPeriodMs,
       userPeriodMs: config.userCoalescePeriodMs,
       userQuiescentMs: config.userQuiescentPeriodMs,
+      userHoldMs: config.userEventHoldMs,
       sink: (event) => effects.publish(event),
     });
   }
@@ -45,7 +48,7 @@ export class EventPipeline {
     for (const watcher of this.#watchers) watcher.see(now, event);
     if (event.type === 'query' && event.name.startsWith(INTERNAL_PREFIX)) this.#internal(now, event);
     else if ('members' in event) this.flapping.accept(now, event);
-    else this.#coalescer.accept(now, event);
+    else this.#coalescer.accept(now, event.type === 'user' ? this.stale.mark(event) : event);
   }
 
   tick(now: Millis): void {

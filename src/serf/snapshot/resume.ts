@@ -78,7 +78,8 @@ export function resumedConfig(config: SerfConfig, state: ResumeState): SerfConfi
  * Restores the members and the recent user events. Emits no events, because this agent already reported the restored
  * members and events before restarting.
  */
-export function resume(now: Millis, context: SerfContext, { table, userEvents, recorder }: SerfParts): void {
+export function resume(now: Millis, context: SerfContext, parts: SerfParts): void {
+  const { table, userEvents, recorder, pipeline } = parts;
   const { config, swim } = context;
   if (config.resume === undefined) return;
   const members = config.resume.alive
@@ -89,8 +90,12 @@ export function resume(now: Millis, context: SerfContext, { table, userEvents, r
   // The snapshot file may be empty, because snapshots may have been disabled until this restart.
   const records = members.flatMap(({ facts }) => table.get(facts.name) ?? []);
   recorder.see(now, { type: 'member-join', members: records.map(infoOf) });
-  for (const slot of decodeSerfState(config.resume)?.events ?? [])
-    if (slot !== null) userEvents.markSeen(slot);
+  for (const slot of decodeSerfState(config.resume)?.events ?? []) {
+    if (slot === null) continue;
+    userEvents.markSeen(slot);
+    // These events suffice to recognize stale events, because `eventMinTime` rejects everything that is older.
+    for (const { name } of slot.events) pipeline.stale.record(name, slot.ltime);
+  }
 }
 
 function decodeMember(text: string, { swim }: SerfConfig): Member {

@@ -79,6 +79,7 @@ export function supervised(
     command: ['/bin/sh', '-c', run],
     shown: run,
     filters: [{ type: '*' }],
+    skipStale: false,
     members: viewFilter({}),
     timeoutMs: 10_000,
     stopGraceMs: 300,

@@ -99,6 +99,12 @@ export const NETWORK_KEYS = {
     flag: 'broadcast-timeout',
     doc: 'Maximum time to wait for a broadcast to be sent when the agent leaves the cluster, removes a member or changes its tags. Must be at least 1s.',
   },
+  event_hold: {
+    ...PERIOD,
+    merge: 'last',
+    default: 100,
+    doc: 'How long a lone user event waits for a newer event with the same name before it is delivered; see [coalescing](events.md#coalescing). From 0s to 1s. With 1s, events are coalesced exactly as in Serf.',
+  },
   user_event_size_limit: {
     ...NUMBER,
     default: 512,

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { strayDutyTags } from '../../../api/duties.ts';
 import { decodeBase64 } from '../../../base/base64.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
+import { formatDuration } from '../../../base/duration.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { readPort, splitHostPort } from '../../../base/host-port.ts';
 import type { Address } from '../../../base/machine.ts';
@@ -13,7 +14,7 @@ import type { MetricsTarget } from '../../../statsd/sender.ts';
 import { PROFILES, type ProfileName } from '../../../swim/config.ts';
 import type { AgentConfig, LogFormat } from '../config.ts';
 import type { ConfigHost } from '../host.ts';
-import type { ConfigKey, ConfigValues } from '../table/table.ts';
+import { CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { NO_PORT, resolveAddress } from './address.ts';
 import { isLoopback } from './http.ts';
 import { interfaceAddress } from './interface.ts';
@@ -57,13 +58,18 @@ const POSITIVE: readonly ConfigKey[] = [
   'tombstone_timeout',
 ];
 
-const NOT_NEGATIVE: readonly ConfigKey[] = ['handler_timeout', 'dead_node_reclaim_time', 'dns_rate_limit'];
+const NOT_NEGATIVE: readonly ConfigKey[] = [
+  'handler_timeout',
+  'dead_node_reclaim_time',
+  'dns_rate_limit',
+  'event_hold',
+];
 
 /**
  * The maximum values of numeric keys. The history size has a maximum because a larger history file would be too large
- * for the agent to read at startup.
+ * for the agent to read at startup. A lone event cannot be held for longer than the quiet period that ends a burst.
  */
-const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000 };
+const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000, event_hold: 1_000 };
 
 /**
  * Rejects a number that is out of range for its key.
@@ -76,7 +82,8 @@ export function badNumber(key: ConfigKey, { values, origins }: MergedConfig<Conf
   const highest = MAX_VALUES[key] ?? Number.POSITIVE_INFINITY;
   if (typeof value !== 'number' || (value >= lowest && value <= highest)) return undefined;
   const at = origins.get(key)?.at(-1)?.at ?? '';
-  const rule = value < lowest ? 'must not be negative' : `must not be above ${highest}`;
+  const show = CONFIG_TABLE[key].type === 'duration' ? formatDuration : String;
+  const rule = value < lowest ? 'must not be negative' : `must not be above ${show(highest)}`;
   throw new CodedError('ERR_CONFIG_RANGE', `Invalid '${key}' (${at}): ${rule}`);
 }
 

@@ -258,6 +258,13 @@ describe('a wrong setting', () => {
     );
   });
 
+  it('of an event hold outside 0s to 1s is refused', async () => {
+    const hold = async (text?: string) => (await load([json({ event_hold: text })])).config.values.event_hold;
+    expect([await hold(), await hold('0s'), await hold('1s')]).toEqual([100, 0, 1000]);
+    await expect(hold('1001ms')).rejects.toThrow(/^Invalid 'event_hold' \(.*\): must not be above 1s$/);
+    await expect(hold('-1ms')).rejects.toThrow('must not be negative');
+  });
+
   it('in a file that Serf would accept without effect stays without effect', async () => {
     await expect(load([json({ enable_syslog: false, syslog_facility: 'DAEMON' })])).resolves.toBeDefined();
   });

@@ -1,0 +1,117 @@
+import { describe, expect, test } from 'vitest';
+import { Coalescer } from '../../../src/events/coalesce.ts';
+import { MAX_IDLE_WINDOWS } from '../../../src/events/coalesce-windows.ts';
+import { user } from './samples.ts';
+
+type Arrival = readonly [at: number, name: string, ltime: number, coalesce?: boolean];
+
+/** Feeds the arrivals to a coalescer, fires its timer on time, and returns each delivery as `TIME NAME LTIME`. */
+function deliveries(userHoldMs: number | undefined, arrivals: readonly Arrival[]): string[] {
+  const out: string[] = [];
+  let now = 0;
+  const coalescer = new Coalescer({
+    memberPeriodMs: 0,
+    memberQuiescentMs: 0,
+    userPeriodMs: 3000,
+    userQuiescentMs: 1000,
+    userHoldMs,
+    sink: (event) => void (event.type === 'user' && out.push(`${now} ${event.name} ${event.ltime}`)),
+  });
+  const runUntil = (end: number): void => {
+    while (coalescer.nextDeadline() < end) {
+      now = coalescer.nextDeadline();
+      coalescer.tick(now);
+    }
+    now = end;
+  };
+  for (const [at, name, ltime, coalesce = true] of arrivals) {
+    runUntil(at);
+    coalescer.accept(at, user(name, ltime, { coalesce }));
+  }
+  runUntil(Number.POSITIVE_INFINITY);
+  return out;
+}
+
+/** Events with the name `a` and rising Lamport times. */
+const burst = (...times: number[]): Arrival[] => times.map((at, i) => [at, 'a', i + 1]);
+
+describe('with a hold of 100 ms', () => {
+  test.each([
+    ['a lone event waits only for the hold', burst(0), ['100 a 1']],
+    ['a tight burst is delivered once', burst(0, 50, 300), ['1300 a 3']],
+    [
+      'a burst that straddles the hold ends with its newest event',
+      burst(0, 200, 400),
+      ['100 a 1', '1400 a 3'],
+    ],
+    ['an event after a quiet second is alone again', burst(0, 1000), ['100 a 1', '1100 a 2']],
+    [
+      'a long burst is delivered once per period',
+      burst(0, 800, 1600, 2400, 3200, 4000),
+      ['100 a 1', '3000 a 4', '5000 a 6'],
+    ],
+  ])('%s', (_, arrivals, expected) => {
+    expect(deliveries(100, arrivals)).toEqual(expected);
+  });
+
+  test('a burst of one name does not delay another name', () => {
+    expect(deliveries(100, [...burst(0, 10), [20, 'b', 3], [70, 'c', 4]])).toEqual([
+      '120 b 3',
+      '170 c 4',
+      '1010 a 2',
+    ]);
+  });
+
+  test('an older event of the same burst does not follow the delivered event, but an equal time does', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 5],
+        [200, 'a', 3],
+        [300, 'a', 4],
+      ]),
+    ).toEqual(['100 a 5']);
+    expect(
+      deliveries(100, [
+        [0, 'a', 5],
+        [200, 'a', 5],
+      ]),
+    ).toEqual(['100 a 5', '1200 a 5']);
+  });
+
+  test('an older event that arrives after the burst is delivered', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 5],
+        [1000, 'a', 4],
+      ]),
+    ).toEqual(['100 a 5', '1100 a 4']);
+  });
+
+  test('an event that does not coalesce releases the held event first', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 1],
+        [10, 'a', 2, false],
+      ]),
+    ).toEqual(['10 a 1', '10 a 2']);
+  });
+
+  test('the oldest burst is forgotten when too many names are remembered', () => {
+    const others = Array.from({ length: MAX_IDLE_WINDOWS }, (_, i): Arrival => [200, `n${i}`, 2]);
+    expect(deliveries(100, [[0, 'a', 1], ...others, [400, 'a', 3]]).at(-1)).toBe('500 a 3');
+  });
+});
+
+test('with a hold of 0, the first event of a burst does not wait', () => {
+  expect(deliveries(0, burst(0, 10, 20))).toEqual(['0 a 1', '1020 a 3']);
+});
+
+test.each([1000, undefined])('with a hold of %s, all names share one window, as in Serf', (hold) => {
+  expect(
+    deliveries(hold, [
+      [0, 'a', 2],
+      [900, 'b', 1],
+      [2500, 'a', 3],
+    ]),
+  ).toEqual(['1900 b 1', '1900 a 2', '3500 a 3']);
+});
