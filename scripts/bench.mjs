@@ -46,6 +46,11 @@ const BENCHMARKS = {
     file: 'test/bench/propagation/killed.ts',
     needsBuild: true,
   },
+  repair: {
+    summary: 'Delivery of an event that one agent missed during 1 s of UDP loss, compared with Serf',
+    file: 'test/bench/propagation/repair.ts',
+    needsBuild: true,
+  },
   links: {
     summary: 'Partitions and faulty links between real agents',
     file: 'test/bench/propagation/links.ts',

@@ -9,6 +9,7 @@ import type { SerfContext } from './context.ts';
 import type { Coordinates } from './coordinates/coordinates.ts';
 import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
+import type { EventRepair } from './events/repair.ts';
 import type { UserEvents } from './events/user-events.ts';
 import type { Joins } from './join/joins.ts';
 import { admissionError } from './members/admission.ts';
@@ -19,6 +20,7 @@ import { encodeTags } from './members/tags.ts';
 import {
   joinCodec,
   leaveCodec,
+  MESSAGE_NAMES,
   type MessageCodec,
   queryCodec,
   queryResponseCodec,
@@ -33,6 +35,7 @@ import { forwardRelayed } from './queries/relay.ts';
 export interface DelegateParts {
   readonly statuses: MemberStatuses;
   readonly userEvents: UserEvents;
+  readonly repair: EventRepair;
   readonly incoming: IncomingQueries;
   readonly outgoing: OutgoingQueries;
   readonly conflict: NameConflict;
@@ -59,6 +62,16 @@ export class SerfDelegate implements SwimDelegate {
     this.#context = context;
     this.#parts = parts;
     this.#isNew = !context.config.isReturning;
+  }
+
+  /** True while a push/pull may still make this node ignore the events that were sent before it joined. */
+  get mayDiscardOld(): boolean {
+    return this.#isNew || this.#parts.joins.ignoresOld === true;
+  }
+
+  /** Records that this node knows the cluster without a push/pull. */
+  preloaded(): void {
+    this.#isNew = false;
   }
 
   meta(_limit: number): Uint8Array {
@@ -149,6 +162,9 @@ export class SerfDelegate implements SwimDelegate {
   ackPayload(): Uint8Array | undefined {
     return this.#parts.coordinates.ackPayload();
   }
+
+  readonly digest: EventRepair['digest'] = (now) => this.#parts.repair.digest(now);
+  readonly compareDigest: EventRepair['compare'] = (...received) => this.#parts.repair.compare(...received);
 
   admit(members: readonly MemberFacts[], merging: boolean): string | undefined {
     return admissionError(this.#context.config, members, merging);
@@ -292,13 +308,3 @@ export class SerfDelegate implements SwimDelegate {
     return message;
   }
 }
-
-/** Serf's names for message types in decoding errors. */
-const MESSAGE_NAMES: Readonly<Record<number, string>> = {
-  [SerfType.leave]: 'leave message',
-  [SerfType.join]: 'join message',
-  [SerfType.userEvent]: 'user event message',
-  [SerfType.query]: 'query message',
-  [SerfType.queryResponse]: 'query response message',
-  [SerfType.relay]: 'relay header',
-};

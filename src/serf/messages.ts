@@ -38,6 +38,16 @@ export const SerfType = {
   relay: 9,
 } as const satisfies Readonly<Record<string, number>>;
 
+/** Serf's names for message types in decoding errors. */
+export const MESSAGE_NAMES: Readonly<Record<number, string>> = {
+  [SerfType.leave]: 'leave message',
+  [SerfType.join]: 'join message',
+  [SerfType.userEvent]: 'user event message',
+  [SerfType.query]: 'query message',
+  [SerfType.queryResponse]: 'query response message',
+  [SerfType.relay]: 'relay header',
+};
+
 export const QueryFlag = { ack: 1, noBroadcast: 2 } as const satisfies Readonly<Record<string, number>>;
 
 export interface MessageCodec<T> {

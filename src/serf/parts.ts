@@ -5,6 +5,7 @@ import { Coordinates } from './coordinates/coordinates.ts';
 import { SerfDelegate } from './delegate.ts';
 import { EventPipeline } from './events/pipeline.ts';
 import { SerfQueues } from './events/queues.ts';
+import { EventRepair } from './events/repair.ts';
 import { UserEvents } from './events/user-events.ts';
 import { Joins } from './join/joins.ts';
 import { Reconnector } from './join/reconnect.ts';
@@ -63,35 +64,20 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     if (clock === 'event') userEvents.beforeJump();
     if (clock === 'query') incoming.beforeJump();
   });
-  const delegate = new SerfDelegate(context, {
-    statuses,
-    userEvents,
-    incoming,
-    outgoing,
-    conflict,
-    coordinates,
-    queues,
-    joins,
-    farTimes,
-    remembered,
-    flapping: pipeline.flapping,
-  });
+  const mayDiscardOld = (): boolean => delegate.mayDiscardOld;
+  const repair = new EventRepair(context, { userEvents, queues, mayDiscardOld });
+  const shared = { statuses, userEvents, repair, incoming, outgoing, coordinates, queues, joins, remembered };
+  const { flapping } = pipeline;
+  const delegate: SerfDelegate = new SerfDelegate(context, { ...shared, conflict, farTimes, flapping });
   return {
+    ...shared,
     table,
     directory: new MemberDirectory(table, context.self),
-    queues,
     recorder,
     wanted,
-    coordinates,
     pipeline,
-    statuses,
-    userEvents,
-    incoming,
-    outgoing,
     keyManager,
-    joins,
     leaving,
-    remembered,
     reconnector,
     delegate,
   };

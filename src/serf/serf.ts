@@ -91,6 +91,7 @@ export class Serf implements Machine {
     resume(now, this.#context, this.#parts);
     this.#parts.remembered.start(now);
     this.#parts.reconnector.start(now);
+    this.#parts.repair.start();
     this.#fireDue(now);
   }
 
@@ -101,6 +102,7 @@ export class Serf implements Machine {
   preload(now: Millis, members: readonly SwimMember[]): void {
     this.#context.swim.preload(now, members);
     this.#parts.table.load(members.map(({ facts }) => facts));
+    this.#parts.delegate.preloaded();
   }
 
   datagram(now: Millis, from: Address, bytes: Uint8Array): void {

@@ -133,6 +133,10 @@ export interface SwimDelegate {
    * the next call.
    */
   ackPayload(): Uint8Array | undefined;
+  /** Returns a summary of the delegate's state for probes and their acks, or undefined to send none. */
+  digest?(now: Millis): Uint8Array | undefined;
+  /** Handles the digest in a member's ping or ack. `digest` is valid only during the call. */
+  compareDigest?(now: Millis, member: string, digest: Uint8Array): void;
   /**
    * Returns a reason to reject the members, or undefined to accept them. If `merging` is true, the decision applies to
    * a whole merge. Otherwise, the decision applies to one `alive` message.

@@ -162,13 +162,13 @@ export class Receiver {
     }
     switch (message[0]) {
       case MessageType.ping:
-        pings.ping(from, message);
+        pings.ping(now, from, message);
         return;
       case MessageType.ack: {
-        const { seqNo, payload } = decodeAck(message);
+        const { seqNo, payload, digest } = decodeAck(message);
         const expected =
           pings.relayedAck(seqNo) ||
-          prober.ack(now, seqNo, payload) ||
+          prober.ack(now, seqNo, payload, digest) ||
           questions.ack(now, seqNo) ||
           fastFailure.ack(seqNo) ||
           contacts.ack(now, seqNo) ||

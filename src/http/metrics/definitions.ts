@@ -131,6 +131,12 @@ function protocolMetrics({ counters, stats, loads }: NodeMetrics): readonly Metr
       ['join', 'left', 'failed', 'update', 'flap'].map((event) => [of(`serf.member.${event}`), event]),
     ),
     counter('reeve_user_events_total', 'User events received.', [], [[of('serf.events')]]),
+    counter(
+      'reeve_event_repairs_total',
+      'Requests to a peer for missed user events, by result.',
+      ['result'],
+      ['recovered', 'unchanged', 'failed'].map((result) => [of(`event-repair:${result}`), result]),
+    ),
     counter('reeve_queries_total', 'Queries received.', [], [[of('serf.queries')]]),
     counter(
       'reeve_probes_total',

@@ -8,6 +8,7 @@ import { MAX_USER_EVENT_BYTES } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import { type EventBody, type EventSlot, type UserEventMessage, userEventCodec } from '../messages.ts';
 import { EventBackpressure } from './backpressure.ts';
+import { combined, hashEvent, SettledTimes } from './digest.ts';
 import type { EventPipeline } from './pipeline.ts';
 import type { SerfQueues } from './queues.ts';
 
@@ -43,10 +44,14 @@ export const EVENTS_PER_TIME = 4096;
 /** The memory that one remembered event uses in addition to its name and payload. */
 const EVENT_OVERHEAD_BYTES = 32;
 
+type RememberedEvent = Omit<UserEventMessage, 'ltime'>;
+
 interface Slot {
   readonly ltime: LamportTime;
-  readonly events: EventBody[];
+  readonly events: RememberedEvent[];
   bytes: number;
+  /** The combined hash of the events, computed on first use. */
+  hash: number | undefined;
   /**
    * True once the events with this Lamport time were evicted. Further events with that time are rejected, because
    * duplicates can no longer be detected.
@@ -57,6 +62,7 @@ interface Slot {
 /** Sends user events within their limits, and keeps recent events for deduplication and replay (serf.md 3, 9). */
 export class UserEvents {
   readonly backpressure: EventBackpressure;
+  readonly settled: SettledTimes;
   readonly #context: SerfContext;
   readonly #queues: Pick<SerfQueues, 'add'>;
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
@@ -65,6 +71,9 @@ export class UserEvents {
   /** The number of distinct Lamport times among the remembered events. */
   #times = 0;
   #minTime: LamportTime;
+  /** The Lamport time after the newest evicted event. */
+  #evictedBefore: LamportTime = 0;
+  #revision = 0;
 
   constructor(
     context: SerfContext,
@@ -72,6 +81,7 @@ export class UserEvents {
     pipeline: Pick<EventPipeline, 'accept'>,
   ) {
     this.backpressure = new EventBackpressure(context);
+    this.settled = new SettledTimes(context.config.swim.probeIntervalMs);
     this.#context = context;
     this.#queues = queues;
     this.#pipeline = pipeline;
@@ -87,9 +97,43 @@ export class UserEvents {
     return this.#minTime;
   }
 
+  /** The number of Lamport times behind the clock for which events are accepted. */
+  get acceptedTimes(): number {
+    const { eventBuffer } = this.#context.config;
+    return this.#times >= STREAM_SHARE * eventBuffer ? LATE_FACTOR * eventBuffer : eventBuffer;
+  }
+
+  /** From this Lamport time on, this node accepts events and remembers every event that it has delivered. */
+  get completeFrom(): LamportTime {
+    const oldest = movedBy(this.#context.clocks.event.time, -this.acceptedTimes);
+    return laterOf(oldest, laterOf(this.#minTime, this.#evictedBefore));
+  }
+
+  /** Changes whenever an event arrives whose Lamport time has already settled. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Returns the hash of each of `count` Lamport times, starting at `from`. A time without events has the hash 0. */
+  hashes(from: LamportTime, count: number): number[] {
+    const hashes: number[] = [];
+    for (let i = 0; i < count; i += 1) {
+      const slot = this.#recent.get(movedBy(from, i));
+      if (slot !== undefined)
+        slot.hash ??= combined(slot.events.map((event) => hashEvent(slot.ltime, event)));
+      hashes.push(slot?.hash ?? 0);
+    }
+    return hashes;
+  }
+
+  /** Returns the remembered events with this Lamport time. */
+  at(ltime: LamportTime): UserEventMessage[] {
+    return (this.#recent.get(ltime)?.events ?? []).map((event) => ({ ltime, ...event }));
+  }
+
   /** Remembers the events that this agent delivered before it restarted, so that they are not delivered again. */
   markSeen({ ltime, events }: EventSlot): void {
-    for (const { name, payload } of events) this.#remember(ltime, name, payload);
+    for (const { name, payload } of events) this.#remember(ltime, { name, payload, coalesce: false });
   }
 
   /**
@@ -118,13 +162,13 @@ export class UserEvents {
       counters.add('drop:event-before-minimum');
       return false;
     }
-    const { eventBuffer } = this.#context.config;
-    const isStream = this.#times >= STREAM_SHARE * eventBuffer;
-    if (this.#recent.isOld(ltime, clock.time, isStream ? LATE_FACTOR * eventBuffer : eventBuffer)) {
+    if (this.#recent.isOld(ltime, clock.time, this.acceptedTimes)) {
       this.#tooOld(name, ltime);
       return false;
     }
-    if (!this.#remember(ltime, name, payload)) return false;
+    if (!this.#remember(ltime, { name, payload, coalesce: message.coalesce })) return false;
+    if (ltime < this.settled.end(now)) this.#revision += 1;
+    this.settled.arrived(now, ltime);
     counters.addAndEmit('serf.events');
     counters.metrics?.count(`serf.events.${name}`, 1);
     this.#pipeline.accept(now, {
@@ -172,7 +216,8 @@ export class UserEvents {
   }
 
   /** Records an event. Returns false for a duplicate. */
-  #remember(ltime: LamportTime, name: string, payload: Uint8Array | null): boolean {
+  #remember(ltime: LamportTime, added: RememberedEvent): boolean {
+    const { name, payload } = added;
     const { counters } = this.#context;
     let slot = this.#recent.get(ltime);
     if (slot?.events.some((event) => isSameEvent(event, name, payload))) {
@@ -186,10 +231,11 @@ export class UserEvents {
     if (slot === undefined) {
       // Create the array with its first event, because most slots hold only one event. Pushing to an empty array would
       // allocate space for 17 events.
-      slot = { ltime, events: [{ name, payload }], bytes: 0, isClosed: false };
+      slot = { ltime, events: [added], bytes: 0, hash: undefined, isClosed: false };
       this.#recent.add(slot);
       this.#times += 1;
-    } else slot.events.push({ name, payload });
+    } else slot.events.push(added);
+    slot.hash = undefined;
     const cost = name.length + (payload?.length ?? 0) + EVENT_OVERHEAD_BYTES;
     slot.bytes += cost;
     this.#bytes += cost;
@@ -209,6 +255,8 @@ export class UserEvents {
       if (this.#bytes <= MAX_EVENT_MEMORY_BYTES * KEPT_SHARE) break;
       if (slot.isClosed) continue;
       slot.isClosed = true;
+      slot.hash = undefined;
+      this.#evictedBefore = laterOf(this.#evictedBefore, movedBy(slot.ltime, 1));
       const events = slot.events.splice(0);
       if (slot.ltime >= recent) gone += events.length;
       this.#bytes -= slot.bytes;

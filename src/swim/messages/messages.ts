@@ -46,6 +46,8 @@ export interface Ping {
   readonly sourceAddr: Uint8Array;
   readonly sourcePort: number;
   readonly sourceNode: string;
+  /** reeve's digest of recent user events (event-repair.md). Other agents skip this key. */
+  readonly digest?: Uint8Array | undefined;
 }
 
 /** A request to ping a node on the sender's behalf. */
@@ -64,6 +66,8 @@ export interface IndirectPing {
 export interface Ack {
   readonly seqNo: number;
   readonly payload: Uint8Array | null;
+  /** reeve's digest of recent user events (event-repair.md). Other agents skip this key. */
+  readonly digest?: Uint8Array | undefined;
 }
 
 /** A relay's report that the target has not answered yet. */
@@ -132,12 +136,15 @@ export interface PushPullHeader {
   readonly join: boolean;
 }
 
+const optionalBytes: Kind<Uint8Array | undefined> = { ...bytes, zero: undefined, isEmpty: (value) => !value };
+
 const pingKind = struct<Ping>({
   seqNo: ['SeqNo', u32],
   node: ['Node', text],
   sourceAddr: ['SourceAddr', bytes, 'omit-empty'],
   sourcePort: ['SourcePort', u16, 'omit-empty'],
   sourceNode: ['SourceNode', text, 'omit-empty'],
+  digest: ['Events', optionalBytes, 'omit-empty'],
 });
 
 const indirectPingKind = struct<IndirectPing>({
@@ -151,7 +158,11 @@ const indirectPingKind = struct<IndirectPing>({
   sourceNode: ['SourceNode', text, 'omit-empty'],
 });
 
-const ackKind = struct<Ack>({ seqNo: ['SeqNo', u32], payload: ['Payload', bytesOrNull] });
+const ackKind = struct<Ack>({
+  seqNo: ['SeqNo', u32],
+  payload: ['Payload', bytesOrNull],
+  digest: ['Events', optionalBytes, 'omit-empty'],
+});
 const nackKind = struct<Nack>({ seqNo: ['SeqNo', u32] });
 const errorKind = struct<ErrorReply>({ error: ['Error', text] });
 

@@ -25,7 +25,8 @@ const NIL = 0xc0;
 /** Encodes a ping, type byte first. The result must be sent immediately and not retained. */
 export function encodePing(ping: Ping): Uint8Array {
   const { seqNo, node, sourceAddr, sourcePort, sourceNode } = ping;
-  if (sourceAddr.length === 0 || sourcePort === 0 || sourceNode === '') return general.encodePing(ping);
+  if (sourceAddr.length === 0 || sourcePort === 0 || sourceNode === '' || ping.digest)
+    return general.encodePing(ping);
   return encodePooled((to) => {
     to.byte(general.MessageType.ping);
     to.raw(PING.node);
@@ -41,7 +42,9 @@ export function encodePing(ping: Ping): Uint8Array {
   });
 }
 
-export function encodeAck({ seqNo, payload }: Ack): Uint8Array {
+export function encodeAck(ack: Ack): Uint8Array {
+  const { seqNo, payload } = ack;
+  if (ack.digest) return general.encodeAck(ack);
   return encodePooled((to) => {
     to.byte(general.MessageType.ack);
     to.raw(ACK.payload);

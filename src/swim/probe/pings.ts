@@ -23,13 +23,13 @@ export class PingResponder {
   }
 
   /** Handles a ping. `message` must start with its type byte. Throws WireError. */
-  ping(from: Address, message: Uint8Array): void {
+  ping(now: Millis, from: Address, message: Uint8Array): void {
     const question = ackRequestOf(message, from, this.#context.config.name);
-    if (question === undefined) this.#pingInFull(from, decodePing(message.subarray(1)));
-    else this.#answer(question.source, question.seqNo);
+    if (question === undefined) this.#pingInFull(now, from, decodePing(message.subarray(1)));
+    else this.#answer(now, question.source, question.seqNo);
   }
 
-  #answer(to: Address, seqNo: number): void {
+  #answer(now: Millis, to: Address, seqNo: number): void {
     const { config, counters, delegate } = this.#context;
     // This node has received its own ping through another local address. Do not ack the ping, because the ack would
     // suggest that a peer runs at that address.
@@ -38,11 +38,11 @@ export class PingResponder {
       return;
     }
     const payload = delegate.ackPayload() ?? null;
-    this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload }));
+    this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload, digest: delegate.digest?.(now) }));
   }
 
-  #pingInFull(from: Address, ping: Ping): void {
-    const { config, counters, trace } = this.#context;
+  #pingInFull(now: Millis, from: Address, ping: Ping): void {
+    const { config, counters, delegate, trace } = this.#context;
     if (ping.node !== '' && ping.node !== config.name) {
       counters.add('drop:ping-for-another');
       trace?.note({
@@ -54,7 +54,8 @@ export class PingResponder {
       });
       return;
     }
-    this.#answer(sourceOf(ping, from), ping.seqNo);
+    this.#answer(now, sourceOf(ping, from), ping.seqNo);
+    if (ping.digest) delegate.compareDigest?.(now, ping.sourceNode, ping.digest);
   }
 
   indirectPing(now: Millis, from: Address, request: IndirectPing): void {

@@ -137,7 +137,7 @@ export class Prober {
   }
 
   /** Handles an ack for a probe. Returns false if the ack does not match the current probe. */
-  ack(now: Millis, seq: number, payload: Uint8Array | null): boolean {
+  ack(now: Millis, seq: number, payload: Uint8Array | null, digest?: Uint8Array): boolean {
     const probe = this.#probe;
     if (probe === undefined || probe.seq !== seq) return false;
     if (!probe.indirect) {
@@ -147,6 +147,7 @@ export class Prober {
       this.#context.delegate.notice(now, { type: 'rtt', member, rttMs, payload: payload ?? NO_BYTES });
     }
     this.#succeed(now, probe);
+    if (digest) this.#context.delegate.compareDigest?.(now, probe.target.name, digest);
     return true;
   }
 
@@ -259,7 +260,10 @@ export class Prober {
     };
     this.#deadlines.late.set(now + config.probeTimeoutMs);
     this.#deadlines.over.set(endsAt);
-    const ping = encodePing(pingFor(config, target.name, seq));
+    const ping = encodePing({
+      ...pingFor(config, target.name, seq),
+      digest: this.#context.delegate.digest?.(now),
+    });
     if (record.status === 'suspect' && config.lifeguard.buddySystem) {
       const suspect = encodeSuspect({ incarnation, node: target.name, from: config.name });
       sender.sendTogether(target.address, [ping, suspect], protocolMax(target.vsn));

@@ -353,7 +353,7 @@ function virtual(): void {
   ] as const) {
     for (const newsAtOnce of [false, true]) {
       const runs = Array.from({ length: seeds }, (_, i) =>
-        measureNews({ nodes, events, loss, seed: i + 1, newsAtOnce }),
+        measureNews({ nodes, events, loss, seed: i + 1, newsAtOnce, pushPull: true }),
       );
       const all = (pick: (run: NewsFigures) => readonly number[]): number[] => ascending(runs.flatMap(pick));
       const mean = (pick: (run: NewsFigures) => number): number =>
@@ -367,6 +367,10 @@ function virtual(): void {
             all(({ last }) => last),
             0.5,
           ).toFixed(1)} ms; ` +
+          `latest ${figure(
+            all(({ each }) => each),
+            1,
+          ).toFixed(0)} ms; ` +
           `missed somebody ${seeds * mean(({ missing }) => missing)} of ${seeds * events}; ` +
           `${mean(({ packets }) => packets).toFixed(2)} packets, ${mean(({ bytes }) => bytes).toFixed(0)} bytes; ` +
           `idle ${mean(({ idle }) => idle[0]).toFixed(2)} packets, ${mean(({ idle }) => idle[1]).toFixed(0)} bytes a second\n`,
@@ -393,6 +397,7 @@ function virtualStreams(): void {
         seconds: perSecond < 100 ? 60 : 8,
         loss: 0,
         seed: 3,
+        pushPull: true,
         ...who,
       });
       const each = ascending(run.each);
@@ -405,12 +410,29 @@ function virtualStreams(): void {
   }
 }
 
+function virtualLossyStreams(): void {
+  for (const perSecond of [20, 100]) {
+    for (const newsAtOnce of [false, true]) {
+      const run = { nodes: 24, perSecond, seconds: 30, loss: 0.2, newsAtOnce, pushPull: true };
+      const runs = [1, 2, 3].map((seed) => measureStream({ ...run, seed }));
+      const each = ascending(runs.flatMap((figures) => figures.each));
+      const lost = runs.reduce((sum, { delivered }) => sum + 1 - delivered, 0) / runs.length;
+      process.stdout.write(
+        `${String(perSecond).padStart(3)} events/s, loss 20 %, ${newsAtOnce ? 'at once' : 'rounds '}: ` +
+          `p99 ${figure(each, 0.99).toFixed(0)}, latest ${figure(each, 1).toFixed(0)} ms; ` +
+          `never delivered ${(100 * lost).toFixed(4)} %\n`,
+      );
+    }
+  }
+}
+
 try {
   if (wants('singles') || wants('changes')) await live();
   await stopAll();
   if (wants('streams')) await bursts();
   if (wants('virtual')) {
     virtual();
+    virtualLossyStreams();
     virtualStreams();
   }
 } finally {

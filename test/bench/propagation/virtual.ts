@@ -15,14 +15,16 @@ export interface NewsRun {
   readonly newsAtOnce: boolean;
   /** So many of the nodes, the last ones, stand for agents of Serf. */
   readonly serfs?: number;
+  /** True to run periodic push/pulls and event repair, as agents do. Otherwise only gossip delivers events. */
+  readonly pushPull?: boolean;
 }
 
 export interface NewsFigures {
   /** Milliseconds to each other node. */
   readonly each: readonly number[];
-  /** Milliseconds to the last node, of events that reached everybody. */
+  /** Milliseconds to the last node, for the events that reached every member. */
   readonly last: readonly number[];
-  /** Events that missed somebody; push/pulls, which would bring them later, are off. */
+  /** Events that never reached some member. */
   readonly missing: number;
   /** Per node and event, without what an idle cluster sends. */
   readonly packets: number;
@@ -35,6 +37,8 @@ export interface NewsFigures {
 const EVENT_MS = 1500;
 /** How long the last events of a stream are given. */
 const LATE_MS = 4000;
+/** How long push/pulls are given to deliver the events that are still missing at the end of a run. */
+const MAX_RECOVERY_MS = 300_000;
 
 /** What is measured over a stream of events. */
 export interface StreamRun extends Omit<NewsRun, 'events'> {
@@ -54,11 +58,11 @@ export interface StreamFigures {
 }
 
 /** A converged cluster in virtual time, and what it sends in ten seconds without news. */
-function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0 }: Omit<NewsRun, 'events'>) {
+function quietCluster({ nodes: n, seed, newsAtOnce, serfs = 0, pushPull }: Omit<NewsRun, 'events'>) {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
   Object.assign(world.conditions, { latencyMs: 0.2, tailMs: 0.3 });
-  const swim = { enableCompression: false, pushPullIntervalMs: 0, newsAtOnce };
+  const swim = { enableCompression: false, newsAtOnce, ...(!pushPull && { pushPullIntervalMs: 0 }) };
   const nodes = formConverged(cluster, n, (i) => ({
     snapshot: false,
     swim: { ...swim, ...(i >= n - serfs && MEMBERLIST_ONLY) },
@@ -93,6 +97,7 @@ export function measureStream(run: StreamRun): StreamFigures {
   world.run(LATE_MS);
   const [packets] = difference(traffic(nodes), from);
   const idles = (world.now - start) / 10_000;
+  if (run.pushPull) world.runUntil(() => each.length === events * (n - 1), MAX_RECOVERY_MS, 1000);
   return {
     each,
     delivered: each.length / events / (n - 1),
@@ -106,26 +111,27 @@ export function measureNews(run: NewsRun): NewsFigures {
   const { cluster, world, nodes, idle } = quietCluster(run);
   world.conditions.loss = loss;
   const random = seededRandom(seed, 'schedule');
-  const each: number[] = [];
-  const last: number[] = [];
-  let [name, at, got]: [string, number, number[]] = ['', 0, []];
+  const sent = new Map<string, { readonly at: number; readonly got: number[] }>();
   cluster.watch({
     published(_node, event) {
-      if (event.type === 'user' && event.name === name) got.push(world.now - at);
+      const origin = event.type === 'user' ? sent.get(event.name) : undefined;
+      origin?.got.push(world.now - origin.at);
     },
   });
   const [from, start] = [traffic(nodes), world.now];
   for (let i = 0; i < events; i += 1) {
-    [name, at, got] = [`e${i}`, world.now, []];
+    const name = `e${i}`;
+    sent.set(name, { at: world.now, got: [] });
     (nodes[random.below(n)] as SimNode).userEvent(name, new Uint8Array(10));
     world.run(EVENT_MS + 200 * random.float());
-    each.push(...got.filter((ms) => ms > 0));
-    if (got.length === n) last.push(Math.max(...got));
   }
   const [packets, bytes] = difference(traffic(nodes), from);
   const idles = (world.now - start) / 10_000;
+  const all = [...sent.values()].map(({ got }) => got);
+  if (run.pushPull) world.runUntil(() => all.every((got) => got.length === n), MAX_RECOVERY_MS, 1000);
+  const last = all.filter((got) => got.length === n).map((got) => Math.max(...got));
   return {
-    each,
+    each: all.flat().filter((ms) => ms > 0),
     last,
     missing: events - last.length,
     packets: (packets - idles * idle[0]) / events / n,

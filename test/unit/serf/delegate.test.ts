@@ -61,9 +61,7 @@ function node(settings: SerfOverrides = {}) {
     sendUser: (to, payload, peer) => void sent.push({ to, payload, peer }),
     shutdown: () => void asked.push('shutdown'),
     detours: new Map(),
-    get direct(): never {
-      throw new Error('these tests do not use the direct channel');
-    },
+    direct: { requests: { serve() {} } } as unknown as SwimPort['direct'],
     members: {
       heardAt: undefined,
       pick: () => [],

@@ -1,0 +1,172 @@
+import { describe, expect, it } from 'vitest';
+import { CodedError } from '../../../../src/base/errors.ts';
+import { MAX_LAMPORT_TIME } from '../../../../src/base/lamport-time.ts';
+import {
+  decodeDigest,
+  encodeDigest,
+  encodeRepairRequest,
+  MAX_DIGEST_TIMES,
+} from '../../../../src/serf/events/digest.ts';
+import { EventRepair, MAX_ATTEMPTS, MAX_REPLY_BYTES } from '../../../../src/serf/events/repair.ts';
+import type { Request, RequestHandler, Respond } from '../../../../src/swim/direct/requests.ts';
+import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
+
+/** A node whose only peer is `peer`. Its requests wait in `requests` until the test settles them. */
+function node() {
+  const requests: { request: Request; settled: Respond }[] = [];
+  const gossiped: Uint8Array[] = [];
+  const state = { healthScore: 0, mayDiscardOld: false };
+  let handler: RequestHandler | undefined;
+  const parts = bench({
+    port: {
+      members: new Map([['peer', { status: 'alive' }]]),
+      direct: {
+        requests: {
+          serve: (_topic: string, served: RequestHandler) => {
+            handler = served;
+          },
+          send: (_now: number, request: Request, settled: Respond) => requests.push({ request, settled }),
+        },
+      },
+    },
+  });
+  Object.defineProperty(parts.context.swim, 'healthScore', { get: () => state.healthScore });
+  const userEvents = userEventsOn(parts);
+  const repair = new EventRepair(parts.context, {
+    userEvents,
+    queues: { pass: (_queue, message) => void gossiped.push(message) },
+    mayDiscardOld: () => state.mayDiscardOld,
+  });
+  repair.start();
+  return {
+    ...parts,
+    state,
+    requests,
+    gossiped,
+    userEvents,
+    repair,
+    receive: (now: number, ltime: number, name: string, payload: Uint8Array | null = null) =>
+      userEvents.receive(now, { ltime, name, payload, coalesce: true }),
+    answer(now: number, request: Uint8Array): Uint8Array | Error {
+      let reply: Uint8Array | Error = new Error('no reply');
+      handler?.(now, 'peer', request, (_at, given) => {
+        reply = given;
+      });
+      return reply;
+    },
+  };
+}
+type Node = ReturnType<typeof node>;
+
+/** Shows `to` the digest of `from`, and completes the repair if one starts. */
+function probe(now: number, from: Node, to: Node): void {
+  to.repair.compare(now, 'peer', from.repair.digest(now)!);
+  const pending = to.requests.shift();
+  pending?.settled(now, from.answer(now, pending.request.payload));
+}
+
+const FOREIGN = encodeDigest({ from: 1, count: 1, hash: 7 });
+
+describe('the digest', () => {
+  it('covers an event from one probe interval after its arrival until the node has been idle for a minute', () => {
+    const a = node();
+    a.receive(0, 1, 'x');
+    expect(a.repair.digest(999)).toBeUndefined();
+    expect(decodeDigest(a.repair.digest(1_000)!)).toMatchObject({ from: 0, count: 2 });
+    expect(a.repair.digest(60_000)).toBeUndefined();
+  });
+
+  it('is cached until a covered event arrives, and does not depend on the order of arrival', () => {
+    const [a, b] = [node(), node()];
+    a.receive(0, 1, 'x');
+    const first = a.repair.digest(1_000);
+    a.receive(1_000, 2, 'z');
+    expect(a.repair.digest(1_500)).toBe(first);
+    a.receive(1_500, 1, 'y');
+    expect(a.repair.digest(1_500)).not.toEqual(first);
+    b.receive(0, 1, 'y', new Uint8Array(0));
+    b.receive(0, 1, 'x');
+    expect(b.repair.digest(1_500)).toEqual(a.repair.digest(1_500));
+  });
+});
+
+describe('a repair', () => {
+  it('delivers and gossips only the missing events, with their coalesce flag', () => {
+    const [a, b] = [node(), node()];
+    for (const ltime of [1, 2, 3]) a.receive(0, ltime, `e${ltime}`);
+    for (const ltime of [1, 3]) b.receive(0, ltime, `e${ltime}`);
+    probe(1_000, a, b);
+    expect(b.events.slice(2)).toMatchObject([{ name: 'e2', coalesce: true }]);
+    expect(b.gossiped).toHaveLength(1);
+    expect(b.counters.get('event-repair:recovered')).toBe(1);
+  });
+
+  it('does not deliver events from before a join without replay', () => {
+    const [a, b] = [node(), node()];
+    for (const ltime of [1, 2]) a.receive(0, ltime, `e${ltime}`);
+    b.userEvents.ignoreBefore(2);
+    probe(1_000, a, b);
+    expect(b.eventSummaries()).toEqual(['e2']);
+  });
+
+  it('discards its reply if a join without replay has started in the meantime', () => {
+    const [a, b] = [node(), node()];
+    a.receive(0, 1, 'x');
+    b.repair.compare(1_000, 'peer', a.repair.digest(1_000)!);
+    b.state.mayDiscardOld = true;
+    b.requests[0]!.settled(1_000, a.answer(1_000, b.requests[0]!.request.payload));
+    expect(b.events).toEqual([]);
+  });
+
+  it('fetches a large difference in several replies', () => {
+    const [a, b] = [node(), node()];
+    for (let ltime = 1; ltime <= 40; ltime += 1)
+      a.receive(0, ltime, 'x', new Uint8Array(MAX_REPLY_BYTES / 32));
+    probe(1_000, a, b);
+    expect(b.events).toHaveLength(32);
+    probe(2_000, a, b);
+    expect(b.events).toHaveLength(40);
+  });
+
+  it.each([
+    ['the node is overloaded', { healthScore: 1 }, 'peer'],
+    ['a join may discard old events', { mayDiscardOld: true }, 'peer'],
+    ['the sender is not a member', {}, 'unknown'],
+  ])('does not start if %s', (_why, state, member) => {
+    const a = node();
+    Object.assign(a.state, state);
+    a.repair.compare(0, member, FOREIGN);
+    expect(a.requests).toEqual([]);
+  });
+
+  it('runs alone, at most twice per probe interval, and a limited number of times for one difference', () => {
+    const a = node();
+    const startedAt: number[] = [];
+    for (let now = 0; now < 10_000; now += 100) {
+      a.repair.compare(now, 'peer', FOREIGN);
+      a.repair.compare(now, 'peer', FOREIGN);
+      for (const { settled } of a.requests.splice(0)) {
+        startedAt.push(now);
+        settled(now, new CodedError('ERR_DIRECT_TIMEOUT', 'no reply'));
+      }
+    }
+    expect(startedAt).toEqual([0, 500, 1_000]);
+    expect(a.counters.get('event-repair:failed')).toBe(MAX_ATTEMPTS);
+  });
+
+  it('ignores invalid digests, and refuses invalid requests and replies', () => {
+    const a = node();
+    const garbage = Uint8Array.of(0xc1);
+    a.repair.compare(0, 'peer', garbage);
+    a.repair.compare(0, 'peer', encodeDigest({ from: 1, count: MAX_DIGEST_TIMES + 1, hash: 7 }));
+    a.repair.compare(0, 'peer', encodeDigest({ from: MAX_LAMPORT_TIME, count: 5, hash: 7 }));
+    a.repair.compare(0, 'peer', encodeDigest({ from: 2 ** 40, count: 5, hash: 7 }));
+    expect(a.requests).toEqual([]);
+    expect(a.answer(0, garbage)).toBeInstanceOf(Error);
+    const hashes = new Array<number>(MAX_DIGEST_TIMES + 1).fill(0);
+    expect(a.answer(0, encodeRepairRequest({ from: 1, hashes }))).toBeInstanceOf(Error);
+    a.repair.compare(0, 'peer', FOREIGN);
+    a.requests[0]!.settled(0, garbage);
+    expect(a.counters.get('event-repair:failed')).toBe(1);
+  });
+});
