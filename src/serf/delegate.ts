@@ -126,8 +126,9 @@ export class SerfDelegate implements SwimDelegate {
     this.#measure(packer, earlier, copies);
   }
 
-  settleEager(): void {
-    this.#parts.queues.settleEager();
+  settleEager(which: 'all' | 'intents'): void {
+    const { queues } = this.#parts;
+    (which === 'all' ? queues : queues.intents).settleEager();
   }
 
   localState(_joining: boolean): Uint8Array {

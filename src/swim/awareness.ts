@@ -1,13 +1,30 @@
 import type { Millis } from '../base/machine.ts';
+import { Pressure } from './pressure.ts';
+
+/** A timer that is less late than this says nothing about the host's load. */
+const MIN_LATE_MS = 25;
+/** Pressure builds while timers are late for more than a tenth of the time. */
+const LATE_WEIGHT = 10;
+/** Three refutations in quick succession reach the threshold, and so do six joins. */
+const REFUTATION_MS = 2_000;
+const JOIN_MS = 1_000;
+const THRESHOLD = 0.5;
+/** A starved node gossips up to this many times less often. */
+const MAX_SLOWDOWN = 5;
 
 /**
  * Lifeguard's local health score. A score of 0 means healthy. Each sign that this node is slow raises the score by one.
  * A higher score lengthens this node's probe interval, so that a slow node suspects fewer healthy members
  * (memberlist.md 4.3).
+ *
+ * Dead members raise the score too, so this class also tracks direct signs of overload (memberlist.md 4.13).
  */
 export class Awareness {
   readonly #limit: number;
   #score = 0;
+  readonly #lateness = new Pressure();
+  readonly #refutations = new Pressure();
+  readonly #joins = new Pressure();
 
   /** @param maxMultiplier the score stays below this value */
   constructor(maxMultiplier: number) {
@@ -25,5 +42,40 @@ export class Awareness {
   /** Returns `ms` multiplied by (score + 1). By default, this factor is at most 8. */
   scale(ms: Millis): Millis {
     return ms * (this.#score + 1);
+  }
+
+  /** Records that one of this node's timers fired late. */
+  late(now: Millis, lateMs: Millis): void {
+    if (lateMs >= MIN_LATE_MS) this.#lateness.add(now, LATE_WEIGHT * lateMs);
+  }
+
+  /** Records that a suspected member has turned out to be alive. */
+  refuted(now: Millis): void {
+    this.#refutations.add(now, REFUTATION_MS);
+  }
+
+  /** Records that gossip has announced a new member. */
+  joined(now: Millis): void {
+    this.#joins.add(now, JOIN_MS);
+  }
+
+  /** True while this node does not get enough CPU time. */
+  isStarved(now: Millis): boolean {
+    return this.#lateness.level(now) > THRESHOLD;
+  }
+
+  /** True while this node or other members are slow. Silence is then no evidence of a failure. */
+  isStrained(now: Millis): boolean {
+    return this.isStarved(now) || this.#refutations.level(now) > THRESHOLD;
+  }
+
+  /** True while membership changes should be batched, because they arrive in bulk or this node is starved. */
+  isBatching(now: Millis): boolean {
+    return this.isStarved(now) || this.#joins.level(now) > THRESHOLD;
+  }
+
+  /** The factor by which a starved node lengthens its gossip interval. Fewer and fuller datagrams cost less CPU time. */
+  slowdown(now: Millis): number {
+    return 1 + ((MAX_SLOWDOWN - 1) * Math.max(0, this.#lateness.level(now) - THRESHOLD)) / (1 - THRESHOLD);
   }
 }

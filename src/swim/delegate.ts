@@ -114,8 +114,8 @@ export interface SwimDelegate {
   newBytes(): number;
   /** Adds new user messages to a datagram that goes to `copies` members. */
   contributeEager(packer: Packer, copies: number): void;
-  /** Hands all new user messages to periodic gossip. */
-  settleEager(): void;
+  /** Hands new user messages to periodic gossip: all of them, or only those about joins and leaves. */
+  settleEager(which: 'all' | 'intents'): void;
   localState(joining: boolean): Uint8Array;
   /**
    * Merges the Serf state that a peer sent in a push/pull. `state` is valid only during the call. `left` names the

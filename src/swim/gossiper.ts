@@ -74,7 +74,7 @@ export class Gossiper {
   }
 
   #gossip(now: Millis): void {
-    const { config, members, queue, delegate } = this.#context;
+    const { config, members, queue, delegate, awareness } = this.#context;
     const sender = this.#sender;
     this.#awake = false;
     this.#lastRoundAt = now;
@@ -82,7 +82,7 @@ export class Gossiper {
       this.#intervalShare = 1;
       return;
     }
-    this.#wakeAt(now + this.#intervalShare * config.gossipIntervalMs);
+    this.#wakeAt(now + this.#intervalShare * awareness.slowdown(now) * config.gossipIntervalMs);
     // At a low event rate, skip the round, because pings and acks can carry the retransmissions.
     if (this.#eagerPush.isLowTraffic(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));

@@ -221,7 +221,7 @@ export class Receiver {
   }
 
   #alive(now: Millis, from: Address, body: Uint8Array): void {
-    const { config, counters } = this.#context;
+    const { config, counters, members, awareness } = this.#context;
     const claim = readAlive(body, config);
     if (config.cidrsAllowed.length > 0) {
       const source = ipBytes(from.ip);
@@ -234,7 +234,9 @@ export class Receiver {
         return;
       }
     }
+    const known = members.size;
     this.#parts.membership.alive(now, claim);
+    if (members.size > known) awareness.joined(now);
   }
 
   #drop(from: Address, error: unknown): void {

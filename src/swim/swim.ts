@@ -226,8 +226,8 @@ export class Swim implements Machine {
   }
 
   /** Reports that a timer fired `lateMs` late. A delay of more than a probe interval worsens the health score. */
-  lagged(_now: Millis, lateMs: Millis): void {
-    if (this.#running) this.#prober.lagged(lateMs);
+  lagged(now: Millis, lateMs: Millis): void {
+    if (this.#running) this.#prober.lagged(now, lateMs);
   }
 
   /** Runs a push/pull with each target in turn. The operation's outcome is `joined`. */

@@ -46,7 +46,10 @@ export class EagerPush {
     const { availableAt } = this.#budget;
     // While many members join or leave, the rings are inconsistent, so random gossip is more reliable. A message about
     // this node stays queued, so that the message precedes this node's later messages.
-    if (availableAt > now) this.#context.queue.settleEager(this.#context.config.name);
+    const { config, queue, delegate, awareness } = this.#context;
+    const isBatching = awareness.isBatching(now);
+    if (isBatching || availableAt > now) queue.settleEager(config.name);
+    if (isBatching) delegate.settleEager('intents');
     const bytes = this.#sender.newBytes;
     if (bytes === 0) return;
     if (availableAt > now && !this.#isFull(bytes)) {
@@ -57,8 +60,8 @@ export class EagerPush {
     this.#waitedBytes = 0;
     const targets = this.#targets(now);
     if (targets.length === 0) {
-      this.#context.queue.settleEager();
-      this.#context.delegate.settleEager();
+      queue.settleEager();
+      delegate.settleEager('all');
       return;
     }
     this.#wake.cancel();

@@ -226,7 +226,10 @@ export class Membership {
     const { facts, incarnation } = claim;
     this.#suspicions.forget(facts.name, now);
     const before = record.status;
-    if (before === 'suspect') onFinding?.({ type: 'refute', node: facts.name });
+    if (before === 'suspect') {
+      this.#context.awareness.refuted(now);
+      onFinding?.({ type: 'refute', node: facts.name });
+    }
     if (before === 'dead' && this.isCutOff) this.#suspicionRepeater.notifyDeadMembers(now, facts.name);
     const changed = !equalBytes(record.facts.meta, facts.meta);
     this.#broadcastAlive(facts, incarnation, finished);

@@ -112,7 +112,7 @@ export class FastFailureDetector {
   silent(now: Millis, name: string): void {
     const { config, members } = this.#context;
     const suspect = members.get(name);
-    if (!config.deaths.inquests || suspect?.status !== 'suspect' || this.#areManyMissing) return;
+    if (!config.deaths.inquests || suspect?.status !== 'suspect' || this.#isSilenceAmbiguous(now)) return;
     const check = this.#begin(now, name, false);
     if (check === undefined) return;
     const shortestMs = suspicionBounds(config, members.size).minMs;
@@ -139,10 +139,14 @@ export class FastFailureDetector {
     if (check !== undefined) check.confirmations += 1;
   }
 
-  /** True if so many members are suspect or dead that a partition is likely. Suspicions then do not end early. */
-  get #areManyMissing(): boolean {
-    const { suspect, dead } = this.#context.members.counts;
-    return suspect >= SILENT_TOGETHER || suspect + dead >= MANY_MISSING;
+  /**
+   * True if hosts are overloaded, or if so many members are suspect or dead that a partition is likely. Suspicions then
+   * do not end early.
+   */
+  #isSilenceAmbiguous(now: Millis): boolean {
+    const { members, awareness } = this.#context;
+    const { suspect, dead } = members.counts;
+    return suspect >= SILENT_TOGETHER || suspect + dead >= MANY_MISSING || awareness.isStrained(now);
   }
 
   #begin(now: Millis, name: string, isGone: boolean): FailureCheck | undefined {
@@ -234,7 +238,7 @@ export class FastFailureDetector {
     if (member === undefined || !isLive(member) || member.incarnation !== incarnation) return;
     // If there are no relays, a refused connection is sufficient proof, but silence is not.
     const isConfirmed = confirmations >= REQUIRED_NACKS || (isGone && asked === 0);
-    const isUnreliable = this.#areManyMissing || confirmations < MIN_NACK_SHARE * asked;
+    const isUnreliable = this.#isSilenceAmbiguous(now) || confirmations < MIN_NACK_SHARE * asked;
     if (!isConfirmed || (!isGone && isUnreliable)) {
       counters.add('inquests:unconfirmed');
       return;

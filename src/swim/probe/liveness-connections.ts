@@ -50,8 +50,8 @@ export class LivenessConnections {
 
   /** Closes connections to former neighbours, and opens one missing connection. */
   maintain(now: Millis): void {
-    const { config, members, rings } = this.#context;
-    if (!config.deaths.inquests) return;
+    const { config, members, rings, awareness } = this.#context;
+    if (!config.deaths.inquests || awareness.isStarved(now)) return;
     const wanted: MemberFacts[] = [];
     for (const name of rings.successors) {
       const facts = members.get(name)?.facts;

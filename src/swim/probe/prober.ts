@@ -223,9 +223,10 @@ export class Prober {
    * Handles a timer that fired late. A delay of more than a probe interval worsens the health score as much as a missed
    * nack does (memberlist.md 4.3).
    */
-  lagged(lateMs: Millis): void {
+  lagged(now: Millis, lateMs: Millis): void {
     const { config, counters, awareness, onFinding } = this.#context;
     counters.metrics?.sample('reeve.late', lateMs);
+    awareness.late(now, lateMs);
     if (lateMs <= config.probeIntervalMs) return;
     counters.add('probe:lagged');
     awareness.apply(1);
