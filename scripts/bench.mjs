@@ -26,6 +26,11 @@ const BENCHMARKS = {
     file: 'test/bench/forty-agents.ts',
     needsBuild: true,
   },
+  'mass-join': {
+    summary: 'False failures and CPU time while 150 real agents start, compared with Serf',
+    file: 'test/bench/mass-join.ts',
+    needsBuild: true,
+  },
   fast: {
     summary: 'Propagation latency of events and changes, compared with Serf',
     file: 'test/bench/propagation/fast.ts',

@@ -9,8 +9,6 @@ const LATE_WEIGHT = 10;
 const REFUTATION_MS = 2_000;
 const JOIN_MS = 1_000;
 const THRESHOLD = 0.5;
-/** A starved node gossips up to this many times less often. */
-const MAX_SLOWDOWN = 5;
 
 /**
  * Lifeguard's local health score. A score of 0 means healthy. Each sign that this node is slow raises the score by one.
@@ -74,8 +72,8 @@ export class Awareness {
     return this.isStarved(now) || this.#joins.level(now) > THRESHOLD;
   }
 
-  /** The factor by which a starved node lengthens its gossip interval. Fewer and fuller datagrams cost less CPU time. */
-  slowdown(now: Millis): number {
-    return 1 + ((MAX_SLOWDOWN - 1) * Math.max(0, this.#lateness.level(now) - THRESHOLD)) / (1 - THRESHOLD);
+  /** How badly this node is starved, from 0 (not at all) to 1. */
+  starvation(now: Millis): number {
+    return Math.max(0, this.#lateness.level(now) - THRESHOLD) / (1 - THRESHOLD);
   }
 }

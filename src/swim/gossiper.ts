@@ -11,6 +11,11 @@ import type { Sender } from './sender.ts';
  * eager pushes time to arrive first.
  */
 const EXPEDITED_SHARE = 0.25;
+/** While members join in bulk, rounds are this many times rarer, unless FULL_QUEUE messages already fill a datagram. */
+const BATCHING_SLOWDOWN = 2;
+const FULL_QUEUE = 12;
+/** Rounds are up to this many times rarer on a starved host. */
+const MAX_SLOWDOWN = 5;
 
 /**
  * Decides when to gossip and with which members (memberlist.md 3.10, 4.1, 4.8). The sender chooses the content. Gossip
@@ -74,7 +79,7 @@ export class Gossiper {
   }
 
   #gossip(now: Millis): void {
-    const { config, members, queue, delegate, awareness } = this.#context;
+    const { config, members, queue, delegate } = this.#context;
     const sender = this.#sender;
     this.#awake = false;
     this.#lastRoundAt = now;
@@ -82,13 +87,20 @@ export class Gossiper {
       this.#intervalShare = 1;
       return;
     }
-    this.#wakeAt(now + this.#intervalShare * awareness.slowdown(now) * config.gossipIntervalMs);
+    this.#wakeAt(now + this.#intervalShare * this.#slowdown(now) * config.gossipIntervalMs);
     // At a low event rate, skip the round, because pings and acks can carry the retransmissions.
     if (this.#eagerPush.isLowTraffic(now) && queue.size === 0 && !delegate.hasUrgentBroadcasts()) return;
     const targets = members.pick(config.gossipNodes, (member) => receivesGossip(member, config, now));
     for (const target of targets) {
       if (!sender.gossip(now, target)) return;
     }
+  }
+
+  /** The factor by which the gossip interval grows under load. Fewer and fuller datagrams cost less CPU time. */
+  #slowdown(now: Millis): number {
+    const { awareness, queue } = this.#context;
+    const hasRoom = awareness.isBatching(now) && queue.size < FULL_QUEUE;
+    return Math.max(hasRoom ? BATCHING_SLOWDOWN : 1, MAX_SLOWDOWN * awareness.starvation(now));
   }
 
   #wakeAt(at: Millis): void {

@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Agent, median, sleep, startAgent, stopAll, usage } from './fleet.ts';
 import { installed, print } from './isolated.ts';
@@ -6,15 +9,15 @@ import { installed, print } from './isolated.ts';
  * Starts a fleet one agent after another, and measures false failures and CPU time until every agent lists all members.
  * It reads the agents' logs, because polling their RPC ports would add to the load.
  *
- * Run: npm run bench -- mass-join [--size 150] [--gap 300] [--only reeve|serf] [--services] [-- AGENT FLAGS]
+ * Run: npm run bench -- mass-join [--size 150] [--gap 300] [--only reeve|serf] [--services] [--limit SECONDS]
  */
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
+const { values } = parseArgs({
   options: {
     size: { type: 'string', default: '150' },
     gap: { type: 'string', default: '300' },
     only: { type: 'string' },
+    services: { type: 'boolean', default: false },
     limit: { type: 'string', default: '240' },
   },
 });
@@ -28,6 +31,16 @@ interface Result {
 }
 
 const address = (n: number): string => `127.91.${n >> 7}.${(n & 127) + 1}`;
+
+const folder = mkdtempSync(join(tmpdir(), 'reeve-mass-join-'));
+
+/** Gives each agent a service that all agents have, and one of ten other services. */
+function servicesOf(n: number): string[] {
+  const path = join(folder, `${n}.json`);
+  const services = { metrics: { port: 9100 }, [`app${n % 10}`]: { port: 8080 } };
+  writeFileSync(path, JSON.stringify({ services }));
+  return [`-config-file=${path}`];
+}
 
 async function measure(kind: Agent['kind']): Promise<Result> {
   const from = performance.now();
@@ -54,8 +67,9 @@ async function measure(kind: Agent['kind']): Promise<Result> {
   };
   for (let n = 0; n < SIZE; n += 1) {
     await sleep(Math.max(0, from + n * Number(values.gap) - performance.now()));
-    const join = n === 0 ? [] : [`-retry-join=${address(0)}`, '-retry-interval=1s'];
-    const agent = startAgent(kind, `n${n}`, address(n), [...join, ...(kind === 'reeve' ? positionals : [])]);
+    const seed = n === 0 ? [] : [`-retry-join=${address(0)}`, '-retry-interval=1s'];
+    const services = kind === 'reeve' && values.services ? servicesOf(n) : [];
+    const agent = startAgent(kind, `n${n}`, address(n), [...seed, ...services]);
     agents.push(agent);
     views.push(new Set());
     follow(agent, views[n] as Set<string>);
@@ -63,8 +77,11 @@ async function measure(kind: Agent['kind']): Promise<Result> {
   const cpuNow = (): number => agents.reduce((sum, { pid }) => sum + usage(pid).cpuSeconds, 0);
   const isWhole = (): boolean => views.every((view) => view.size === SIZE);
   const isOver = (): boolean => performance.now() - from > Number(values.limit) * 1000;
-  while (!(isWhole() && performance.now() - changedAt > CALM_MS) && !isOver()) await sleep(500);
-  const cpuSeconds = cpuNow();
+  let [cpuSeconds, measuredAt] = [0, 0];
+  while (!(isWhole() && performance.now() - changedAt > CALM_MS) && !isOver()) {
+    await sleep(500);
+    if (measuredAt <= changedAt) [cpuSeconds, measuredAt] = [cpuNow(), performance.now()];
+  }
   const state = isOver() ? 'NOT SETTLED' : `complete after ${((changedAt - from) / 1000).toFixed(0)} s`;
   const memory = median(agents.map(({ pid }) => usage(pid).residentMiB)).toFixed(0);
   print(
@@ -82,4 +99,5 @@ try {
   if (reeve !== undefined && reeve.failures > 0) process.exitCode = 1;
 } finally {
   await stopAll();
+  rmSync(folder, { recursive: true });
 }

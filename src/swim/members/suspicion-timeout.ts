@@ -99,6 +99,11 @@ export class Suspicion {
     return this.startedAt + suspicionTimeoutMs(this.#bounds, this.#confirmations);
   }
 
+  /** The time at which the suspicion would expire without any confirmation. */
+  get latestAt(): Millis {
+    return this.startedAt + this.#bounds.maxMs;
+  }
+
   /** Counts a confirmation. Returns false if the confirmation has no effect. */
   confirm(from: string): boolean {
     if (this.#confirmations >= this.#bounds.wanted || this.#suspectingNodes.has(from)) return false;

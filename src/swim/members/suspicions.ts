@@ -104,9 +104,23 @@ export class Suspicions {
   #askOnceMore(now: Millis, name: string): void {
     const { config, members } = this.#context;
     const known = members.get(name);
-    if (known === undefined) return;
+    if (known === undefined || this.#postpones(now, name)) return;
     const claim = { name, incarnation: known.incarnation, from: config.name };
     if (!this.pingSuspect(now, known, claim)) this.#expired(now, name);
+  }
+
+  /**
+   * While hosts are overloaded or boot in bulk, confirmations only show that the member is slow. The suspicion then
+   * lasts until the overload ends, but no longer than an unconfirmed suspicion would.
+   */
+  #postpones(now: Millis, name: string): boolean {
+    const { config, awareness } = this.#context;
+    const latest = this.#byName.get(name)?.latestAt ?? now;
+    const until = Math.min(now + config.probeIntervalMs + config.probeTimeoutMs, latest);
+    const isOverloaded = awareness.isStrained(now) || awareness.isBatching(now);
+    if (!isOverloaded || until - config.probeTimeoutMs <= now) return false;
+    this.#arm(name, until, now);
+    return true;
   }
 
   /** Handles an expired suspicion timer (memberlist.md 4.5, fire). */

@@ -241,7 +241,9 @@ export class Prober {
     if (record === undefined) return;
     const seq = acks.nextSeq();
     const { facts: target, incarnation } = record;
-    const endsAt = now + awareness.scale(config.probeIntervalMs);
+    // Indirect pings, TCP pings and suspicions would add to an overload, so a starved node waits longer for the ack.
+    const patience = 1 + (config.awarenessMaxMultiplier - 1) * awareness.starvation(now);
+    const endsAt = now + Math.max(awareness.scale(config.probeIntervalMs), patience * config.probeIntervalMs);
     if (awareness.score > 0) counters.metrics?.count('memberlist.degraded.probe', 1);
     this.#probe = {
       member: record,
@@ -259,7 +261,7 @@ export class Prober {
       streamContact: false,
       streamRefused: false,
     };
-    this.#deadlines.late.set(now + config.probeTimeoutMs);
+    this.#deadlines.late.set(now + patience * config.probeTimeoutMs);
     this.#deadlines.over.set(endsAt);
     const ping = encodePing({
       ...pingFor(config, target.name, seq),
