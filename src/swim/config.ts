@@ -113,6 +113,8 @@ export interface DeathParts {
    * member that does not answer.
    */
   readonly inquests: boolean;
+  /** Probes many members at once when several members are suspect (memberlist.md 4.13). */
+  readonly parallelProbes: boolean;
 }
 
 /** A parsed CIDR range such as `10.0.0.0/8`. The network prefix is the first `bits` bits of `addr`. */
@@ -199,7 +201,7 @@ export const SWIM_DEFAULTS = {
   // Peers refuse a push/pull that lists more members than this.
   membersLimit: MAX_PUSH_PULL_NODES,
   lifeguard: { localHealth: true, dynamicSuspicion: true, buddySystem: true },
-  deaths: { asksBack: true, inquests: true },
+  deaths: { asksBack: true, inquests: true, parallelProbes: true },
   newsAtOnce: true,
 } as const satisfies Partial<SwimConfig>;
 

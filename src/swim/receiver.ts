@@ -22,6 +22,7 @@ import {
 } from './messages/messages.ts';
 import { decodeAck } from './messages/ping-codec.ts';
 import type { FastFailureDetector } from './probe/fast-failure.ts';
+import type { ParallelProbes } from './probe/parallel-probes.ts';
 import type { Contacts, PingResponder } from './probe/pings.ts';
 import type { Prober } from './probe/prober.ts';
 import type { SuspectPings } from './probe/suspect-pings.ts';
@@ -40,6 +41,7 @@ export interface ReceiverParts {
   readonly contacts: Contacts;
   readonly suspectPings: SuspectPings;
   readonly fastFailure: FastFailureDetector;
+  readonly parallel: ParallelProbes;
   readonly sender: Sender;
   readonly direct: Direct;
 }
@@ -171,6 +173,7 @@ export class Receiver {
           prober.ack(now, seqNo, payload, digest) ||
           questions.ack(now, seqNo) ||
           fastFailure.ack(seqNo) ||
+          this.#parts.parallel.ack(seqNo) ||
           contacts.ack(now, seqNo) ||
           direct.datagrams.ack(seqNo);
         if (!expected) this.#context.counters.add('ack-unmatched');
@@ -192,6 +195,7 @@ export class Receiver {
         const { seqNo: seq } = decodeNack(body);
         prober.nack(seq);
         fastFailure.nack(seq);
+        this.#parts.parallel.nack(seq);
         return;
       }
       case MessageType.alive:

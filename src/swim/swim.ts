@@ -29,6 +29,7 @@ import { type LastKnown, Tombstones } from './members/tombstones.ts';
 import { protocolMax } from './members/versions.ts';
 import { FastFailureDetector } from './probe/fast-failure.ts';
 import { LivenessConnections } from './probe/liveness-connections.ts';
+import { ParallelProbes } from './probe/parallel-probes.ts';
 import { AckTable, Contacts, PingResponder } from './probe/pings.ts';
 import { type Detour, Prober } from './probe/prober.ts';
 import { SuspectPings } from './probe/suspect-pings.ts';
@@ -84,6 +85,7 @@ export class Swim implements Machine {
     const contacts: Contacts = new Contacts(context, acks, sender);
     const pings = new PingResponder(context, acks, sender);
     const fastFailure = new FastFailureDetector(context, { membership, acks, sender, streams });
+    const parallel = new ParallelProbes(context, { membership, acks, sender, streams });
     const livenessConnections: LivenessConnections = new LivenessConnections(context, {
       open: (now, target, ping) => {
         const role = pingRole(context, target.name, acks.nextSeq(), ping);
@@ -98,7 +100,10 @@ export class Swim implements Machine {
       sender,
       openPingStream: (target, seq, until) => this.#openPing(target, seq, until),
       abandonStream: (id) => streams.abandon(id),
-      onInterval: (now) => livenessConnections.maintain(now),
+      onInterval: (now) => {
+        livenessConnections.maintain(now);
+        parallel.onInterval(now);
+      },
       failed: (now, name) => fastFailure.silent(now, name),
     });
     this.#context = context;
@@ -111,7 +116,7 @@ export class Swim implements Machine {
     this.#prober = prober;
     this.#flushes = new Flushes(deadlines, delegate);
     const parts = { membership, pings, prober, contacts, suspectPings, fastFailure, sender, direct };
-    this.#receiver = new Receiver(context, parts);
+    this.#receiver = new Receiver(context, { ...parts, parallel });
     const dialer = new Dialer(context, {
       exchange,
       streams,

@@ -77,8 +77,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'whoever was cut off is believed, by itself and by others',
     file: 'src/swim/config.ts',
-    from: 'deaths: { asksBack: true, inquests: true },',
-    to: 'deaths: { asksBack: false, inquests: true },',
+    from: 'deaths: { asksBack: true,',
+    to: 'deaths: { asksBack: false,',
   },
   {
     name: 'rounds go on beside a trickle of events',

@@ -8,14 +8,19 @@ import { formConverged } from '../converged.ts';
 
 /**
  * How long after a host lost its power, or half of all hosts did, the last member reports it, in virtual time and beside
- * Serf's rules on the same seeds. Run: npm run bench -- silent [--runs 40 --most 64]
+ * Serf's rules on the same seeds. Run: npm run bench -- silent [--runs 40 --least 8 --most 64]
  */
 
 const { values } = parseArgs({
-  options: { runs: { type: 'string', default: '40' }, most: { type: 'string', default: '64' } },
+  options: {
+    least: { type: 'string', default: '8' },
+    runs: { type: 'string', default: '40' },
+    most: { type: 'string', default: '64' },
+  },
 });
 const RUNS = Number(values.runs);
-/** Larger clusters are left out. */
+/** Smaller and larger clusters are left out. */
+const LEAST = Number(values.least);
 const MOST = Number(values.most);
 const SETTLE_MS = 12_000;
 const GIVE_UP_MS = 120_000;
@@ -77,8 +82,9 @@ for (const [members, dying, isHostUp] of [
   [20, 10, true],
   [64, 32, false],
   [64, 32, true],
+  [400, 200, false],
 ] as const) {
-  if (members > MOST) continue;
+  if (members < LEAST || members > MOST) continue;
   const medians: number[] = [];
   const cells = [1, 0, 0.5].map((serfs) => {
     const runs = Array.from({ length: RUNS }, (_, i) => run({ members, dying, isHostUp, serfs }, i + 1));

@@ -62,7 +62,7 @@ export const STILL = {
 
 /** Suspicion takes its time: nobody looks for a faster proof. */
 export const NO_FAST_FAILURE = {
-  deaths: { asksBack: true, inquests: false },
+  deaths: { asksBack: true, inquests: false, parallelProbes: false },
 } as const satisfies Partial<SwimConfig>;
 
 /** An alive message; what `options` leaves out is usual. */

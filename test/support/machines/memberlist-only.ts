@@ -4,5 +4,5 @@ import type { SwimConfig } from '../../../src/swim/config.ts';
 export const MEMBERLIST_ONLY = {
   release: undefined,
   newsAtOnce: false,
-  deaths: { asksBack: false, inquests: false },
+  deaths: { asksBack: false, inquests: false, parallelProbes: false },
 } as const satisfies Partial<SwimConfig>;
