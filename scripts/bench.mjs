@@ -56,6 +56,11 @@ const BENCHMARKS = {
     file: 'test/bench/propagation/repair.ts',
     needsBuild: true,
   },
+  'power-loss': {
+    summary: 'Time to detect that half of the hosts lost power, compared with Serf',
+    file: 'test/bench/propagation/power-loss.ts',
+    needsBuild: true,
+  },
   links: {
     summary: 'Partitions and faulty links between real agents',
     file: 'test/bench/propagation/links.ts',
@@ -131,6 +136,10 @@ const BENCHMARKS = {
   silent: {
     summary: 'Time to detect a host that lost power (simulated)',
     file: 'test/sim/scenarios/silent.ts',
+  },
+  'short-partitions': {
+    summary: 'Failure reports during partitions of a few seconds (simulated)',
+    file: 'test/sim/scenarios/short-partitions.ts',
   },
   healing: {
     summary: 'False failures when a partition heals (simulated)',

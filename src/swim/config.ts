@@ -113,7 +113,7 @@ export interface DeathParts {
    * member that does not answer.
    */
   readonly inquests: boolean;
-  /** Probes many members at once when several members are suspect (memberlist.md 4.13). */
+  /** Probes many members at once when several members are suspect (memberlist.md 4.14). */
   readonly parallelProbes: boolean;
 }
 

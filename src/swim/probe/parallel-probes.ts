@@ -50,7 +50,7 @@ interface Probe {
 }
 
 /**
- * Probes many members at once when several members are suspect (memberlist.md 4.13). The regular prober tests one
+ * Probes many members at once when several members are suspect (memberlist.md 4.14). The regular prober tests one
  * member at a time, so it needs long to find and confirm all victims of a mass failure. A round only raises ordinary
  * suspicions, and needs stronger evidence for them than a regular probe does. It never changes the health score.
  */
