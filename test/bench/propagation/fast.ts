@@ -345,8 +345,8 @@ function virtual(): void {
   for (const [nodes, loss, events, seeds] of [
     [8, 0, 100, 2],
     [24, 0, 100, 2],
-    [24, 0.05, 100, 10],
-    [24, 0.2, 100, 20],
+    [24, 0.05, 100, 4],
+    [24, 0.2, 100, 4],
     [64, 0.01, 40, 2],
     [300, 0, 30, 1],
     [1000, 0, 10, 1],
@@ -397,7 +397,6 @@ function virtualStreams(): void {
         seconds: perSecond < 100 ? 60 : 8,
         loss: 0,
         seed: 3,
-        pushPull: true,
         ...who,
       });
       const each = ascending(run.each);
