@@ -114,7 +114,7 @@ export interface DeathParts {
    */
   readonly inquests: boolean;
   /** Probes many members at once when several members are suspect (memberlist.md 4.14). */
-  readonly parallelProbes: boolean;
+  readonly parallelProbes?: boolean;
 }
 
 /** A parsed CIDR range such as `10.0.0.0/8`. The network prefix is the first `bits` bits of `addr`. */

@@ -24,7 +24,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
     name: 'an accuser is believed whom no other member confirms',
     file: 'src/swim/probe/fast-failure.ts',
     from: 'if (!isConfirmed || (!isGone && isUnreliable)) {',
-    to: 'if (!isGone && this.#areManyMissing) {',
+    to: 'if (!isGone && this.#isSilenceAmbiguous(now)) {',
   },
   {
     name: 'the end of a lifeline means nothing',
