@@ -19,13 +19,18 @@ const THRESHOLD = 0.5;
  */
 export class Awareness {
   readonly #limit: number;
+  readonly #seesOverload: boolean;
   #score = 0;
   readonly #lateness = new Pressure();
   readonly #refutations = new Pressure();
   readonly #joins = new Pressure();
 
-  /** @param maxMultiplier the score stays below this value */
-  constructor(maxMultiplier: number) {
+  /**
+   * @param maxMultiplier the score stays below this value
+   * @param seesOverload false for a simulated node that follows memberlist's rules
+   */
+  constructor(maxMultiplier: number, seesOverload = true) {
+    this.#seesOverload = seesOverload;
     this.#limit = Math.max(1, maxMultiplier) - 1;
   }
 
@@ -44,17 +49,17 @@ export class Awareness {
 
   /** Records that one of this node's timers fired late. */
   late(now: Millis, lateMs: Millis): void {
-    if (lateMs >= MIN_LATE_MS) this.#lateness.add(now, LATE_WEIGHT * lateMs);
+    if (this.#seesOverload && lateMs >= MIN_LATE_MS) this.#lateness.add(now, LATE_WEIGHT * lateMs);
   }
 
   /** Records that a suspected member has turned out to be alive. */
   refuted(now: Millis): void {
-    this.#refutations.add(now, REFUTATION_MS);
+    if (this.#seesOverload) this.#refutations.add(now, REFUTATION_MS);
   }
 
   /** Records that gossip has announced a new member. */
   joined(now: Millis): void {
-    this.#joins.add(now, JOIN_MS);
+    if (this.#seesOverload) this.#joins.add(now, JOIN_MS);
   }
 
   /** True while this node does not get enough CPU time. */

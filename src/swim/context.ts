@@ -54,7 +54,10 @@ export function createContext(options: SwimOptions): SwimContext {
     deadlines: new Deadlines(),
     members,
     queue: new BroadcastQueue(usesEagerPush(config)),
-    awareness: new Awareness(config.lifeguard.localHealth ? config.awarenessMaxMultiplier : 1),
+    awareness: new Awareness(
+      config.lifeguard.localHealth ? config.awarenessMaxMultiplier : 1,
+      config.deaths.asksBack,
+    ),
     rings,
   };
 }

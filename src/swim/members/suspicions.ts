@@ -102,9 +102,10 @@ export class Suspicions {
   }
 
   #askOnceMore(now: Millis, name: string): void {
-    const { config, members } = this.#context;
+    const { config, members, awareness } = this.#context;
     const known = members.get(name);
-    if (known === undefined || this.#postpones(now, name)) return;
+    // Pings from every member would add to the load. They are still needed after a partition, to prompt refutations.
+    if (known === undefined || (awareness.isBatching(now) && this.#postpones(now, name))) return;
     const claim = { name, incarnation: known.incarnation, from: config.name };
     if (!this.pingSuspect(now, known, claim)) this.#expired(now, name);
   }
@@ -128,7 +129,7 @@ export class Suspicions {
     const { config, members, counters, trace } = this.#context;
     const suspicion = this.#byName.get(name);
     const known = members.get(name);
-    if (suspicion === undefined) return;
+    if (suspicion === undefined || this.#postpones(now, name)) return;
     this.#byName.delete(name);
     if (known === undefined || known.status !== 'suspect' || known.since !== suspicion.startedAt) return;
     counters.add('suspicion:expired');
