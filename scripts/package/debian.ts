@@ -60,6 +60,9 @@ export async function writeDebianPackage(
   const unit = readFileSync(join(ROOT, 'packaging/reeve.service'), 'utf8');
   add('lib/systemd/system/reeve.service', unit.replaceAll(/^(Exec\w+=)reeve /gm, '$1/usr/bin/reeve '));
   add('lib/systemd/system/reeve.service.d/group.conf', readFileSync(join(debian, 'group.conf')));
+  add('lib/systemd/system/reeve-backoff.service', readFileSync(join(debian, 'reeve-backoff.service')));
+  mkdirSync(join(root, 'lib/systemd/system/reeve.service.wants'));
+  link('lib/systemd/system/reeve.service.wants/reeve-backoff.service', '../reeve-backoff.service');
   // Restrict access to the configuration file, because it may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
 

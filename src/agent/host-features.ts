@@ -8,8 +8,10 @@ import { healthFeature } from '../health/feature.ts';
 import { JobScripts } from '../jobs/target/scripts.ts';
 import type { JobSystem } from '../jobs/target/system.ts';
 import { Renderers } from '../render/feature.ts';
+import { unitMounts } from '../system/unit-mounts.ts';
 import { whyFeature } from '../why/feature.ts';
 import type { AgentConfig } from './config/config.ts';
+import { WritableFiles } from './writable-files.ts';
 
 export interface HostFeatureSources {
   /** Registers a feature's `stop` hook, and returns the feature. */
@@ -26,7 +28,14 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
   const handlers = add(handlersFeature(host, runner, renderers));
   add(renderers);
   const dns = add(dnsFeature(host, sources.ownerReports));
-  const health = add(healthFeature(host, sources.problems));
+  const files = add(
+    new WritableFiles({
+      clock: host.clock,
+      mounts: unitMounts(host.env),
+      log: (level, text) => host.log.write(level, 'agent', text),
+    }),
+  );
+  const health = add(healthFeature(host, () => [...files.problems(), ...sources.problems()]));
   const why = add(whyFeature(host, { ...health, renderers }));
   const jobSystem: JobSystem = new JobScripts(host, runner.history);
   return { runner, handlers, renderers, dns, health, why, jobSystem };

@@ -18,7 +18,7 @@ import type { AttemptRecorder } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { OwnWrites } from './file/siblings.ts';
 import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
-import { rendererProblems, stalledDiskProblem } from './problems.ts';
+import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './problems.ts';
 import { summaryOf } from './report.ts';
 import { type PreparedRenderer, prepareRenderer, RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
@@ -210,6 +210,7 @@ export class Renderers implements Feature<RenderConfig> {
     return [
       ...rendererProblems(this.reports()),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
+      ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),
     ];
   }

@@ -41,3 +41,14 @@ export function stalledDiskProblem({ name, target }: Pick<RendererSpec, 'name' |
     next: `check the load and the health of the disk that holds ${target}`,
   };
 }
+
+/** Reports a file that is out of date while its renderer waits for another program to finish writing it. */
+export function otherWriterProblems(
+  { name, target }: Pick<RendererSpec, 'name' | 'target'>,
+  reason: string | undefined,
+): readonly HealthProblem[] {
+  if (reason === undefined) return [];
+  const text = `renderer '${name}' is waiting to update ${target}: ${reason}`;
+  const next = 'the file is updated when the other program has finished, or after five minutes';
+  return [{ what: 'renderer', severity: 'warning', text, next }];
+}

@@ -197,6 +197,10 @@ export class RendererRunner implements Governed {
     return this.#writingSince !== undefined && performance.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS;
   }
 
+  get waitReason(): string | undefined {
+    return this.#watch.waitReason;
+  }
+
   get counters(): ReadonlyMap<string, number> {
     return this.#loop.governor.counters;
   }

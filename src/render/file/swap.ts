@@ -130,12 +130,12 @@ async function overwriteWith(target: Target, before: Buffer, after: Buffer): Pro
 
 /**
  * Describes a write error, with a hint for systemd sandboxes. A sandbox makes a single file writable by mounting that
- * file. If an editor replaces the file, the mount is lost until the unit restarts.
+ * file. If an editor replaces the file, the mount is lost until the agent has restored it.
  */
 export function whyNotWritten(error: unknown): string {
   const text = messageOf(error);
   return codeOf(error) === 'EROFS'
-    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started; run systemctl restart reeve`
+    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started until the file is mounted again; if this error persists, check that ReadWritePaths lists the file, and run systemctl restart reeve`
     : text;
 }
 

@@ -51,7 +51,7 @@ export class TargetWatch {
   #changedAt: Millis = Number.NEGATIVE_INFINITY;
   /** Resolves when no other program appears to be writing the file. */
   #quiet: Promise<void> | undefined;
-  #why = 'another program may be writing the file';
+  #why: string | undefined;
   #abortController = new AbortController();
 
   /** @param isOpen checks whether a process has a file open for writing */
@@ -105,6 +105,7 @@ export class TargetWatch {
   async quiet(): Promise<string | undefined> {
     this.#quiet ??= this.#untilQuiet(this.#abortController.signal).finally(() => {
       this.#quiet = undefined;
+      this.#why = undefined;
     });
     const { signal } = this.#abortController;
     const isQuiet = await within(
@@ -116,7 +117,12 @@ export class TargetWatch {
     // Report a change when the wait ends, because nothing else signals that the writer has closed the file.
     const again = (): void => (signal.aborted ? undefined : this.#onChange());
     void this.#quiet?.then(again, again);
-    return this.#why;
+    return this.#why ?? 'another program may be writing the file';
+  }
+
+  /** The reason why a render is waiting for another program, if it is. */
+  get waitReason(): string | undefined {
+    return this.#quiet === undefined ? undefined : this.#why;
   }
 
   /** Resolves with true if another program may still have the file open and continue writing at its old offset. */
