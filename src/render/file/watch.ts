@@ -39,8 +39,12 @@ export class TargetWatch {
   readonly #listener = (now: Stats, before: Stats): void => {
     // Compare identities, because Node.js also calls the listener for a missing file that has not changed.
     const identity = identityOf(now);
-    if (identity !== identityOf(before) && identity !== this.#left) this.#onChange();
+    if (identity === identityOf(before) || identity === this.#left) return;
+    this.#isReplaced ||= fileOf(now) !== fileOf(before) && !this.#ownWrites.has(now);
+    this.#onChange();
   };
+  /** True from the time when another program replaces the file until the next render starts. */
+  #isReplaced = false;
   #watched: Watched | undefined;
   /** The file's identity after the last render. */
   #left = '';
@@ -72,6 +76,7 @@ export class TargetWatch {
       watchFile(watched.target, { interval: POLL_INTERVAL_MS, persistent: false }, this.#listener);
     }
     this.#watched = watched;
+    this.#isReplaced = false;
   }
 
   stop(): void {
@@ -120,9 +125,10 @@ export class TargetWatch {
     return this.#why ?? 'another program may be writing the file';
   }
 
-  /** The reason why a render is waiting for another program, if it is. */
+  /** The reason why the file may be out of date because of another program. */
   get waitReason(): string | undefined {
-    return this.#quiet === undefined ? undefined : this.#why;
+    const why = this.#quiet === undefined ? undefined : this.#why;
+    return why ?? (this.#isReplaced ? 'another program has replaced the file' : undefined);
   }
 
   /** Resolves with true if another program may still have the file open and continue writing at its old offset. */
