@@ -104,6 +104,11 @@ async function runWith(config: AgentConfig, run: Run): Promise<number> {
     takeover,
     surroundings: SYSTEM_SURROUNDINGS,
   });
+  if (processHost.manager !== undefined)
+    await agent.publishService().catch((error: unknown) => {
+      const text = `Cannot write the service record: ${messageOf(error)}. 'systemctl reload' cannot confirm reloads`;
+      log.write('WARN', 'agent', `${text}; check the unit's RuntimeDirectory`);
+    });
   if (predecessor !== undefined) reportRunning(predecessor);
   const background = new AbortController();
   const needsReload = takeover?.handover.needsReload === true;
@@ -174,7 +179,8 @@ async function superviseAgent(agent: RunningAgent, signals: SignalSource, run: R
   const { processHost, ui, log, flags, metrics, until } = run;
   const load = (): Promise<CheckedConfig> => loadConfig(flags, processHost.env, processHost.host);
   const started = agent.config;
-  if (run.needsReload === true) await reload({ agent, started, log, ui, load });
+  const reloadNow = (): Promise<void> => agent.reloads.serve(() => reload({ agent, started, log, ui, load }));
+  if (run.needsReload === true) await reloadNow();
   return supervise(
     {
       signals,
@@ -183,7 +189,8 @@ async function superviseAgent(agent: RunningAgent, signals: SignalSource, run: R
       leaveOnTerminate: () => agent.config.values.leave_on_terminate,
       skipLeaveOnInterrupt: () => agent.config.values.skip_leave_on_interrupt,
       leave: () => agent.leave(),
-      reload: () => reload({ agent, started, log, ui, load }),
+      reload: reloadNow,
+      reloads: agent.reloads,
       dumpMetrics: () => {
         for (const [name, value] of agent.metrics()) processHost.err.line(`${name}: ${value}`);
         if (metrics !== undefined) processHost.err.line(`metrics-dropped: ${metrics.dropped}`);

@@ -15,8 +15,10 @@ import { probePort } from '../system/tcp-probe.ts';
 import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { createHostFeatures } from './host-features.ts';
+import { ReloadRequests } from './reload-requests.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
+import { ServiceUnit } from './service-unit.ts';
 
 interface FeatureSources {
   readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
@@ -77,6 +79,8 @@ export async function startFeatures(
   // Once prepared, `handlers` holds events back, and the extended lease of `duties` lasts only seconds.
   const features = {
     restart,
+    reloads: new ReloadRequests(),
+    unit: new ServiceUnit(),
     target,
     maintenance,
     coordinator,

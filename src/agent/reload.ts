@@ -1,12 +1,18 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../base/errors.ts';
+import { RELOAD_DURING_RESTART } from '../api/reload.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import type { AgentLog } from '../log/logging.ts';
 import type { Announcer } from '../log/output.ts';
 import { runInSlices, type Steps, yieldToEventLoop } from '../system/time-slices.ts';
+import { within } from '../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from './config/config.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from './config/table/table.ts';
+import type { ReloadOutcome } from './reload-requests.ts';
 import type { RunningAgent } from './running.ts';
+
+/** How long a reload waits for the configuration files, and again for the templates. Signals wait for the reload. */
+const MAX_READ_MS = 10_000;
 
 export interface ReloadPlan {
   readonly applied: readonly ConfigKey[];
@@ -70,30 +76,51 @@ export interface ReloadOptions {
   readonly load: () => Promise<CheckedConfig>;
 }
 
-/** Applies a changed configuration completely or not at all (agent.md 10.3). Never rejects; errors are logged. */
-export async function reload({ agent, started, log, ui, load }: ReloadOptions): Promise<void> {
+/** Applies a changed configuration completely or not at all (agent.md 10.3). Never rejects; errors are logged and returned. */
+export async function reload({ agent, started, log, ui, load }: ReloadOptions): Promise<ReloadOutcome> {
   ui.heading('Reloading configuration...');
   let checked: CheckedConfig;
   try {
-    checked = await load();
+    checked = await inTime(load());
     await yieldToEventLoop();
-    await agent.check(checked.config);
+    await inTime(agent.check(checked.config));
   } catch (error) {
     ui.error(messageOf(error));
     ui.error('Failed to reload configs');
     log.write('ERR', 'agent', `Failed to reload configs, nothing changed: ${oneLine(messageOf(error))}`);
-    return;
+    const reason = messageOf(error).trim();
+    const outcome = reason === RELOAD_DURING_RESTART ? '' : '\nThe agent keeps its previous configuration.';
+    return new CodedError('ERR_RELOAD', reason + outcome);
   }
   for (const note of checked.notes) ui.heading(note);
   const { config } = checked;
   const plan = await planReload(started.values, agent.config.values, config.values);
   const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, config)])];
+  let outcome: ReloadOutcome = {
+    applied: plan.applied,
+    needs_restart: needsRestart,
+    warnings: checked.notes,
+  };
   try {
     await agent.apply(config, needsRestart);
   } catch (error) {
     ui.error(`Failed to update tags: ${messageOf(error)}`);
+    outcome = new CodedError(
+      'ERR_RELOAD',
+      `Failed to update tags: ${messageOf(error)}\nThe other keys are in effect. Reload again.`,
+    );
   }
   logReload(plan, needsRestart, log);
+  return outcome;
+}
+
+async function inTime<T>(step: Promise<T>): Promise<T> {
+  const result = await within(MAX_READ_MS, Promise.all([step]));
+  if (result !== undefined) return result[0];
+  throw new CodedError(
+    'ERR_RELOAD',
+    `The configuration could not be read within ${MAX_READ_MS / 1_000}s. Check the disk, and then reload again.`,
+  );
 }
 
 function logReload(plan: ReloadPlan, needsRestart: readonly ConfigKey[], log: Pick<AgentLog, 'write'>): void {

@@ -1,3 +1,4 @@
+import { RELOAD_DURING_RESTART } from '../api/reload.ts';
 import type { Mdns } from '../discovery/mdns/mdns.ts';
 import { within } from '../platform/clock.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
@@ -75,6 +76,16 @@ export class RunningAgent {
     return this.#parts.restart.prepared;
   }
 
+  get reloads(): Features['reloads'] {
+    return this.#parts.reloads;
+  }
+
+  /** Tells the commands that act on the systemd service how to reach this agent. */
+  publishService(): Promise<void> {
+    const { unit, host, server, started } = this.#parts;
+    return unit.publish(host.env, server.addresses, started.rpcAuth);
+  }
+
   /** Joins the cluster and logs the same lines as Serf. Rejects if no member responded. */
   join(addresses: readonly string[], replay: boolean): Promise<number> {
     return this.#parts.backend.join(addresses, replay, false);
@@ -148,6 +159,7 @@ export class RunningAgent {
   async handOver(restart: PreparedRestart): Promise<void> {
     const { host, checks, runner, renderers, mdns, server, started, dispatched } = this.#parts;
     restart.commit();
+    this.reloads.close(RELOAD_DURING_RESTART);
     this.#lifecycle.isRestarting = true;
     host.log.write('INFO', 'agent', 'Handing over to the new process');
     // Stop the slow components before stopping the node, so that the node keeps answering peers in the meantime.

@@ -134,6 +134,8 @@ export interface SupervisorOptions {
   readonly leave: () => Promise<void>;
   /** Applies a changed configuration. This function reports any errors itself. */
   readonly reload: () => Promise<void>;
+  /** The requests of `reeve reload`, which `reload` answers. */
+  readonly reloads?: { readonly isPending: boolean; arrived(): Promise<void> };
   readonly dumpMetrics: () => void;
   /** Resolves after `ms`. Must not keep the process alive. */
   readonly sleep: (ms: number) => Promise<void>;
@@ -147,13 +149,17 @@ export async function supervise<R extends object = never>(
   options: SupervisorOptions,
   restart: Promise<R> = new Promise(() => undefined),
 ): Promise<number | R> {
-  const { ui, signals } = options;
+  const { ui, signals, reloads } = options;
   signals.onDumpMetrics(options.dumpMetrics);
   for (;;) {
-    const code = await Promise.race([signals.arrived(), options.ended, restart]);
+    const requested = reloads === undefined ? [] : [reloads.arrived()];
+    const code = await Promise.race([signals.arrived(), options.ended, restart, ...requested]);
     if (code !== undefined) return code;
     const next = signals.take();
-    if (next === undefined) continue;
+    if (next === undefined) {
+      if (reloads?.isPending === true) await options.reload();
+      continue;
+    }
     ui.heading(`Caught signal: ${GO_SIGNAL_NAMES[next]}`);
     if (next === 'SIGHUP') {
       await options.reload();

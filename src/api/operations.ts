@@ -18,6 +18,7 @@ import {
 } from './local-services.ts';
 import { MAINT_RECORD, MAINT_REQUEST } from './maintenance.ts';
 import * as redacted from './public-status.ts';
+import { RELOAD_RECORD } from './reload.ts';
 import { PREVIEW_RECORD, RENDER_RUN_RECORD, RENDERER_RECORD } from './renderers.ts';
 import { RESTART_RECORD } from './restart.ts';
 import * as s from './schema.ts';
@@ -170,6 +171,7 @@ export const OPERATIONS = {
   'job-status': { request: jobs.JOB_STATUS_REQUEST, reply: jobs.RUN_STATUS, access: 'never', isSlow: true },
   'job-cancel': { request: jobs.JOB_CANCEL_REQUEST, reply: jobs.RUN_STATUS, access: 'never', isSlow: true },
   'job-output': { request: jobs.JOB_OUTPUT_REQUEST, reply: jobs.JOB_OUTPUT, access: 'never', isSlow: true },
+  reload: { request: NOTHING, reply: RELOAD_RECORD, access: 'never', isSlow: true },
   restart: { request: NOTHING, reply: RESTART_RECORD, access: 'never', isSlow: true },
   /**
    * Schedules a restart on behalf of a job's script, which cannot wait for the restart to finish. `scheduled` is false

@@ -36,6 +36,24 @@ export function statusOf(
   return { isZombie: fields[0] === 'Z', parent: Number(fields[1]), startTicks: fields[19] ?? '' };
 }
 
+/** Length of a clock tick in `/proc`, which is the same on every Linux system. */
+const TICK_MS = 10;
+
+/** Returns the wall-clock time at which a process started. Undefined if the process is not visible. */
+export function startedAt(pid: number): number | undefined {
+  const status = statusOf(pid);
+  const uptimeMs = Number.parseFloat(readOrEmpty('/proc/uptime')) * 1_000;
+  // Both values are rounded down to a tick, so round the result up.
+  return status && Date.now() - uptimeMs + (Number(status.startTicks) + 1) * TICK_MS;
+}
+
+/** Returns the arguments after `run` of an agent process, except the secrets, which the agent has overwritten. */
+export function agentArguments(pid: number): readonly string[] {
+  const line = readOrEmpty(`/proc/${pid}/cmdline`).replace(/\0--?(?:encrypt|rpc-auth)[=\0][^\0]*/g, '');
+  const words = line.split('\0').slice(0, -1);
+  return words.slice(words.findIndex((word) => word === 'run' || word === 'agent') + 1);
+}
+
 const MAX_ANCESTORS = 64;
 
 /**

@@ -1,3 +1,4 @@
+import { RELOAD_DURING_RESTART } from '../../api/reload.ts';
 import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Feature } from '../../feature/feature.ts';
@@ -66,8 +67,7 @@ export class Restart implements Feature {
   /** Makes sure that the new process does not start with an older configuration than the one in effect. */
   async prepareReload(): Promise<void> {
     this.#isSuccessorStale = true;
-    if (this.#stage === 'prepared')
-      throw refusal('the agent is restarting; the new process will reload the configuration');
+    if (this.#stage === 'prepared') throw refusal(RELOAD_DURING_RESTART);
   }
 
   /** Cancels the restart, because a request to leave or stop takes precedence. */

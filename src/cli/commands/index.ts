@@ -37,6 +37,7 @@ export const COMMANDS = {
   'recipe remove': ['Remove an installed recipe', () => import('./recipe/remove.ts')],
   'recipe show': ['Describe a recipe and its options', () => import('./recipe/show.ts')],
   'recipe test': ['Test recipes and installed copies', () => import('./recipe/test.ts')],
+  reload: ['Apply the changed configuration, or report why not', () => import('./reload/reload.ts')],
   render: ['List, preview or run renderers (templated files)', () => import('./render/render.ts')],
   restart: ['Restart the agent without leaving the cluster', () => import('./restart.ts')],
   rtt: ['Estimate the round trip time between two nodes', () => import('./rtt.ts')],

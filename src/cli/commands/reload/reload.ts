@@ -1,0 +1,38 @@
+import { defineCommand, EXIT, failure, usageError } from '../../command.ts';
+import { RPC_FLAGS } from '../../flags.ts';
+import { requestReload, showReload } from './request.ts';
+import { isServiceStarting, reloadService } from './service.ts';
+
+export const command = defineCommand({
+  command: 'reload',
+  examples: [
+    ['', 'Apply the changed configuration files'],
+    ['-service', 'Reload the systemd service, whatever its RPC address and key are'],
+  ],
+  describe: [
+    'Makes the agent read its configuration again, and returns when the agent has applied it. The output names the keys that changed, and the keys that take effect only after a restart.',
+    "If the agent refuses the configuration, it keeps the previous one. The command then prints the reason and exits 1, and 'reeve health' warns until a reload succeeds. If the agent is starting or restarting, the command waits for up to a minute.",
+  ].join('\n\n'),
+  builder: {
+    service: {
+      type: 'boolean',
+      describe:
+        "Reload the agent of the systemd service, as 'systemctl reload reeve' does. Needs root, but no RPC address or key.",
+    },
+    ...RPC_FLAGS,
+  },
+  handler: async (flags, context) => {
+    if (flags.service) {
+      if (flags['rpc-addr'] !== '') throw usageError('Give either -service or -rpc-addr.');
+      await reloadService(context);
+      return EXIT.ok;
+    }
+    const record = await requestReload(context, { flags: () => flags, isStarting: isServiceStarting });
+    if (record === undefined)
+      throw failure(
+        "Error reloading: this agent is Serf or an older reeve, and has not reloaded. Run 'systemctl reload reeve', or send SIGHUP to the agent.",
+      );
+    showReload(record, context);
+    return EXIT.ok;
+  },
+});

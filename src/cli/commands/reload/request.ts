@@ -1,0 +1,60 @@
+import { RELOAD_DURING_RESTART, type ReloadRecord } from '../../../api/reload.ts';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { sleep, within } from '../../../system/timers.ts';
+import { type CommandContext, explained, failure, withAgent } from '../../command.ts';
+import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
+import { ifSupported } from '../../if-supported.ts';
+
+const MAX_RELOAD_MS = 60_000;
+/** How long to wait for an agent that nothing has announced. During a restart, RPC is closed for about a second. */
+const MAX_ABSENT_MS = 3_000;
+const RETRY_MS = 100;
+
+export interface ReloadTarget {
+  /** Called before each attempt, because a restart may change the address and the key. */
+  readonly flags: () => FlagValues<typeof RPC_FLAGS>;
+  /** True if an agent that cannot be reached is about to listen. */
+  readonly isStarting?: () => Promise<boolean>;
+}
+
+/**
+ * Asks an agent to reload, and waits for the result. Repeats the request if the agent restarts in the meantime.
+ * @returns undefined if the agent is too old for the request
+ */
+export async function requestReload(
+  context: CommandContext,
+  { flags, isStarting }: ReloadTarget,
+): Promise<ReloadRecord | undefined> {
+  const began = performance.now();
+  const elapsed = (): number => performance.now() - began;
+  let isRestarting = false;
+  for (;;) {
+    try {
+      return await withAgent(context, flags(), async (client) => {
+        const reply = explained('Error reloading', ifSupported(client.call('reload')));
+        const answer = await within(MAX_RELOAD_MS, Promise.all([reply]));
+        if (answer !== undefined) return answer[0];
+        throw failure(
+          `Error reloading: the agent has not finished within ${MAX_RELOAD_MS / 1_000}s, so the configuration may not be in effect. It may be waiting for its disk or for 'start_join'; check the agent log.`,
+        );
+      });
+    } catch (error) {
+      const cause = error instanceof CodedError ? error.cause : undefined;
+      const code = cause instanceof CodedError ? cause.code : '';
+      const isAnnounced = messageOf(cause) === RELOAD_DURING_RESTART;
+      isRestarting ||= isAnnounced;
+      const isAway = isAnnounced || code === 'ERR_RPC_CONNECT' || code === 'ERR_RPC_CLOSED';
+      if (!isAway || elapsed() > MAX_RELOAD_MS) throw error;
+      if (!isRestarting && elapsed() > MAX_ABSENT_MS && (await isStarting?.()) !== true) throw error;
+    }
+    await sleep(RETRY_MS);
+  }
+}
+
+export function showReload(record: ReloadRecord, { out, program }: CommandContext): void {
+  const { applied, needs_restart: keys, warnings } = record;
+  for (const warning of warnings) out.error(`Warning: ${warning.replace(/^Warning: /, '')}`);
+  out.line(`Configuration reloaded: ${applied.length === 0 ? 'no key' : applied.join(', ')} changed`);
+  if (keys.length > 0)
+    out.line(`These keys take effect only after a restart ('${program} restart'): ${keys.join(', ')}`);
+}
