@@ -1,6 +1,7 @@
 import { stat } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import type { Script } from 'node:vm';
+import { disableDebuggerSignal } from '../src/cli/no-debugger.ts';
 
 /**
  * Links the program's chunks and starts the program. The caller supplies the chunks, from files or from the single
@@ -78,6 +79,7 @@ function builtin(require: NodeJS.Require, name: string): unknown {
 
 /** Configures Node.js for the agent or the client. Must run before any of the program is compiled. */
 export function tune(): void {
+  disableDebuggerSignal();
   if (use !== 'agent') return;
   /**
    * Enlarge the thread pool. A DNS lookup blocks a pool thread, and Node.js allows lookups on only two of its four

@@ -15,7 +15,8 @@ ENV MALLOC_TRIM_THRESHOLD_=131072
 # Override the user if handlers must change root-owned files.
 USER reeve
 EXPOSE 7946/tcp 7946/udp
-HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["reeve", "health"]
+# Without -ready, a problem on one member, such as a vacant duty, would make every container unhealthy.
+HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["reeve", "health", "-ready"]
 # INT makes the agent leave gracefully. With the default, TERM, peers would report it failed.
 STOPSIGNAL SIGINT
 ENTRYPOINT ["container-entry"]

@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { ROOT } from '../lib/project.mjs';
 import { manualPages } from './man.ts';
+import { manualFiles } from './manual.ts';
 
 /** Debian's names for the supported architectures. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
@@ -60,9 +61,10 @@ export async function writeDebianPackage(
   const unit = readFileSync(join(ROOT, 'packaging/reeve.service'), 'utf8');
   add('lib/systemd/system/reeve.service', unit.replaceAll(/^(Exec\w+=)reeve /gm, '$1/usr/bin/reeve '));
   add('lib/systemd/system/reeve.service.d/group.conf', readFileSync(join(debian, 'group.conf')));
-  add('lib/systemd/system/reeve-backoff.service', readFileSync(join(debian, 'reeve-backoff.service')));
-  mkdirSync(join(root, 'lib/systemd/system/reeve.service.wants'));
-  link('lib/systemd/system/reeve.service.wants/reeve-backoff.service', '../reeve-backoff.service');
+  add(
+    'lib/systemd/system/reeve-backoff.service',
+    readFileSync(join(ROOT, 'packaging/reeve-backoff.service')),
+  );
   // Restrict access to the configuration file, because it may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
 
@@ -79,6 +81,7 @@ export async function writeDebianPackage(
   }
   link('usr/share/man/man1/agent.1.gz', 'reeve.1.gz');
   const documents = 'usr/share/doc/reeve';
+  for (const path of manualFiles()) add(`${documents}/${path}`, readFileSync(join(ROOT, path)));
   const licence = readFileSync(join(ROOT, 'LICENSE'), 'utf8');
   add(
     `${documents}/copyright`,

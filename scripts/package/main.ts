@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { buildIfStale, main, ROOT } from '../lib/project.mjs';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
+import { embeddedNodeText } from './node-support.ts';
 import { progress } from './progress.ts';
 import { rpmName, writeRpm } from './rpm.ts';
 import { runtimeOf, singleProgram } from './single.ts';
@@ -33,6 +34,7 @@ await main(async () => {
   await buildIfStale();
   const out = resolve(values.out);
   const runtime = runtimeOf(resolve(values.node ?? process.execPath));
+  process.stderr.write(embeddedNodeText(runtime, new Date()));
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
   const date = dateOfSources();
   const work = mkdtempSync(join(tmpdir(), 'reeve-package-'));

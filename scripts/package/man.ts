@@ -4,6 +4,9 @@ import { usageOf } from '../../src/cli/program.ts';
 
 /** Generates man pages for the program and each command from the command definitions. */
 
+const MANUAL =
+  'The manual is in /usr/share/doc/reeve/docs. Paths such as docs/encryption.md are relative to /usr/share/doc/reeve.';
+
 /** Returns the pages by file name, such as `reeve-members.1`. */
 export async function manualPages(version: string, date: string): Promise<ReadonlyMap<string, string>> {
   const pages = new Map<string, string>();
@@ -34,6 +37,7 @@ export async function manualPages(version: string, date: string): Promise<Readon
     '.SH FILES',
     '.TP\n.I /etc/reeve/*.json\nConfiguration files of the service, read in lexical order.',
     '.TP\n.I /var/lib/reeve\nState directory of the service, which also contains its socket.',
+    `.TP\n.I /usr/share/doc/reeve\n${MANUAL}`,
     '',
   ];
   pages.set('reeve.1', overview.join('\n'));
@@ -66,6 +70,8 @@ function body(page: string, name: string, describe: string, command: Command): r
     ...(examples.length === 0 ? [] : ['.SH EXAMPLES', ...examples]),
     '.SH SEE ALSO',
     '.BR reeve (1)',
+    '.PP',
+    MANUAL,
     '',
   ];
 }

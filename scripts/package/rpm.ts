@@ -50,7 +50,11 @@ export function writeRpm(
   );
   const files = readdirSync(root, { recursive: true, withFileTypes: true })
     // The package must not own shared system directories.
-    .filter((entry) => !entry.isDirectory() || entry.name.startsWith('reeve'))
+    .filter(
+      (entry) =>
+        !entry.isDirectory() ||
+        /\/reeve[^/]*(?:\/|$)/.test(join(entry.parentPath, entry.name).slice(root.length)),
+    )
     .map((entry) => {
       const path = `/${relative(root, join(entry.parentPath, entry.name))}`;
       if (entry.isDirectory()) return `%dir ${path}`;
