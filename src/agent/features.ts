@@ -15,6 +15,7 @@ import { probePort } from '../system/tcp-probe.ts';
 import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { createHostFeatures } from './host-features.ts';
+import type { PeerFile } from './peer-file.ts';
 import { ReloadRequests } from './reload-requests.ts';
 import type { RestartProcesses } from './restart/processes.ts';
 import { Restart } from './restart/restart.ts';
@@ -22,6 +23,8 @@ import { ServiceUnit } from './service-unit.ts';
 
 interface FeatureSources {
   readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
+  /** Undefined without a state directory. */
+  readonly peerFile: PeerFile | undefined;
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
   readonly surroundings: {
@@ -41,7 +44,7 @@ export type Features = Awaited<ReturnType<typeof startFeatures>>;
  */
 export async function startFeatures(
   startup: StartupHost<AgentConfig>,
-  { startNode, onStop, processes, surroundings }: FeatureSources,
+  { startNode, peerFile, onStop, processes, surroundings }: FeatureSources,
 ) {
   const add = <F extends Feature>(feature: F): F => {
     onStop(() => feature.stop?.());
@@ -104,7 +107,7 @@ export async function startFeatures(
   duties.start({ host, handlers: runner, checks: checks.operations.checks, probePort });
   checks.start(systemProbe({ ...host, runner, self: () => host.cluster.localMember() }), runner.history);
   target.start();
-  return { ...features, host, all, operations, runner, dispatched };
+  return { ...features, host, all, operations, runner, dispatched, peerFile };
 }
 
 /** The intersection of the types in a union. */

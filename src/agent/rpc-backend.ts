@@ -48,6 +48,13 @@ export function agentBackend(parts: Parts): RpcBackend {
   };
 }
 
+export async function leaveCluster({ all, host }: Features): Promise<void> {
+  // Hand over work before leaving. The next owner can see the handover only while this node is still a member.
+  for (const feature of all) await feature.release?.();
+  host.log.write('INFO', 'agent', 'requesting graceful leave from Serf');
+  await host.cluster.leave();
+}
+
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;
 
 /** Implements the RPC requests that act on the cluster, and logs the same lines as Serf (agent.md 11). */
@@ -77,12 +84,7 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
         throw error;
       }
     },
-    async leave() {
-      // Hand over work before leaving. The next owner can see the handover only while this node is still a member.
-      for (const feature of features.all) await feature.release?.();
-      writeLog('INFO', 'requesting graceful leave from Serf');
-      await cluster.leave();
-    },
+    leave: () => features.peerFile?.forget(() => leaveCluster(features)) ?? leaveCluster(features),
     async forceLeave(node, prune) {
       writeLog('INFO', `Force leaving node${prune ? ' (prune)' : ''}: ${oneLine(node)}`);
       await cluster.forceLeave(node, { prune }).catch((error) => failed('failed to remove node', error));

@@ -9,6 +9,7 @@ import { type Features, startFeatures } from './features.ts';
 import { beginLifecycle, cleanUp, type Lifecycle } from './lifecycle.ts';
 import { handoverOf } from './restart/handover.ts';
 import type { PreparedRestart } from './restart/restart.ts';
+import { leaveCluster } from './rpc-backend.ts';
 import { prepareHost, type StartContext, startNode } from './start-host.ts';
 import { refuseConflicts } from './start-node.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -96,9 +97,10 @@ export class RunningAgent {
     return this.#parts.mdns?.discovered ?? [];
   }
 
+  /** Leaves before a stop by signal. Unlike `reeve leave`, this keeps the saved peers. */
   async leave(): Promise<void> {
     await this.#parts.mdns?.close();
-    await this.#parts.backend.leave();
+    await leaveCluster(this.#parts);
   }
 
   /** Stops the agent without a signal. */
@@ -189,9 +191,10 @@ export class RunningAgent {
 async function startParts(lifecycle: Lifecycle, start: StartContext): Promise<Parts> {
   const { surroundings, takeover, processHost } = start;
   start.ui.heading('Starting Serf agent...');
-  const { startup, keyring } = await prepareHost(lifecycle, start);
+  const { startup, saved } = await prepareHost(lifecycle, start);
   const features = await startFeatures(startup, {
-    startNode: () => startNode(lifecycle, startup, keyring, takeover),
+    startNode: () => startNode(lifecycle, startup, saved, takeover),
+    peerFile: saved.peerStore,
     onStop: (cleanup) => lifecycle.cleanups.push(cleanup),
     processes: processHost.processes,
     surroundings,

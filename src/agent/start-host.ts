@@ -11,6 +11,7 @@ import { Topics } from '../platform/topics.ts';
 import { ReachabilitySweep } from '../policy/reachability.ts';
 import type { AgentConfig } from './config/config.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import { PeerFile } from './peer-file.ts';
 import type { AgentContext } from './process-host.ts';
 import { inheritedState } from './restart/handover.ts';
 import type { Takeover } from './restart/successor.ts';
@@ -47,7 +48,9 @@ export async function prepareHost(
     const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
-  const stores = await openStores(lifecycle, takeover?.handover.features, (text) => warn(oneLine(text)));
+  const { stores, isClone } = await openStores(lifecycle, takeover?.handover.features, (text) =>
+    warn(oneLine(text)),
+  );
   const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
@@ -79,7 +82,9 @@ export async function prepareHost(
     localServices: new LocalServices(tags),
     ...current,
   };
-  return { startup, keyring: { keys: keyringFile?.inherited ?? state.keys, saveKeyring: keyringFile?.save } };
+  const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave) : undefined;
+  const keys = keyringFile?.inherited ?? state.keys;
+  return { startup, saved: { keys, saveKeyring: keyringFile?.save, peerStore, isClone } };
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */
@@ -87,7 +92,7 @@ async function openStores(
   lifecycle: Lifecycle,
   inherited: RestartState | undefined,
   warn: (text: string) => void,
-): Promise<Stores> {
+): Promise<{ stores: Stores; isClone: boolean }> {
   const { config, platform, cleanups } = lifecycle;
   const { clock } = platform;
   const { state_dir: path } = config.values;
@@ -108,14 +113,14 @@ async function openStores(
     if (unsaved.length > 0 && !lifecycle.isRestarting)
       warn(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`);
   });
-  return stores;
+  return { stores, isClone: owned?.isForeign === true };
 }
 
 /** Starts the node, and returns everything that features need while it runs. */
 export async function startNode(
   { config, platform, end, cleanups }: Lifecycle,
   startup: StartupHost<AgentConfig>,
-  { keys, saveKeyring }: Pick<StartState, 'keys'> & Pick<ClusterHooks, 'saveKeyring'>,
+  { keys, ...saved }: Pick<StartState, 'keys'> & Pick<ClusterHooks, 'saveKeyring' | 'peerStore' | 'isClone'>,
   takeover: Takeover | undefined,
 ): Promise<FeatureHost<AgentConfig>> {
   const { log, metrics, history, tags } = startup;
@@ -126,7 +131,7 @@ export async function startNode(
     { keys, tags: tags.current },
     {
       resume: takeover?.handover.node,
-      saveKeyring,
+      ...saved,
       trace: log,
       metrics,
       onFinding: history.finding,

@@ -8,7 +8,7 @@ import { Cluster } from '../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
 import type { Platform } from '../runtime/platform.ts';
 import type { SnapshotOptions } from '../runtime/snapshot/file.ts';
-import { serfConfigErrors } from '../serf/config.ts';
+import { type PeerStore, serfConfigErrors } from '../serf/config.ts';
 import { encodeTags } from '../serf/members/tags.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
 import { codeOf } from '../system/errors.ts';
@@ -70,7 +70,11 @@ export function refuseConflicts({ values, tags, encryptKey, jobs }: AgentConfig)
 }
 
 export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
-  Pick<ClusterOptions, 'metrics' | 'resume' | 'saveKeyring'>;
+  Pick<ClusterOptions, 'metrics' | 'resume' | 'saveKeyring'> & {
+    readonly peerStore: PeerStore | undefined;
+    /** True if the state directory belonged to another node. */
+    readonly isClone: boolean;
+  };
 
 /**
  * Starts the node.
@@ -81,11 +85,14 @@ export async function startCluster(
   platform: Platform,
   config: AgentConfig,
   state: StartState,
-  hooks: ClusterHooks,
+  { peerStore, isClone, ...hooks }: ClusterHooks,
 ): Promise<Cluster> {
   try {
+    const { snapshot, ...options } = clusterOptions(config, state, platform.clock.wall());
     return await Cluster.startOn(platform, {
-      ...clusterOptions(config, state, platform.clock.wall()),
+      ...options,
+      peerStore,
+      snapshot: snapshot && { ...snapshot, isForeign: isClone, hasLeft: peerStore?.isDetached },
       ...hooks,
     });
   } catch (error) {

@@ -2,6 +2,7 @@ import * as s from '../api/schema.ts';
 import type { Disk } from '../platform/disk.ts';
 import { jsonBytes, parseFile, writeUnlessNewer } from '../platform/files.ts';
 import type { Write, WriteReport } from '../platform/writer.ts';
+import { PEERS_FILE } from './peer-file.ts';
 
 /** The file that names the node to which a state directory belongs. */
 export const OWNER_FILE = 'node.json';
@@ -20,6 +21,7 @@ const NODE_STATE: readonly string[] = [
   'duties.json',
   'job-runs',
   'maintenance.json',
+  PEERS_FILE,
   'registered-services.json',
   'votes.json',
 ];
@@ -29,6 +31,8 @@ export interface OwnedDisk {
   readonly disk: Disk;
   /** Makes the directory this node's. Undefined if it is already. */
   readonly claim: Write | undefined;
+  /** True if the directory belonged to another node. */
+  readonly isForeign?: true;
 }
 
 /**
@@ -49,7 +53,7 @@ export function ownDisk(disk: Disk, name: string, wall: number, warn: (text: str
   const entries = [...foreign()].sort();
   const moved = entries.length === 0 ? 'nothing' : `${entries.join(', ')} in '${disk.path}/${target}'`;
   warn(
-    `State directory '${disk.path}' belongs to node ${owner}, but this node is ${name}. The agent does not adopt the maintenance, registrations, runs, duties or votes of the other node, and sets aside ${moved}. If the name changed by mistake, stop the agent, move the files back, delete ${OWNER_FILE} and start the agent as ${owner}.`,
+    `State directory '${disk.path}' belongs to node ${owner}, but this node is ${name}. The agent does not adopt the cluster, maintenance, registrations, runs, duties or votes of the other node, and sets aside ${moved}. If the name changed by mistake, stop the agent, move the files back, delete ${OWNER_FILE} and start the agent as ${owner}.`,
   );
   let isClaimed = false;
   let claiming: Promise<void> | undefined;
@@ -68,6 +72,7 @@ export function ownDisk(disk: Disk, name: string, wall: number, warn: (text: str
   const isHidden = (file: string): boolean => !isClaimed && NODE_STATE.includes(file.split('/')[0] ?? '');
   return {
     claim,
+    isForeign: true,
     disk: {
       ...disk,
       read: (file) => (isHidden(file) ? undefined : disk.read(file)),

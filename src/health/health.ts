@@ -70,8 +70,12 @@ function networkProblems({ cluster, config, network }: HealthSources): readonly 
   const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, config());
   if (found.length > 0 || !isAlone) return found;
   const text = 'this node has found no other member yet';
-  const next = 'check the join addresses, and that firewalls allow UDP and TCP on the gossip port';
-  return [{ what: 'alone', severity: 'warning', text, next }];
+  const names = [...new Set(cluster.remembered().map(({ name }) => name))].sort();
+  const firewalls = 'that firewalls allow UDP and TCP on the gossip port';
+  const problem = { what: 'alone', severity: 'warning' } as const;
+  if (names.length === 0) return [{ ...problem, text, next: `check the join addresses, and ${firewalls}` }];
+  const next = `check that those agents run, and ${firewalls}; if they have moved, run 'reeve join ADDRESS'; for each member that is gone permanently, run 'reeve force-leave ${names.length === 1 ? names[0] : 'NAME'}'`;
+  return [{ ...problem, text: `${text}, and is looking for ${listed(names)}`, next }];
 }
 
 /**

@@ -53,7 +53,9 @@ export interface ClusterOptions {
   /** The cluster label, or empty for none. Messages with a different label are rejected. */
   readonly label?: string;
   /** Overrides for the default limits and intervals of the Serf layer. */
-  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'saveKeyring'>>;
+  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'saveKeyring' | 'peerStore'>>;
+  /** @internal Lets the agent rejoin after a graceful stop. */
+  readonly peerStore?: SerfConfig['peerStore'];
   /**
    * Saves the keys after a key operation, without blocking the node as `serf.persistKeyring` does. Resolves to undefined
    * when the keys are on disk, or else to the reason, within `timeoutMs`. The operation's response waits for the result.
@@ -140,6 +142,7 @@ export function serfConfigOf(
     ...(coalesce === undefined ? {} : coalesceConfig(coalesce)),
     ...options.serf,
     ...earlier,
+    peerStore: options.peerStore,
     tags: new Map(tags),
     swim,
   };

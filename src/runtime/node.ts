@@ -118,11 +118,13 @@ export class SerfNode {
 
   /**
    * The members that this node knew before it restarted, with failed members last. The list is empty if there is no
-   * snapshot.
+   * snapshot and no saved peer is awaited.
    */
   get remembered(): readonly PreviousNode[] {
-    const { nodeName } = this.#options;
-    return (this.#snapshot?.remembered ?? []).filter(({ name }) => name !== nodeName);
+    const { nodeName, peerStore } = this.#options;
+    return [...(this.#snapshot?.remembered ?? []), ...(peerStore?.awaited ?? [])].filter(
+      ({ name }) => name !== nodeName,
+    );
   }
 
   /** The counters of the transport, the snapshot and the service catalog, and the counts of observer failures. */

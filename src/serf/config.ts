@@ -137,6 +137,8 @@ export interface SerfConfig {
    * The members that had failed before the restart and must be listed as failed again. The oldest failure comes first.
    */
   readonly rememberedFailures?: readonly RememberedFailure[];
+  /** @internal Set if this node rejoins its cluster after a graceful stop. */
+  readonly peerStore?: PeerStore | undefined;
   /** The state that this agent handed over in a planned restart. */
   readonly resume?: ResumeState;
   /** True if snapshot lines are passed to `effects.record`. */
@@ -239,4 +241,19 @@ export function nodeNameError(name: string): string | undefined {
     return `Node name is ${length} characters. Valid length is between 1 and ${MAX_NODE_NAME_BYTES} characters`;
   }
   return undefined;
+}
+
+/** Stores the list of `SavedPeers`. The methods are called from inside the state machine, and must not call the node. */
+export interface PeerStore {
+  /** The peers from the previous run. */
+  readonly initial: readonly PreviousNode[];
+  /** The saved peers until this node has met any member, and then an empty list. */
+  readonly awaited: readonly PreviousNode[];
+  /** False once this node has been asked to leave its cluster permanently. */
+  readonly willReturn: boolean;
+  /** True if this node left its cluster permanently in an earlier run, and has had no peer since. */
+  readonly isDetached: boolean;
+  /** Reports that another member is alive. */
+  met(): void;
+  save(peers: readonly PreviousNode[]): void;
 }

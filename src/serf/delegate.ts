@@ -74,6 +74,8 @@ export class SerfDelegate implements SwimDelegate {
     this.#isNew = false;
   }
 
+  readonly isDetached = (): boolean => this.#context.config.peerStore?.isDetached === true;
+
   meta(_limit: number): Uint8Array {
     const { tags, config } = this.#context;
     return encodeTags(tags, config.protocolVersion);
@@ -160,10 +162,7 @@ export class SerfDelegate implements SwimDelegate {
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }
 
-  ackPayload(): Uint8Array | undefined {
-    return this.#parts.coordinates.ackPayload();
-  }
-
+  readonly ackPayload = (): Uint8Array | undefined => this.#parts.coordinates.ackPayload();
   readonly digest: EventRepair['digest'] = (now) => this.#parts.repair.digest(now);
   readonly compareDigest: EventRepair['compare'] = (...received) => this.#parts.repair.compare(...received);
 

@@ -74,11 +74,25 @@ function codec<T>(type: number, kind: Kind<T>): MessageCodec<T> {
 }
 
 /** A leave intent for `node`. Either `node` itself is leaving, or `node` is the target of a force-leave. */
+const optionalFlag: Kind<boolean | undefined> = { ...bool, zero: undefined, isEmpty: (value) => !value };
+
+export interface LeaveIntent {
+  readonly ltime: LamportTime;
+  readonly node: string;
+  readonly prune: boolean;
+  /** The member stops, and rejoins at its next start. Serf and older releases of reeve skip this key. */
+  readonly willReturn?: boolean | undefined;
+}
+
 export const leaveCodec = codec(
   SerfType.leave,
-  structOf({ ltime: ['LTime', u64], node: ['Node', text], prune: ['Prune', bool] }),
-);
-export type LeaveIntent = MessageIn<typeof leaveCodec>;
+  structOf({
+    ltime: ['LTime', u64],
+    node: ['Node', text],
+    prune: ['Prune', bool],
+    willReturn: ['ReeveWillReturn', optionalFlag, 'omit-empty'],
+  }),
+) as MessageCodec<LeaveIntent>;
 
 export const joinCodec = codec(SerfType.join, structOf({ ltime: ['LTime', u64], node: ['Node', text] }));
 export type JoinIntent = MessageIn<typeof joinCodec>;

@@ -10,6 +10,7 @@ import { UserEvents } from './events/user-events.ts';
 import { Joins } from './join/joins.ts';
 import { Reconnector } from './join/reconnect.ts';
 import { ReconnectTargets } from './join/reconnect-targets.ts';
+import { SavedPeers } from './join/saved-peers.ts';
 import { KeyManager } from './keys/manager.ts';
 import { MemberDirectory } from './members/directory.ts';
 import { Leaving } from './members/leaving.ts';
@@ -35,6 +36,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const queues = new SerfQueues(context, table);
   const recorder = new Recorder(context, table);
   const wanted = new ReconnectTargets(context.random);
+  const savedPeers = new SavedPeers(context, table);
   const coordinates = new Coordinates(context, table);
   const remembered: RememberedFailures = new RememberedFailures(context, {
     table,
@@ -44,13 +46,13 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   });
   const pipeline: EventPipeline = new EventPipeline(
     context,
-    [recorder, wanted, remembered, coordinates],
+    [recorder, wanted, remembered, savedPeers, coordinates],
     (now, query) => internal.handle(now, query),
   );
   const unknownMemberLeft = (name: string): void => {
     if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
   };
-  const statuses = new MemberStatuses(context, { table, queues, pipeline, unknownMemberLeft });
+  const statuses = new MemberStatuses(context, { table, queues, pipeline, savedPeers, unknownMemberLeft });
   const userEvents = new UserEvents(context, queues, pipeline);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
@@ -75,6 +77,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     directory: new MemberDirectory(table, context.self),
     recorder,
     wanted,
+    savedPeers,
     pipeline,
     keyManager,
     leaving,

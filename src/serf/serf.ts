@@ -90,6 +90,7 @@ export class Serf implements Machine {
     this.#context.swim.start(now);
     resume(now, this.#context, this.#parts);
     this.#parts.remembered.start(now);
+    this.#parts.savedPeers.start(now);
     this.#parts.reconnector.start(now);
     this.#parts.repair.start();
     this.#fireDue(now);

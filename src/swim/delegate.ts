@@ -117,6 +117,8 @@ export interface SwimDelegate {
   /** Hands new user messages to periodic gossip: all of them, or only those about joins and leaves. */
   settleEager(which: 'all' | 'intents'): void;
   localState(joining: boolean): Uint8Array;
+  /** True if this node must not answer pings, because they come from former peers that try to reconnect. */
+  isDetached?(): boolean;
   /**
    * Merges the Serf state that a peer sent in a push/pull. `state` is valid only during the call. `left` names the
    * members that the peer's SWIM table lists as left, including tombstones.

@@ -46,8 +46,12 @@ function warnIfIneffective(
       members.map((member) => member.name),
     );
     const meant = near === undefined ? '' : ` Did you mean '${nameText(near, screen)}'?`;
+    const isAlone = members.filter(({ status }) => status === 'alive').length <= 1;
+    const former = isAlone
+      ? ' If the agent was looking for a former member of that name, it has stopped.'
+      : '';
     out.error(
-      `No member is called '${name}', so no member was removed.${meant} '${program} members' lists all members.`,
+      `No member is called '${name}', so no member was removed.${former}${meant} '${program} members' lists all members.`,
     );
   } else if (known.status === 'alive') {
     out.error(

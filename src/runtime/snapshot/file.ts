@@ -10,6 +10,7 @@ import {
   restoredConfigOf,
   SNAPSHOT_FAILED_SECONDS,
   Snapshot,
+  snapshotLine,
 } from '../../serf/snapshot/snapshot.ts';
 import { systemClock } from '../system.ts';
 import { SnapshotDisk } from './disk.ts';
@@ -31,6 +32,10 @@ export interface SnapshotOptions {
   readonly path: string;
   /** If true, this node rejoins the cluster even after a graceful leave. The default is false. */
   readonly rejoinAfterLeave?: boolean | undefined;
+  /** @internal The file comes from another node, so its content is discarded. */
+  readonly isForeign?: boolean | undefined;
+  /** @internal This node has left its cluster, even if a crash kept the `leave` line out of the file. */
+  readonly hasLeft?: boolean | undefined;
 }
 
 interface OpenedFile {
@@ -56,9 +61,11 @@ export class SnapshotFile {
     const disk = await SnapshotDisk.open(options.path);
     const snapshot = new Snapshot(options.rejoinAfterLeave === true);
     try {
-      const isWhole = await replay(disk, snapshot, trace);
+      const isWhole = options.isForeign !== true && (await replay(disk, snapshot, trace));
+      const missesLeave = options.hasLeft === true && snapshot.aliveCount + snapshot.failed.length > 1;
+      if (missesLeave) snapshot.apply(snapshotLine.leave());
       if (disk.openError !== undefined) warn(trace, 'The snapshot is kept in memory for now', disk.openError);
-      const isRepaired = isWhole && disk.openError === undefined;
+      const isRepaired = isWhole && !missesLeave && disk.openError === undefined;
       return new SnapshotFile({ disk, snapshot, trace, metrics, isRepaired });
     } catch (error) {
       await disk.close();

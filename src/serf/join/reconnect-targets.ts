@@ -16,6 +16,8 @@ export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 export interface ReconnectTarget extends PreviousNode {
   readonly why: ReconnectReason;
   readonly since: Millis;
+  /** True for a peer that was saved before a stop. Hosts often boot together, so the first attempts come sooner. */
+  readonly isSaved: boolean;
   /** The time of the next attempt. */
   tryAt: Millis;
 }
@@ -24,6 +26,8 @@ export interface ReconnectTarget extends PreviousNode {
 export const RECONNECT_PING_INTERVAL_MS = 15_000;
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
+/** The delay between pings to a saved peer, as a share of the time since the start, up to the usual interval. */
+const SAVED_BACKOFF = 0.05;
 
 interface RetrySchedule {
   /** The maximum number of targets. If the limit is exceeded, the oldest target is evicted. */
@@ -86,12 +90,12 @@ export class ReconnectTargets {
    * Adds a target. The first attempt is scheduled at a random time, so that members that were lost at the same time are
    * not all contacted at once.
    */
-  add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode): void {
+  add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode, isSaved = false): void {
     const list = this.#lists[why];
     const { limit, everyMs } = RETRY_SCHEDULES[why];
-    const tryAt = list.get(name)?.tryAt ?? now + everyMs * this.#random.float();
+    const tryAt = list.get(name)?.tryAt ?? now + (isSaved ? SECOND_MS : everyMs) * this.#random.float();
     list.delete(name);
-    list.set(name, { name, address, why, since: now, tryAt });
+    list.set(name, { name, address, why, since: now, isSaved, tryAt });
     const [first] = list.keys();
     if (list.size > limit && first !== undefined) list.delete(first);
   }
@@ -106,7 +110,11 @@ export class ReconnectTargets {
   due(now: Millis): ReconnectTarget[] {
     const members = [...this.all(now, 'claimed'), ...this.all(now, 'lost'), ...this.all(now, 'failed')];
     const due = members.filter(({ tryAt }) => tryAt <= now);
-    for (const member of due) member.tryAt = now + RETRY_SCHEDULES[member.why].everyMs;
+    for (const member of due) {
+      const { everyMs } = RETRY_SCHEDULES[member.why];
+      member.tryAt =
+        now + (member.isSaved ? Math.min(everyMs, (now - member.since) * SAVED_BACKOFF) : everyMs);
+    }
     return due;
   }
 

@@ -52,20 +52,29 @@ export class Reconnector {
 
   start(now: Millis): void {
     const { config, random } = this.#context;
-    this.#schedulePings(now);
+    const saved = this.#others(config.peerStore?.initial ?? []).filter(
+      ({ name }) => this.#members.get(name)?.status !== 'alive',
+    );
+    this.#schedulePings(now, saved.length > 0 || !this.#targets.isEmpty);
     this.#context.every(now, 'reconnect', config.reconnectIntervalMs, (due) => this.#reconnect(due));
     const { alive, failed } = config.previousNodes;
-    if (alive.length + failed.length === 0) return;
     const shuffled = [...alive];
     shuffle(shuffled, random);
+    shuffle(saved, random);
     const previous = this.#others([...shuffled, ...failed.slice(0, RETRY_SCHEDULES.lost.limit)]);
     for (const node of previous)
       if (this.#members.get(node.name) === undefined) this.#targets.add(now, 'lost', node);
-    this.#rejoin(now, previous);
+    // Every saved peer stays a target until it is a member again. Otherwise hosts that boot together could form islands.
+    for (const node of saved) {
+      this.#targets.drop('lost', node.name);
+      this.#targets.add(now, 'lost', node, true);
+    }
+    const known = this.#others([...previous, ...saved]);
+    if (known.length > 0 || alive.length + failed.length > 0) this.#rejoin(now, known);
   }
 
-  #schedulePings(now: Millis): void {
-    const pause = this.#targets.isEmpty ? RECONNECT_PING_INTERVAL_MS : PING_TICK_MS;
+  #schedulePings(now: Millis, hasTargets = !this.#targets.isEmpty): void {
+    const pause = hasTargets ? PING_TICK_MS : RECONNECT_PING_INTERVAL_MS;
     this.#context.deadlines.set('seek', now + pause, (due) => this.#pingDue(due));
   }
 

@@ -42,7 +42,11 @@ export class Leaving {
     const { self, config } = this.#context;
     const leave = { operation, step: 'intent' as LeaveStep, sent: false };
     this.#leave = leave;
-    const message = this.#declare(now, self, false);
+    const message = this.#declare(now, {
+      node: self,
+      prune: false,
+      ...(config.peerStore?.willReturn && { willReturn: true }),
+    });
     if (!hasAlivePeer(this.#statuses.members, self)) {
       this.#leaveSwim(now);
       return;
@@ -89,7 +93,7 @@ export class Leaving {
       const text = `force-leave of ${name} has no lasting effect while that member is alive; stop or isolate its agent first`;
       this.#context.log('WARN', 'force-leave of a live member', text, { member: name });
     }
-    const message = this.#declare(now, name, prune);
+    const message = this.#declare(now, { node: name, prune });
     if (!hasPeers) {
       effects.settle(operation, { type: 'done' });
       return;
@@ -122,9 +126,9 @@ export class Leaving {
   }
 
   /** Creates a leave intent and applies the intent locally. Returns the encoded intent. */
-  #declare(now: Millis, node: string, prune: boolean): Uint8Array {
+  #declare(now: Millis, fields: Omit<LeaveIntent, 'ltime'>): Uint8Array {
     const clock = this.#context.clocks.member;
-    const intent: LeaveIntent = { ltime: clock.time, node, prune };
+    const intent: LeaveIntent = { ltime: clock.time, ...fields };
     clock.increment();
     this.#statuses.leaveIntent(now, intent);
     return leaveCodec.encode(intent);

@@ -8,6 +8,7 @@ import type { Death } from '../../swim/findings.ts';
 import type { SerfContext } from '../context.ts';
 import type { EventPipeline } from '../events/pipeline.ts';
 import type { SerfQueues } from '../events/queues.ts';
+import type { SavedPeers } from '../join/saved-peers.ts';
 import { type JoinIntent, joinCodec, type LeaveIntent, STATUS_NUMBERS } from '../messages.ts';
 import { addressOf } from './infos.ts';
 import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
@@ -41,6 +42,7 @@ export interface StatusParts {
   readonly table: SerfMembers;
   readonly queues: Pick<SerfQueues, 'add'>;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
+  readonly savedPeers?: Pick<SavedPeers, 'leaveIntent'>;
   /** Called for a leave intent about an unknown node, which may be a former member. */
   readonly unknownMemberLeft: (name: string) => void;
 }
@@ -132,6 +134,7 @@ export class MemberStatuses {
     const refutable = intent.node === self && isStaying;
     const verdict = evaluateLeave(record, intent.ltime, { refutable, isSecondHand });
     if (verdict === 'stale') counters.add('drop:intent-stale');
+    else this.#parts.savedPeers?.leaveIntent(intent, isSecondHand);
     if (record === undefined || verdict === 'buffer') {
       this.#parts.unknownMemberLeft(intent.node);
       if (intent.prune) this.#pruned.add(now, intent.node, intent.ltime);

@@ -68,7 +68,7 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
   };
   const ping = (now: Millis, stream: StreamHandle, body: Uint8Array): boolean => {
     const { node, seqNo, sourceNode } = decodePing(body);
-    if (node !== '' && node !== config.name) {
+    if (node !== '' && (node !== config.name || context.delegate.isDetached?.())) {
       counters.add('drop:ping-for-another');
       replyWithError(stream, `got ping for unexpected node ${node}`);
       return false;

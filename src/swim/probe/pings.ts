@@ -37,6 +37,10 @@ export class PingResponder {
       counters.add('drop:own-ping');
       return;
     }
+    if (delegate.isDetached?.()) {
+      counters.add('drop:ping-after-leave');
+      return;
+    }
     const payload = delegate.ackPayload() ?? null;
     this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload, digest: delegate.digest?.(now) }));
   }

@@ -150,7 +150,7 @@ export const LIFE_KEYS = {
     flag: 'state-dir',
     own: true,
     hint: 'path',
-    doc: "Directory for the agent's lock file, RPC socket and snapshot. If this setting is empty, no state is stored on disk.",
+    doc: "Directory for the agent's lock file, RPC socket and snapshot. An agent with a state directory rejoins its cluster after a stop or a reboot. If this setting is empty, no state is stored on disk.",
   },
   snapshot_path: {
     ...TEXT,
@@ -162,7 +162,7 @@ export const LIFE_KEYS = {
   rejoin_after_leave: {
     ...SWITCH,
     flag: 'rejoin',
-    doc: 'Rejoin the cluster from the snapshot even after a graceful leave. Requires a snapshot.',
+    doc: 'Rejoin the cluster from the snapshot even after a graceful leave, including the leave command. Requires a snapshot.',
   },
   leave_on_terminate: {
     ...SWITCH,

@@ -1,0 +1,111 @@
+import { isIP } from 'node:net';
+import * as s from '../api/schema.ts';
+import { CodedError } from '../base/errors.ts';
+import type { StartupHost } from '../feature/host.ts';
+import { within } from '../platform/clock.ts';
+import type { Store } from '../platform/stores.ts';
+import type { PeerStore, PreviousNode } from '../serf/config.ts';
+
+export const PEERS_FILE = 'peers.json';
+
+/** How long `reeve leave` waits for the disk. */
+const MAX_FORGET_MS = 30_000;
+const MAX_PORT = 65_535;
+
+const SAVED = s.object({
+  peers: s.list(s.object({ name: s.text, address: s.object({ ip: s.text, port: s.count }) })),
+  /** True from `reeve leave` until the agent has a peer again. */
+  left: s.optional(s.flag),
+  /** Only in the restart state: the previous process had already found its cluster. */
+  met: s.optional(s.flag),
+});
+
+type Host = Pick<StartupHost, 'clock' | 'stores'>;
+
+/** Keeps the members through which the agent rejoins its cluster in the state directory. */
+export class PeerFile implements PeerStore {
+  readonly initial: readonly PreviousNode[];
+  readonly #host: Host;
+  readonly #store: Store<s.Infer<typeof SAVED>>;
+  #peers: readonly PreviousNode[];
+  #hasLeft: boolean;
+  #hasMet: boolean;
+  #willReturn = true;
+  #isSaveDue = false;
+
+  constructor(host: Host, rejoinAfterLeave: boolean) {
+    this.#host = host;
+    this.#store = host.stores.open({
+      file: PEERS_FILE,
+      restartKey: 'peers',
+      what: 'state',
+      subject: 'the list of peers',
+      consequence: 'the agent may not rejoin its cluster after a stop',
+      ifUnreadable: "If the agent stays alone, run 'reeve join ADDRESS'.",
+      parse: (json) => s.parse(SAVED, json),
+      current: (isRestart) => ({
+        peers: this.#peers,
+        ...(this.#hasLeft && { left: true }),
+        ...(isRestart && { met: this.#hasMet }),
+      }),
+    });
+    const { peers = [], left = false, met = false } = this.#store.initial ?? {};
+    this.initial = peers.filter(
+      ({ address: { ip, port } }) => isIP(ip) !== 0 && port > 0 && port <= MAX_PORT,
+    );
+    this.#peers = this.initial;
+    this.#hasLeft = left && !rejoinAfterLeave;
+    this.#hasMet = met;
+  }
+
+  get awaited(): readonly PreviousNode[] {
+    return this.#hasMet ? [] : this.#peers;
+  }
+
+  get willReturn(): boolean {
+    return this.#willReturn;
+  }
+
+  get isDetached(): boolean {
+    return this.#hasLeft && this.#willReturn;
+  }
+
+  met(): void {
+    this.#hasMet = true;
+  }
+
+  save(peers: readonly PreviousNode[]): void {
+    if (!this.#willReturn) return;
+    this.#peers = peers;
+    this.#hasLeft = false;
+    if (this.#isSaveDue) return;
+    this.#isSaveDue = true;
+    this.#host.clock.soon(() => {
+      this.#isSaveDue = false;
+      void this.#store.save();
+    });
+  }
+
+  /**
+   * Forgets the cluster while `leave` runs, and waits until a crash can no longer undo that.
+   *
+   * @throws CodedError `ERR_LEAVE_UNSAVED`, or the error of `leave`
+   */
+  async forget(leave: () => Promise<void>): Promise<void> {
+    const hadPeers = this.#peers.length > 0;
+    this.#willReturn = false;
+    this.#hasLeft = true;
+    this.#peers = [];
+    void this.#store.save();
+    await leave();
+    const saved = this.#store.saved().then((reason) => ({ reason }));
+    const { reason } = (await within(this.#host.clock, MAX_FORGET_MS, saved)) ?? {
+      reason: 'the disk does not respond',
+    };
+    if (reason === undefined || !hadPeers) return;
+    throw new CodedError(
+      'ERR_LEAVE_UNSAVED',
+      `the agent has left, but cannot save that: ${reason}. The agent may rejoin at its next start. Delete '${this.#host.stores.files.pathOf(PEERS_FILE)}' and the snapshot before you start the agent again.`,
+    );
+  }
+}

@@ -1,0 +1,57 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from 'vitest';
+import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { folderOfTest } from '../support/folder.ts';
+
+afterEach(stopAll);
+
+const health = async (agent: Daemon): Promise<string> => (await agent.cli(['health'])).stdout;
+
+async function pair(group: number) {
+  const folder = folderOfTest();
+  const start = (name: string, host: number) =>
+    startReeve({ name, ip: `127.139.${group}.${host}`, args: [LAN, `-state-dir=${join(folder, name)}`] });
+  const [a, b] = await Promise.all([start('a', 1), start('b', 2)]);
+  await b.cli(['join', a.ip]);
+  await waitForMember(a, 'b', 'alive');
+  return { folder, start, a, b };
+}
+
+describe('an agent with a state directory', () => {
+  it('is not OK without its peers after a stop, rejoins them, and forgets them after `reeve leave`', async () => {
+    const { start, a, b } = await pair(71);
+    await b.stop();
+    await a.stop();
+    const seed = await start('a', 1);
+    expect(await health(seed)).toMatch(/looking for b.*reeve force-leave b/s);
+    await seed.cli(['event', 'missed']);
+    const moved = await start('b', 3);
+    await waitForMember(seed, 'b', 'alive');
+    await seed.cli(['event', 'later']);
+    await waitFor('the later event', () => moved.logs().includes('user-event: later'));
+    expect(moved.logs()).not.toContain('user-event: missed');
+
+    expect((await moved.cli(['leave'])).code).toBe(0);
+    await moved.gone;
+    await seed.stop();
+    for (const agent of await Promise.all([start('a', 1), start('b', 3)])) {
+      expect(await health(agent)).toMatch(/^OK/);
+      expect(agent.logs()).not.toContain('re-join to');
+    }
+  });
+
+  it('does not pass its cluster to a clone, and is OK again after a force-leave of the missing peer', async () => {
+    const { folder, start, a, b } = await pair(72);
+    await b.stop();
+    a.kill('SIGTERM');
+    await a.gone;
+    cpSync(join(folder, 'a'), join(folder, 'clone'), { recursive: true });
+    const [clone, alone] = await Promise.all([start('clone', 3), start('b', 2)]);
+    expect(await health(clone)).toMatch(/^OK/);
+    expect(clone.logs()).not.toContain('re-join to');
+    expect(await health(alone)).toContain('looking for a');
+    await alone.cli(['force-leave', 'a']);
+    expect(await health(alone)).toMatch(/^OK/);
+  });
+});
