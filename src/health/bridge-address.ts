@@ -24,6 +24,6 @@ export function bridgeProblems(
   if (bridge === undefined) return [];
   const text = `this node advertises ${ip}, the address of the container bridge ${bridge}, which other hosts usually cannot reach`;
   const next =
-    'set -advertise or -bind to an address that the other members can reach, and restart the agent';
+    'the agent moves when another interface gets a private address; if none will, set -advertise or -bind to an address that the other members can reach, and restart the agent';
   return [{ what: 'advertise', severity: 'warning', text, next }];
 }

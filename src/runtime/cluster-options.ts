@@ -64,7 +64,9 @@ export interface ClusterOptions {
     | ((keys: readonly Uint8Array[], timeoutMs: number) => Promise<string | undefined>)
     | undefined;
   /** Overrides for the profile's gossip configuration. */
-  readonly swim?: Partial<Omit<SwimConfig, 'name' | 'addr' | 'port' | 'bindPort' | 'keyring' | 'label'>>;
+  readonly swim?: Partial<
+    Omit<SwimConfig, 'name' | 'addr' | 'moved' | 'port' | 'bindPort' | 'keyring' | 'label'>
+  >;
   readonly coalesce?: CoalesceOptions | undefined;
   readonly trace?: Trace | undefined;
   /**
@@ -109,6 +111,11 @@ export function bindAddressOf(options: ClusterOptions): Address {
     );
   }
   return { ip, port };
+}
+
+/** True if the node chooses its own address, which then follows the host. */
+export function isAutomatic(options: ClusterOptions): boolean {
+  return options.advertise === undefined && ['0.0.0.0', '::'].includes(bindAddressOf(options).ip);
 }
 
 /**
@@ -161,7 +168,7 @@ function announced(options: ClusterOptions, boundPort: number): Pick<SwimConfig,
     const addr = bytesOfIp(advertise.ip);
     return { addr, port: advertise.port === undefined || advertise.port === 0 ? boundPort : advertise.port };
   }
-  if (bound !== '0.0.0.0' && bound !== '::') return { addr: bytesOfIp(bound), port: boundPort };
+  if (!isAutomatic(options)) return { addr: bytesOfIp(bound), port: boundPort };
   const ownAddresses = () => hostAddresses().filter(({ ip }) => options.virtualIps?.includes(ip) !== true);
   return { addr: mappedBytes(bytesOfIp(privateAddress(bound, ownAddresses))), port: boundPort };
 }

@@ -9,6 +9,7 @@ import { Subscription } from '../events/subscription.ts';
 import type { PreviousNode, SerfConfig } from '../serf/config.ts';
 import type { Outcome, QueryAnswer, QueryTally, SerfEffects } from '../serf/effects.ts';
 import { Serf } from '../serf/serf.ts';
+import { AddressFollower, withClockIncarnation } from './address-follower.ts';
 import { bindAddressOf, type ClusterOptions, serfConfigOf } from './cluster-options.ts';
 import { NodeDirect } from './direct.ts';
 import type { Lookup } from './network/resolve.ts';
@@ -56,6 +57,7 @@ export class SerfNode {
   readonly #queries = new Map<OperationId, RunningQuery>();
   readonly #controller = new AbortController();
   #snapshot: SnapshotFile | undefined;
+  #follower: AddressFollower | undefined;
   readonly #onAbort = (): void => void this.shutdown();
   /**
    * Callbacks that deliver the state machine's output. The callbacks are queued until the current input has been
@@ -75,7 +77,7 @@ export class SerfNode {
   constructor(options: ClusterOptions, platform: Platform) {
     this.platform = platform;
     this.services = new NodeServices(this, (callback) => this.#outbox.push(callback));
-    this.#options = options;
+    this.#options = withClockIncarnation(options, platform.clock.wall());
     this.#bind = bindAddressOf(options);
     this.#closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
@@ -87,6 +89,7 @@ export class SerfNode {
       scheduler: platform.scheduler,
       onFatal: (error, input) => this.#failed(error, input),
       afterInput: () => this.#flush(),
+      beforeStream: () => this.#follower?.beforeExchange(),
     });
   }
 
@@ -165,6 +168,7 @@ export class SerfNode {
         this.#snapshot = await SnapshotFile.open(snapshot, observers.trace, observers.metrics);
       await this.#pump.start(make, this.#controller.signal);
       this.services.start();
+      this.#follower = AddressFollower.start(this, this.#options);
     } catch (error) {
       this.#release();
       this.#close();

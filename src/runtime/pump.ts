@@ -52,6 +52,8 @@ export interface PumpOptions {
   readonly onFatal: (error: unknown, input: string) => void;
   /** Called after every input. This callback runs outside the state machine, so the callback may call `run`. */
   readonly afterInput?: () => void;
+  /** Called before every stream input, and also outside the state machine. */
+  readonly beforeStream?: () => void;
   readonly scheduler?: Scheduler;
 }
 
@@ -144,6 +146,7 @@ export class Pump<M extends PumpedMachine> implements Ingress {
   }
 
   stream(id: StreamId, input: StreamInput): void {
+    this.#options.beforeStream?.();
     this.#input(
       (machine, now) => machine.stream(now, id, input),
       () => `stream ${id} ${input.type}${input.type === 'data' ? `, ${shown(input.bytes)}` : ''}`,

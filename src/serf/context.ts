@@ -9,6 +9,7 @@ import type { Trace, TraceLevel, TraceRecord } from '../base/trace.ts';
 import type { JoinTarget, SwimMember, SwimOutcome } from '../swim/delegate.ts';
 import type { Direct } from '../swim/direct/direct.ts';
 import type { Findings } from '../swim/findings.ts';
+import type { Mover } from '../swim/members/mover.ts';
 import type { MemberView } from '../swim/members/table.ts';
 import type { LastKnown } from '../swim/members/tombstones.ts';
 import type { Detour } from '../swim/probe/prober.ts';
@@ -119,6 +120,7 @@ export interface SwimPort extends Machine {
   shutdown(now: Millis): void;
   loads(): QueueUsage[];
   readonly direct: Direct;
+  readonly mover: Mover;
   readonly members: MemberView;
   readonly detours: ReadonlyMap<string, Detour>;
   readonly self: SwimMember;

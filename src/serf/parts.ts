@@ -8,6 +8,7 @@ import { SerfQueues } from './events/queues.ts';
 import { EventRepair } from './events/repair.ts';
 import { UserEvents } from './events/user-events.ts';
 import { Joins } from './join/joins.ts';
+import { MoveAnnouncer } from './join/move-announcer.ts';
 import { Reconnector } from './join/reconnect.ts';
 import { ReconnectTargets } from './join/reconnect-targets.ts';
 import { SavedPeers } from './join/saved-peers.ts';
@@ -82,6 +83,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     keyManager,
     leaving,
     reconnector,
+    moveAnnouncer: new MoveAnnouncer(context, { table, wanted, remembered }),
     delegate,
   };
 }

@@ -1,3 +1,4 @@
+import { ipText } from '../base/address.ts';
 import { unreachable } from '../base/assert.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
@@ -211,6 +212,20 @@ export class Serf implements Machine {
       else this.#context.effects.settle(operation, { type: outcome.type === 'timeout' ? 'timeout' : 'done' });
     });
     this.#context.swim.update(now, id, this.#context.config.broadcastTimeoutMs);
+    this.#fireDue(now);
+  }
+
+  /** Changes this node's address. `isKept` is true if the host still has the former address. */
+  move(
+    now: Millis,
+    to: { readonly addr: Uint8Array; readonly isKept: boolean; readonly reason: string },
+  ): void {
+    const { swim, isStaying } = this.#context;
+    if (!isStaying) return;
+    const text = `Changing the advertised address from ${swim.self.facts.address.ip} to ${ipText(to.addr)}: ${to.reason}`;
+    this.#context.log('INFO', 'Changing the advertised address', text);
+    swim.mover.move(now, to.addr, to.isKept);
+    this.#parts.moveAnnouncer.start(now);
     this.#fireDue(now);
   }
 

@@ -1,7 +1,7 @@
 import type { Release } from '../base/release.ts';
 import type { EnvelopeConfig } from '../wire/envelope.ts';
 import type { Keyring } from '../wire/keyring.ts';
-import { MAX_PUSH_PULL_NODES } from './messages/messages.ts';
+import { MAX_PUSH_PULL_NODES, type Moved } from './messages/messages.ts';
 
 /** The names of memberlist's three timing profiles (memberlist.md 5). */
 export type ProfileName = 'lan' | 'wan' | 'local';
@@ -133,6 +133,8 @@ export interface SwimConfig extends SwimProfile {
   readonly addr: Uint8Array;
   /** The incarnation that this node had before it restarted. The first announcement uses the next incarnation. */
   readonly lastIncarnation?: number;
+  /** The address changes of this node before it restarted. */
+  readonly moved?: Moved | undefined;
   /** The advertised port. */
   readonly port: number;
   /** The listening port. If a received message contains port 0, this port is used instead. */
@@ -226,6 +228,7 @@ export function plainConfig(config: SwimConfig): Required<SwimConfig> {
     name: config.name,
     addr: config.addr,
     lastIncarnation: config.lastIncarnation ?? 0,
+    moved: config.moved,
     port: config.port,
     bindPort: config.bindPort,
     protocolVersion: config.protocolVersion,

@@ -15,7 +15,8 @@ import { isReeve } from './members/versions.ts';
 
 /** The state that the parts of the gossip layer share. */
 export interface SwimContext {
-  readonly config: SwimConfig;
+  /** `addr` changes when this node moves. */
+  readonly config: SwimConfig & { addr: Uint8Array };
   readonly envelope: EnvelopeConfig;
   readonly random: Random;
   readonly effects: NetworkEffects;

@@ -210,8 +210,8 @@ export class Receiver {
         return;
       }
       case MessageType.dead: {
-        const { node: name, incarnation, from: suspectingNode } = decodeDead(body);
-        membership.dead(now, { name, incarnation, from: suspectingNode });
+        const { node: name, incarnation, from: suspectingNode, isMove } = decodeDead(body);
+        if (!isMove) membership.dead(now, { name, incarnation, from: suspectingNode });
         return;
       }
       case MessageType.user: {

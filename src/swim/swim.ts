@@ -24,6 +24,8 @@ import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
 import { ownFacts } from './members/claims.ts';
 import { Membership } from './members/membership.ts';
+import { Mover } from './members/mover.ts';
+import { Moves } from './members/moves.ts';
 import type { MemberView } from './members/table.ts';
 import { type LastKnown, Tombstones } from './members/tombstones.ts';
 import { protocolMax } from './members/versions.ts';
@@ -62,6 +64,7 @@ export class Swim implements Machine {
   readonly #flushes: Flushes;
   #running = false;
   readonly direct: Direct;
+  readonly mover: Mover;
   /** Returns the size and limit of every queue and table. */
   readonly loads: () => QueueUsage[];
 
@@ -73,7 +76,8 @@ export class Swim implements Machine {
     const acks = new AckTable(context);
     const suspectPings = new SuspectPings(context, acks, sender);
     const repeater = new SuspicionRepeater(context, suspectPings, sender);
-    const membership = new Membership(context, tombstones, suspectPings, repeater);
+    const moves = new Moves(context, (...ping) => contacts.ping(...ping));
+    const membership = new Membership(context, tombstones, suspectPings, repeater, moves);
     const exchange = new StateExchange(context, membership);
     const inbound = inboundRole(context, exchange, {
       joined: (now) => this.#antiEntropy.joined(now),
@@ -108,6 +112,7 @@ export class Swim implements Machine {
     });
     this.#context = context;
     this.direct = direct;
+    this.mover = new Mover(context, { membership, contacts, sender });
     this.#tombstones = tombstones;
     this.#membership = membership;
     this.#sender = sender;

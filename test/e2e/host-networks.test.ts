@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
+import { lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 
 const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
@@ -58,6 +59,31 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host with a public address and a
     await expect
       .poll(() => /\[WARN\].*container bridge docker0.*-advertise/.test(agent.log()), POLL)
       .toBe(warns);
+  });
+});
+
+describe.skipIf(NO_NAMESPACES !== undefined)('an automatically chosen address', () => {
+  it('follows the host from a Docker bridge to the uplink, and on to a new lease', {
+    timeout: 90_000,
+  }, async () => {
+    const network = await lan(['lb', 'web1']);
+    onTestFinished(() => network.close());
+    network.shell(
+      'web1',
+      `ip address flush dev eth0; ip link add docker0 type veth peer name port; ip address add 172.17.0.1/16 dev docker0
+      ip link set docker0 up; ip link set port up; until ip link show docker0 | grep -q 'state UP'; do sleep 0.05; done`,
+    );
+    const lb = startAgent(network.enter('lb'), 'lb', `-bind=${network.address('lb')}`);
+    const join = [`-retry-join=${network.address('lb')}`, '-retry-interval=1s'];
+    const web1 = startAgent(network.enter('web1'), 'web1', ...join);
+    await expect.poll(web1.log, POLL).toContain('EventMemberJoin: web1 172.17.0.1');
+
+    network.shell('web1', 'ip address add 10.78.0.2/24 dev eth0');
+    await expect.poll(lb.log, POLL).toContain('EventMemberJoin: web1 10.78.0.2');
+    network.shell('web1', 'ip address flush dev eth0; ip address add 10.78.0.9/24 dev eth0');
+    await expect.poll(() => lb.cli('members').stdout, POLL).toMatch(/web1 +10\.78\.0\.9:7946 +alive/);
+    expect(lb.log()).not.toMatch(/172\.17\.0\.1|conflict/i);
+    expect(web1.cli('health').stdout).not.toMatch(/container bridge|lost its address/);
   });
 });
 

@@ -22,6 +22,8 @@ export const MAX_ANSWERS_PER_SECOND = 200;
 
 export interface MdnsOptions {
   readonly announcement: Announcement;
+  /** Returns the agent's current IP address, which replaces the one in `announcement`. */
+  readonly currentIp?: () => string;
   readonly families: readonly Family[];
   readonly network: MdnsNetwork;
   /**
@@ -38,11 +40,12 @@ export interface MdnsOptions {
  */
 export class Mdns {
   readonly #options: MdnsOptions;
-  readonly #zone: Zone;
+  #zone: Zone;
   readonly #joiner: Joiner;
   readonly #counters = new Counters();
   readonly #sockets = new Set<MdnsSocket>();
   #timer: Timer | undefined;
+  #ip: string;
   #listening = false;
   #closed = false;
   #second = 0;
@@ -63,7 +66,16 @@ export class Mdns {
   private constructor(options: MdnsOptions) {
     this.#options = options;
     this.#zone = createZone(options.announcement);
+    this.#ip = options.announcement.address.ip;
     this.#joiner = new Joiner({ join: options.join, log: options.log, counters: this.#counters });
+  }
+
+  #followAddress(): void {
+    const { announcement, currentIp } = this.#options;
+    const ip = currentIp?.() ?? this.#ip;
+    if (ip === this.#ip) return;
+    this.#ip = ip;
+    this.#zone = createZone({ ...announcement, address: { ...announcement.address, ip } });
   }
 
   /** Addresses of this cluster's agents that were discovered and tried, for later rejoin attempts. */
@@ -168,6 +180,7 @@ export class Mdns {
    * query.
    */
   #answer(socket: MdnsSocket, from: Address, message: DnsMessage): void {
+    this.#followAddress();
     for (const response of responsesTo(this.#zone, message)) {
       if (!this.#mayAnswer()) {
         this.#counters.add('drop:mdns-answer');
@@ -225,6 +238,7 @@ export async function startMdns(
         hostName: hostname(),
         address: { ip: ipText(addr) ?? '', port },
       },
+      currentIp: () => ipText(cluster.localMember().addr) ?? '',
       families,
       network: systemNetwork(values['mdns.interface'] || values.interface),
       join: (addresses) => join(addresses, values.replay_on_join),

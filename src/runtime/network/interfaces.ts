@@ -125,8 +125,22 @@ export function hostAddresses(): readonly InterfaceAddress[] {
   );
 }
 
+/**
+ * Whether the host has an IPv4 address, also on a link that is down. Returns undefined for IPv6, and on systems other
+ * than Linux.
+ */
+export function isConfigured(ip: string): boolean | undefined {
+  if (isIP(ip) !== 4) return undefined;
+  try {
+    const leaves = readFileSync('/proc/net/fib_trie', 'utf8').split('|-- ');
+    return leaves.some((leaf) => leaf.startsWith(`${ip}\n`) && leaf.includes('/32 host LOCAL'));
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns the interface of the IPv4 default route. This information is available only on Linux. */
-function defaultInterface(): string | undefined {
+export function defaultInterface(): string | undefined {
   try {
     return parseDefaultRoute(readFileSync('/proc/net/route', 'utf8'));
   } catch {

@@ -1,4 +1,4 @@
-import { hostPort, sameIp } from '../../base/address.ts';
+import { hostPort, ipText, sameIp } from '../../base/address.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Address, Millis } from '../../base/machine.ts';
@@ -21,7 +21,7 @@ export interface ConflictParts {
   readonly evict: (now: Millis, reason: string) => void;
 }
 
-type ConflictContext = Pick<SerfContext, 'config' | 'self' | 'swim' | 'log' | 'onFinding'>;
+type ConflictContext = Pick<SerfContext, 'config' | 'self' | 'swim' | 'log' | 'onFinding' | 'isStaying'>;
 
 /** Resolves a name conflict by a vote of the other members (serf.md 13). One vote runs at a time. */
 export class NameConflict {
@@ -71,18 +71,20 @@ export class NameConflict {
     let isThere = false;
     const { self, swim } = this.#context;
     const params = plainQuery(InternalQuery.conflict, bytesOfText(self));
+    const startedAt = swim.self.facts.address;
     this.#voting = true;
     try {
       this.#parts.queries.ask(now, params, (at, answer) => {
         if (answer === undefined) {
-          if (responses > 0 || isThere) this.#decide(at, matching, responses);
+          if (hostPort(startedAt) !== hostPort(swim.self.facts.address)) this.#repeat(at, claimant);
+          else if (responses > 0 || isThere) this.#decide(at, matching, responses);
           else this.#dismiss(claimant);
           return;
         }
         const member = this.#decodeVote(answer.payload);
         if (member === undefined) return;
         responses += 1;
-        if (member !== null && this.#isUs(member)) matching += 1;
+        if (member !== null && this.#isUs(member, claimant)) matching += 1;
       });
       swim.contact(now, claimant, self, () => {
         isThere = true;
@@ -115,9 +117,22 @@ export class NameConflict {
     }
   }
 
-  #isUs(member: ConflictMember): boolean {
-    const self = this.#context.swim.self.facts;
-    return member.port === self.port && sameIp(member.addr, self.addr);
+  /** Repeats a vote during which this node moved, because the responses were sent to the former address. */
+  #repeat(now: Millis, claimant: Address): void {
+    const { swim, isStaying } = this.#context;
+    this.#voting = false;
+    if (isStaying && hostPort(claimant) !== hostPort(swim.self.facts.address)) this.#vote(now, claimant);
+    else this.clearConflict();
+  }
+
+  /** A voter that has missed a move still votes for this node, unless the claimant has that former address. */
+  #isUs(member: ConflictMember, claimant: Address): boolean {
+    const { self, mover } = this.#context.swim;
+    const former = (mover.moved?.from ?? []).filter((addr) => ipText(addr) !== claimant.ip);
+    return (
+      member.port === self.facts.port &&
+      [self.facts.addr, ...former].some((addr) => sameIp(member.addr, addr))
+    );
   }
 
   /**

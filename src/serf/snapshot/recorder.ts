@@ -66,6 +66,8 @@ export class Recorder {
           if (status === 'failed') this.failedState(name, 'reaped');
         break;
       case 'member-update':
+        for (const member of event.members)
+          if (this.#context.swim.mover.hasMoved(member.name)) this.#node('alive', member);
         break;
     }
     this.#checkClock();

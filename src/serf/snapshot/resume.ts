@@ -3,7 +3,7 @@ import { lamportTime, laterOf, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { SwimMember } from '../../swim/delegate.ts';
 import { isAllowed } from '../../swim/members/admission.ts';
-import { readAlive } from '../../swim/members/claims.ts';
+import { type AliveClaim, readAlive } from '../../swim/members/claims.ts';
 import { encodeAlive } from '../../swim/messages/messages.ts';
 import type { ResumeState, SerfConfig } from '../config.ts';
 import type { SerfContext } from '../context.ts';
@@ -14,14 +14,14 @@ import { peerHealthOf } from '../stats.ts';
 
 /** Saves and restores a node across a planned restart. */
 
-type Member = Pick<SwimMember, 'facts' | 'incarnation'>;
+type Member = Pick<AliveClaim, 'facts' | 'incarnation' | 'moved'>;
 
 /** Captures the state of a node that has shut down. */
 export function resumeStateOf(now: Millis, context: SerfContext, parts: SerfParts): ResumeState {
   const { swim, clocks, config } = context;
   const { table, userEvents, remembered } = parts;
-  const encode = ({ facts, incarnation }: Member): string =>
-    encodeBase64(encodeAlive({ ...facts, node: facts.name, incarnation }));
+  const encode = ({ facts, incarnation, moved }: Member): string =>
+    encodeBase64(encodeAlive({ ...facts, node: facts.name, incarnation, moved }));
   // Skip a flapping member whose join event is still delayed. After the restart, this agent emits the join event when
   // it discovers the member.
   const { flapping } = peerHealthOf(context, parts);
@@ -38,7 +38,7 @@ export function resumeStateOf(now: Millis, context: SerfContext, parts: SerfPart
       ageMs: now - leaveTime,
     }));
   return {
-    self: encode(swim.self),
+    self: encode({ facts: swim.self.facts, incarnation: swim.self.incarnation, moved: swim.mover.moved }),
     alive,
     failed,
     pushPull: encodeBase64(encodePushPull(clocks, table, userEvents)),
@@ -62,7 +62,7 @@ export function resumedConfig(config: SerfConfig, state: ResumeState): SerfConfi
     ...config,
     // Keep the old address even if the host now has an additional address. Otherwise peers would report a name
     // conflict.
-    swim: { ...config.swim, addr: self.facts.addr, lastIncarnation: self.incarnation },
+    swim: { ...config.swim, addr: self.facts.addr, lastIncarnation: self.incarnation, moved: self.moved },
     lastTimes: { member: movedBy(ltime, -1), event: movedBy(eventLTime, -1), query: movedBy(queryLTime, -1) },
     eventMinTime: lamportTime(BigInt(state.eventMinTime)),
     queryMinTime: queryLTime,
@@ -99,8 +99,7 @@ export function resume(now: Millis, context: SerfContext, parts: SerfParts): voi
 }
 
 function decodeMember(text: string, { swim }: SerfConfig): Member {
-  const { facts, incarnation } = readAlive(decodeBase64(text).subarray(1), swim);
-  return { facts, incarnation };
+  return readAlive(decodeBase64(text).subarray(1), swim);
 }
 
 function decodeSerfState({ pushPull }: ResumeState): ReturnType<typeof decodePushPull> {

@@ -178,6 +178,8 @@ export class StateExchange {
     const { config, counters } = this.#context;
     const membership = this.#membership;
     const { name } = facts;
+    const self = name === config.name ? membership.self : undefined;
+    if (self !== undefined) membership.moves.listedAs({ facts, incarnation }, self);
     switch (state) {
       case STATE_NUMBERS.alive:
         membership.alive(now, { facts, incarnation, bootstrap: false });

@@ -4,8 +4,9 @@ import { equalBytes } from '../../base/bytes.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death, Unanswered } from '../findings.ts';
-import { decodeAlive } from '../messages/messages.ts';
-import { knownVersions, ownVersions } from './versions.ts';
+import { decodeAlive, type Moved } from '../messages/messages.ts';
+import type { MemberRecord } from './row.ts';
+import { isSameVersion, knownVersions, ownVersions } from './versions.ts';
 
 /** A claim that a member is alive, received in a datagram or a push/pull. */
 export interface AliveClaim {
@@ -16,6 +17,7 @@ export interface AliveClaim {
    * being refuted.
    */
   readonly bootstrap: boolean;
+  readonly moved?: Moved | undefined;
 }
 
 /** A suspect or dead claim; `from` is the suspecting node. */
@@ -112,7 +114,7 @@ export function readAlive(body: Uint8Array, config: PortConfig): AliveClaim {
   if (known !== undefined && config.protocolVersion >= 2 && equalBytes(known.body, body)) return known.claim;
   const alive = decodeAlive(body);
   const facts = factsOf(alive, alive.node, config);
-  const claim = { facts, incarnation: alive.incarnation, bootstrap: false };
+  const claim = { facts, incarnation: alive.incarnation, bootstrap: false, moved: alive.moved };
   // Do not cache a claim whose port was replaced by this node's port. All nodes in the process share the cache, so
   // another node would get the claim with this node's port instead of the other node's port.
   if (alive.port === facts.port && body.length <= MAX_DECODED_BYTES) {
@@ -131,4 +133,14 @@ export function ownFacts(config: SwimConfig, meta: Uint8Array): MemberFacts {
   const ip = ipText(addr);
   assert(ip !== undefined, 'the address of this node must be an IP address');
   return { name, addr, port, meta, vsn: ownVersions(config), address: { ip, port } };
+}
+
+/**
+ * Records a member's reeve release from a later claim. An earlier claim may have lacked the release if a Serf agent
+ * relayed that claim.
+ */
+export function learnRelease(known: MemberRecord, { facts, incarnation }: AliveClaim): void {
+  const { vsn, meta } = known.facts;
+  if (incarnation !== known.incarnation || facts.vsn.length <= vsn.length) return;
+  if (isSameVersion(vsn, facts.vsn) && equalBytes(meta, facts.meta)) known.facts = facts;
 }

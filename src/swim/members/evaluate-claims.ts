@@ -48,7 +48,7 @@ export function evaluateAlive(
   if (isSelf && local.leaving) return LEAVING;
   if (known === undefined) return incarnation > 0 ? adopt('alive') : STALE;
   const moved = facts.port !== known.facts.port || !equalBytes(facts.addr, known.facts.addr);
-  if (moved && !mayMove(known, local, now)) return { type: 'conflict' };
+  if (moved && !claim.bootstrap && !mayMove(known, local, now)) return { type: 'conflict' };
   if (!isSelf && !moved && !isLater(incarnation, known.incarnation)) return STALE;
   if (isSelf && isLater(known.incarnation, incarnation)) return STALE;
   if (!isSelf || claim.bootstrap) return adopt('alive');

@@ -1,8 +1,9 @@
 import type { Address } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
-import { encodeAlive, encodeSuspect } from '../messages/messages.ts';
+import { encodeSuspect } from '../messages/messages.ts';
 import type { FailureClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
+import type { Moves } from './moves.ts';
 
 const MAX_CONFIRMED = 4_096;
 
@@ -15,8 +16,10 @@ const MAX_CONFIRMED = 4_096;
 export class LateSuspicionReplies {
   readonly #context: SwimContext;
   readonly #confirmed = new Set<string>();
+  readonly #moves: Moves;
 
-  constructor(context: SwimContext) {
+  constructor(context: SwimContext, moves: Moves) {
+    this.#moves = moves;
     this.#context = context;
   }
 
@@ -30,7 +33,7 @@ export class LateSuspicionReplies {
     if (!config.deaths.asksBack || known === undefined) return undefined;
     if (name === config.name || known.status === 'alive') {
       if (!isLater(known.incarnation, incarnation)) return undefined;
-      return encodeAlive({ ...known.facts, node: name, incarnation: known.incarnation });
+      return this.#moves.encode(known);
     }
     if (known.status !== 'dead' || members.get(from) === undefined) return undefined;
     // Reply once per sender. Two nodes that both know of the death would otherwise confirm each other indefinitely.

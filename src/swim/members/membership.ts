@@ -5,20 +5,21 @@ import { MAX_BROADCASTS } from '../broadcasts/queue.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death } from '../findings.ts';
-import { encodeAlive, encodeDead, encodeSuspect } from '../messages/messages.ts';
+import { encodeDead, encodeSuspect } from '../messages/messages.ts';
 import type { SuspectPings } from '../probe/suspect-pings.ts';
 import type { SuspicionRepeater } from '../probe/suspicion-repeats.ts';
-import { refusalOf, reportConflict } from './admission.ts';
-import type { AliveClaim, FailureClaim } from './claims.ts';
+import { refusalOf } from './admission.ts';
+import { type AliveClaim, type FailureClaim, learnRelease } from './claims.ts';
 import { Credibility } from './credibility.ts';
 import { DeadSenders } from './dead-senders.ts';
 import { evaluateAlive, evaluateDead, evaluateSuspect, type LocalNode } from './evaluate-claims.ts';
 import { laterOf, nextIncarnation } from './incarnation.ts';
 import { LateSuspicionReplies } from './late-suspicions.ts';
+import type { Moves } from './moves.ts';
 import { Suspicions } from './suspicions.ts';
 import { isLive, type MemberRecord } from './table.ts';
 import type { Tombstones } from './tombstones.ts';
-import { isReeve, isSameVersion } from './versions.ts';
+import { isReeve } from './versions.ts';
 
 /**
  * Acts on the verdict for each claim. A verdict can update the member table, queue broadcasts, start or end suspicions,
@@ -32,6 +33,7 @@ export class Membership {
   readonly deadSenders: DeadSenders;
   readonly #suspicionRepeater: SuspicionRepeater;
   readonly #lateReplies: LateSuspicionReplies;
+  readonly moves: Moves;
   #incarnation: number;
   #leaving = false;
 
@@ -40,12 +42,14 @@ export class Membership {
     tombstones: Tombstones,
     questions: SuspectPings,
     suspicionRepeater: SuspicionRepeater,
+    moves: Moves,
   ) {
+    this.moves = moves;
     this.#context = context;
     this.#incarnation = context.config.lastIncarnation ?? 0;
     this.#tombstones = tombstones;
     this.#credibility = new Credibility(context);
-    this.#lateReplies = new LateSuspicionReplies(context);
+    this.#lateReplies = new LateSuspicionReplies(context, moves);
     this.#suspicionRepeater = suspicionRepeater;
     this.deadSenders = new DeadSenders(context);
     this.#suspicions = new Suspicions(context, questions, (now, claim) => this.dead(now, claim));
@@ -123,13 +127,14 @@ export class Membership {
       return;
     }
     const known = members.get(facts.name);
+    if (known !== undefined && this.moves.isOutdated(now, claim, known)) return;
     const verdict = evaluateAlive(claim, known, this.#localNode(), now);
     switch (verdict.type) {
       case 'adopt':
         this.#adoptAlive(now, claim, known ?? members.insert(facts), finished);
         return;
       case 'conflict':
-        reportConflict(this.#context, now, claim, known as MemberRecord);
+        this.moves.resolve(now, claim, known as MemberRecord, (...move) => this.#adoptAlive(...move));
         return;
       case 'refute':
         this.#refute(now, verdict.above, 'an alive', facts.name);
@@ -231,7 +236,8 @@ export class Membership {
       onFinding?.({ type: 'refute', node: facts.name });
     }
     if (before === 'dead' && this.isCutOff) this.#suspicionRepeater.notifyDeadMembers(now, facts.name);
-    const changed = !equalBytes(record.facts.meta, facts.meta);
+    const changed = !equalBytes(record.facts.meta, facts.meta) || !equalBytes(record.facts.addr, facts.addr);
+    this.moves.adopted(claim);
     this.#broadcastAlive(facts, incarnation, finished);
     if (isReeve(record.facts.vsn) !== isReeve(facts.vsn)) this.#context.rings.changed(facts.name, true);
     record.facts = facts;
@@ -266,7 +272,7 @@ export class Membership {
   }
 
   #broadcastAlive(facts: MemberFacts, incarnation: number, finished?: () => void): void {
-    this.#broadcast(encodeAlive({ ...facts, node: facts.name, incarnation }), facts.name, finished);
+    this.#broadcast(this.moves.encode({ facts, incarnation }), facts.name, finished);
   }
 
   #broadcastSuspect(claim: FailureClaim): void {
@@ -316,14 +322,4 @@ export class Membership {
     this.#incarnation = nextIncarnation(laterOf(above, this.#incarnation));
     return this.#incarnation;
   }
-}
-
-/**
- * Records a member's reeve release from a later claim. An earlier claim may have lacked the release if a Serf agent
- * relayed that claim.
- */
-function learnRelease(known: MemberRecord, { facts, incarnation }: AliveClaim): void {
-  const { vsn, meta } = known.facts;
-  if (incarnation !== known.incarnation || facts.vsn.length <= vsn.length) return;
-  if (isSameVersion(vsn, facts.vsn) && equalBytes(meta, facts.meta)) known.facts = facts;
 }

@@ -2,6 +2,7 @@ import { copyBytes, NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import {
+  arrayOf,
   bool,
   bytes,
   bytesEmptyAsNil,
@@ -92,6 +93,18 @@ export interface Dead {
   readonly incarnation: number;
   readonly node: string;
   readonly from: string;
+  /** Marks a leave that only prepares agents without `Moved` for a new address. Those agents skip this key. */
+  readonly isMove?: boolean | undefined;
+}
+
+/** States that a running process has changed its address (address-change.md). */
+export interface Moved {
+  /** The lowest incarnation of the process. */
+  readonly since: number;
+  /** The former addresses of the process, oldest first. */
+  readonly from: readonly Uint8Array[];
+  /** True if the process may still answer at its last former address. */
+  readonly isKept: boolean;
 }
 
 /** `node` is alive at this address. */
@@ -111,6 +124,8 @@ export interface Alive {
    * delegate. A hostile peer may send fewer bytes.
    */
   readonly vsn: Uint8Array;
+  /** Other agents skip this key. */
+  readonly moved?: Moved | undefined;
 }
 
 /** One member's entry in a push/pull. `state` is 0 (alive), 1 (suspect), 2 (dead) or 3 (left). */
@@ -136,7 +151,11 @@ export interface PushPullHeader {
   readonly join: boolean;
 }
 
-const optionalBytes: Kind<Uint8Array | undefined> = { ...bytes, zero: undefined, isEmpty: (value) => !value };
+function optional<T>(kind: Kind<T>): Kind<T | undefined> {
+  return { ...kind, zero: undefined, isEmpty: (value) => !value };
+}
+
+const optionalBytes = optional(bytes);
 
 const pingKind = struct<Ping>({
   seqNo: ['SeqNo', u32],
@@ -171,7 +190,18 @@ const suspectKind = struct<Suspect>({
   node: ['Node', text],
   from: ['From', text],
 });
-const deadKind: Kind<Dead> = suspectKind;
+const deadKind = struct<Dead>({
+  incarnation: ['Incarnation', u32],
+  node: ['Node', text],
+  from: ['From', text],
+  isMove: ['Move', optional(bool), 'omit-empty'],
+});
+
+const movedKind = struct<Moved>({
+  since: ['Since', u32],
+  from: ['From', arrayOf(bytes)],
+  isKept: ['Kept', bool],
+});
 
 const aliveKind = struct<Alive>({
   incarnation: ['Incarnation', u32],
@@ -180,6 +210,7 @@ const aliveKind = struct<Alive>({
   port: ['Port', u16],
   meta: ['Meta', bytesEmptyAsNil],
   vsn: ['Vsn', bytes],
+  moved: ['Moved', optional(movedKind), 'omit-empty'],
 });
 
 const headerKind = struct<PushPullHeader>({

@@ -13,13 +13,18 @@ export class PingResponder {
   readonly #context: SwimContext;
   readonly #acks: AckTable;
   readonly #sender: Sender;
-  readonly #ownIp: string | undefined;
+  #own: { readonly addr: Uint8Array; readonly ip: string | undefined } | undefined;
 
   constructor(context: SwimContext, acks: AckTable, sender: Sender) {
     this.#context = context;
     this.#acks = acks;
     this.#sender = sender;
-    this.#ownIp = ipText(context.config.addr);
+  }
+
+  get #ownIp(): string | undefined {
+    const { addr } = this.#context.config;
+    if (this.#own?.addr !== addr) this.#own = { addr, ip: ipText(addr) };
+    return this.#own.ip;
   }
 
   /** Handles a ping. `message` must start with its type byte. Throws WireError. */
@@ -201,13 +206,22 @@ export class Contacts {
     return { what: 'unanswered contacts', size: this.#waiting.size, limit: MAX_CONTACTS };
   }
 
-  ping(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void {
+  /** `messages` travel in the same datagram, so the ack confirms that they have arrived. */
+  ping(
+    now: Millis,
+    to: Address,
+    name: string,
+    answered: (now: Millis) => void,
+    messages?: readonly Uint8Array[],
+  ): void {
     const seq = this.#acks.nextSeq();
     this.#waiting.set(seq, answered);
     this.#deadlines.set(`contact:${seq}`, now + CONTACT_MS, () => this.#waiting.delete(seq));
     const oldest = this.#waiting.keys().next();
     if (this.#waiting.size > MAX_CONTACTS && oldest.done !== true) this.#forget(oldest.value);
-    this.#sender.send(to, encodePing(pingFor(this.#config, name, seq)));
+    const ping = encodePing(pingFor(this.#config, name, seq));
+    if (messages === undefined) this.#sender.send(to, ping);
+    else this.#sender.sendTogether(to, [ping, ...messages]);
   }
 
   /** Handles an ack. Returns false if the ack matches no pending ping. */

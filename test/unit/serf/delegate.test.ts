@@ -58,6 +58,7 @@ function node(settings: SerfOverrides = {}) {
     update: (_now, operation) => void asked.push(`update ${operation}`),
     addTombstone() {},
     contact() {},
+    mover: { moved: undefined, hasMoved: () => false },
     sendUser: (to, payload, peer) => void sent.push({ to, payload, peer }),
     shutdown: () => void asked.push('shutdown'),
     detours: new Map(),

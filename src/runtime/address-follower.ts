@@ -1,0 +1,97 @@
+import { ipBytes, ipText } from '../base/address.ts';
+import { NO_BYTES } from '../base/bytes.ts';
+import type { Millis } from '../base/machine.ts';
+import { repeat } from '../platform/clock.ts';
+import type { Serf } from '../serf/serf.ts';
+import { isAllowed } from '../swim/members/admission.ts';
+import { incarnationAt } from '../swim/members/incarnation.ts';
+import { type ClusterOptions, isAutomatic } from './cluster-options.ts';
+import { AddressChoice } from './network/address-choice.ts';
+import {
+  defaultInterface,
+  hostAddresses,
+  type InterfaceAddress,
+  isConfigured,
+  mappedBytes,
+} from './network/interfaces.ts';
+import type { Platform } from './platform.ts';
+
+const POLL_INTERVAL_MS = 1_500;
+/**
+ * Listing the interfaces is slow on a host with hundreds of containers. While peers still reach this node, the pause
+ * between two listings is this many times the duration of one, up to `MAX_PAUSE_MS`.
+ */
+const PAUSE_FACTOR = 1_000;
+const MAX_PAUSE_MS = 15_000;
+
+export interface FollowedNode {
+  readonly platform: Platform;
+  readonly signal: AbortSignal;
+  readonly serf: Serf;
+  readonly isClosing: boolean;
+  run(command: (now: Millis, serf: Serf) => void): void;
+}
+
+/** Peers recognize a process that moves by its incarnations, so two processes must not count from the same number. */
+export function withClockIncarnation(options: ClusterOptions, wallMs: number): ClusterOptions {
+  if (!isAutomatic(options)) return options;
+  return { ...options, swim: { lastIncarnation: incarnationAt(wallMs), ...options.swim } };
+}
+
+/** Keeps an automatically chosen address in sync with the host. The sockets are bound to a wildcard, so they stay open. */
+export class AddressFollower {
+  readonly #node: FollowedNode;
+  readonly #choice: AddressChoice;
+  #pausedUntil: Millis = 0;
+
+  private constructor(node: FollowedNode, { virtualIps = [], swim }: ClusterOptions) {
+    this.#node = node;
+    this.#choice = new AddressChoice(
+      ipText(node.serf.localMember().addr) ?? '',
+      (ip) => !virtualIps.includes(ip) && isAllowed(ipBytes(ip) ?? NO_BYTES, swim?.cidrsAllowed ?? []),
+    );
+  }
+
+  /** Follows the host until the node stops. Returns undefined if the options specify the address. */
+  static start(node: FollowedNode, options: ClusterOptions): AddressFollower | undefined {
+    if (!isAutomatic(options)) return undefined;
+    const follower = new AddressFollower(node, options);
+    follower.#check();
+    repeat(node.platform.clock, POLL_INTERVAL_MS, () => follower.#poll(), node.signal);
+    return follower;
+  }
+
+  /**
+   * Call this method before the node handles a connection. A join can succeed between two polls, as soon as the uplink
+   * is up, and would then publish the address of a container bridge.
+   */
+  beforeExchange(): void {
+    if (this.#choice.isProvisional) this.#check();
+  }
+
+  #poll(): void {
+    const { platform, serf } = this.#node;
+    const now = platform.clock.now();
+    const isQuiet = (): boolean => now - (serf.peerHealth().heardAt ?? 0) > POLL_INTERVAL_MS;
+    if (now >= this.#pausedUntil || isQuiet()) this.#check();
+  }
+
+  #check(): void {
+    const node = this.#node;
+    const { clock } = node.platform;
+    if (node.isClosing || node.serf.state !== 'alive') return;
+    const now = clock.now();
+    let addresses: readonly InterfaceAddress[];
+    try {
+      addresses = hostAddresses();
+    } catch {
+      // The call fails if no file descriptor is free. The next poll tries again.
+      return;
+    }
+    this.#pausedUntil = now + Math.min(PAUSE_FACTOR * (clock.now() - now), MAX_PAUSE_MS);
+    const move = this.#choice.next(now, { addresses, uplink: defaultInterface, isConfigured });
+    if (move === undefined) return;
+    const addr = mappedBytes(ipBytes(move.ip) ?? NO_BYTES);
+    node.run((at, serf) => serf.move(at, { ...move, addr }));
+  }
+}

@@ -1,0 +1,126 @@
+import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
+import { chooseAddress, containerBridgeOf, type InterfaceAddress } from './interfaces.ts';
+
+/** How long an address stays in use while its link is down, even if another address appears. */
+export const LINK_DOWN_GRACE_MS = 30_000;
+/** How long a node on a container bridge ignores the other address family. SLAAC is often faster than DHCP. */
+export const OTHER_FAMILY_GRACE_MS = 5_000;
+const MAX_REMEMBERED_ADDRESSES = 1_024;
+
+/** The state of the host's network. The functions are called only if the node may have to move. */
+export interface HostNetwork {
+  readonly addresses: readonly InterfaceAddress[];
+  /** The interface of the default route. */
+  uplink(): string | undefined;
+  /** Whether the host has this address, also on a link that is down. Undefined if the system does not reveal that. */
+  isConfigured(ip: string): boolean | undefined;
+}
+
+export interface Move {
+  readonly ip: string;
+  /** True if the host still has the former address. */
+  readonly isKept: boolean;
+  readonly reason: string;
+}
+
+/** Decides when an automatically chosen address is replaced, and by which address. */
+export class AddressChoice {
+  readonly #isAllowed: (ip: string) => boolean;
+  /** Addresses that the host had next to this node's address. Any of them may be a virtual IP. */
+  readonly #additional = new Map<string, true>();
+  /** Addresses that this node has used, which are therefore not virtual IPs. */
+  readonly #used = new Map<string, true>();
+  #ip: string;
+  #lastSeen: InterfaceAddress | undefined;
+  #bridge: string | undefined;
+  /** Since when a replacement has been available. */
+  #waitingSince: Millis | undefined;
+
+  constructor(ip: string, isAllowed: (ip: string) => boolean) {
+    this.#ip = ip;
+    this.#isAllowed = isAllowed;
+  }
+
+  /** True while the address belongs to a container bridge. */
+  get isProvisional(): boolean {
+    return this.#bridge !== undefined;
+  }
+
+  /** Returns the move that the node must make now, if any. */
+  next(now: Millis, network: HostNetwork): Move | undefined {
+    const { addresses } = network;
+    const own = addresses.find(({ ip }) => ip === this.#ip);
+    if (own !== undefined) {
+      this.#lastSeen = own;
+      this.#bridge = containerBridgeOf(own.ip, addresses, network.uplink);
+    }
+    if (own !== undefined && this.#bridge === undefined) {
+      for (const { ip } of addresses) keepNewest(this.#additional, ip, true, MAX_REMEMBERED_ADDRESSES);
+      this.#waitingSince = undefined;
+      return undefined;
+    }
+    const ip = this.#replacement(network);
+    this.#waitingSince = ip === undefined ? undefined : (this.#waitingSince ?? now);
+    if (ip === undefined) return undefined;
+    const isLinkUp = addresses.some(({ name }) => name === this.#lastSeen?.name);
+    const isKept = own !== undefined || (!isLinkUp && (network.isConfigured(this.#ip) ?? true));
+    const [graceMs, reason] = this.#terms(ip, isKept);
+    if (now - (this.#waitingSince ?? now) < graceMs) return undefined;
+    keepNewest(this.#used, this.#ip, true, MAX_REMEMBERED_ADDRESSES);
+    this.#ip = ip;
+    this.next(now, network);
+    return { ip, isKept, reason };
+  }
+
+  #terms(ip: string, isKept: boolean): [graceMs: Millis, reason: string] {
+    if (this.#bridge !== undefined) {
+      const graceMs = isV6(ip) === isV6(this.#ip) ? 0 : OTHER_FAMILY_GRACE_MS;
+      return [graceMs, `the former address belongs to the container bridge ${this.#bridge}`];
+    }
+    return isKept
+      ? [LINK_DOWN_GRACE_MS, 'the link of the former address is down']
+      : [0, 'this host no longer has the former address'];
+  }
+
+  #replacement(network: HostNetwork): string | undefined {
+    const { addresses } = network;
+    const uplink = network.uplink();
+    const usable = addresses.filter(
+      (address) =>
+        this.#isAllowed(address.ip) &&
+        containerBridgeOf(address.ip, addresses, () => uplink) === undefined &&
+        !this.#mayBeVirtual(address, addresses, uplink),
+    );
+    const family = isV6(this.#ip) ? 6 : 4;
+    const sameFamily = usable.filter(({ ip }) => isV6(ip) === isV6(this.#ip));
+    if (this.isProvisional)
+      return chooseAddress(sameFamily, uplink, family) ?? chooseAddress(usable, uplink, family);
+    const sameLink = sameFamily.filter(({ name }) => name === this.#lastSeen?.name);
+    return chooseAddress(sameLink, uplink, family) ?? chooseAddress(sameFamily, uplink, family);
+  }
+
+  #mayBeVirtual(
+    address: InterfaceAddress,
+    all: readonly InterfaceAddress[],
+    uplink: string | undefined,
+  ): boolean {
+    const { ip, name } = address;
+    if (this.#used.has(ip)) return false;
+    // A name such as eth0:1 is the label of an alias.
+    if (this.#additional.has(ip) || name.includes(':')) return true;
+    if (!isHostRoute(address)) return false;
+    // Some clouds assign a /32 as the only address of the uplink.
+    const isOnly = !all.some((other) => other.name === name && other.ip !== ip && !isV6(other.ip));
+    const isUsual = this.isProvisional || (this.#lastSeen !== undefined && isHostRoute(this.#lastSeen));
+    return !(isUsual && isOnly && name === uplink);
+  }
+}
+
+function isV6(ip: string): boolean {
+  return ip.includes(':');
+}
+
+function isHostRoute({ ip, prefix }: InterfaceAddress): boolean {
+  return prefix === (isV6(ip) ? 128 : 32);
+}
