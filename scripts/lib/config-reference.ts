@@ -91,7 +91,7 @@ the line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge ke
 
 ## Reloading the configuration
 
-On SIGHUP, the agent reads all sources again. If the new configuration has an error, the agent keeps its current configuration.
+On \`reeve reload\` or SIGHUP, the agent reads all sources again. If the new configuration has an error, the agent keeps its current configuration.
 Otherwise the agent immediately applies the keys marked *Reload*, and logs which of the changed keys require a restart. Tags that
 were set at run time are kept unless the new configuration changes them.
 
@@ -130,7 +130,7 @@ function section(key: ConfigKey): readonly string[] {
       : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (sets this key to the opposite value)' : ''}.`]),
     ...(spec.env === undefined ? [] : [`- Environment: \`${spec.env}\`.`]),
     `- With multiple sources: ${MERGE_LABELS[spec.merge]}.`,
-    ...(spec.reloadable ? ['- *Reload*: applied by SIGHUP.'] : []),
+    ...(spec.reloadable ? ['- *Reload*: applied by `reeve reload` or SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
     ...(spec.own ? ['- Specific to reeve; not available in Serf.'] : []),
   ];

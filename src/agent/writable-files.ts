@@ -45,7 +45,7 @@ export class WritableFiles implements Feature {
       severity: 'warning',
       text: `${path} was replaced or is on a read-only file system, so renderers and handlers cannot write it`,
       next: hasFailed
-        ? "run 'systemctl restart reeve'; mounting the file again has failed (it needs systemd 248 and an agent that runs as root), and the agent's log has the reason"
+        ? "run 'reeve restart -service'; mounting the file again has failed (it needs systemd 248 and an agent that runs as root), and the agent's log has the reason"
         : 'wait a few seconds while systemd mounts the new file in the sandbox',
     }));
   }
@@ -69,7 +69,7 @@ export class WritableFiles implements Feature {
         return await mounts.files(signal);
       } catch (error) {
         if (attempt === MAX_LIST_ATTEMPTS) {
-          const consequence = "If a file in that list is replaced, run 'systemctl restart reeve'";
+          const consequence = "If a file in that list is replaced, run 'reeve restart -service'";
           log('INFO', `Cannot read the unit's ReadWritePaths: ${messageOf(error)}. ${consequence}`);
           break;
         }
@@ -92,7 +92,7 @@ export class WritableFiles implements Feature {
     const failed = (why: string, retryAt: Millis): void => {
       this.#detached.set(path, { version, retryAt, hasFailed: true });
       if (hasFailed || signal.aborted) return;
-      const consequence = "Renderers and handlers cannot write the file. Run 'systemctl restart reeve'";
+      const consequence = "Renderers and handlers cannot write the file. Run 'reeve restart -service'";
       log('WARN', `Cannot make ${path} writable in the systemd sandbox: ${why}. ${consequence}`);
     };
     try {

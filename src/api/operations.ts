@@ -183,6 +183,8 @@ export const OPERATIONS = {
     access: 'never',
     isSlow: true,
   },
+  /** Stops the agent for `reeve restart -service`, and passes its state to the relay of that command. */
+  'restart-service': { request: NOTHING, reply: RESTART_RECORD, access: 'never', isSlow: true },
   approve: { request: NAME, reply: NOTHING, access: 'never' },
 } as const satisfies Record<string, Operation>;
 

@@ -185,6 +185,10 @@ export class DutyManager implements Feature<DutiesConfig> {
     return this.#restart.prepare();
   }
 
+  releaseForServiceRestart(): Promise<void> {
+    return this.release();
+  }
+
   cancelRestart(): void {
     this.#restart.cancel();
   }

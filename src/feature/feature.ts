@@ -30,6 +30,11 @@ export interface Feature<C = unknown> {
    * stores.
    */
   prepareRestart?(): Promise<unknown>;
+  /**
+   * Replaces `prepareRestart` if the systemd unit restarts, which takes longer and may fail. Called when the restart can
+   * no longer be cancelled.
+   */
+  releaseForServiceRestart?(): Promise<void>;
   /** Resumes normal work after a cancelled restart. This hook may be called even if `prepareRestart` was never called. */
   cancelRestart?(): void;
   /** Hands work over to other members before the node leaves or stops. May be called twice. */

@@ -19,7 +19,7 @@ export function sandboxHints(
     const found = READ_ONLY.exec(printed);
     if (found === null) return undefined;
     const folder = found[1] === undefined ? 'FOLDER' : dirname(found[1]);
-    const hint = `the systemd sandbox makes ${found[1] === undefined ? 'the directory' : folder} read-only for scripts. Write to /var/lib/reeve instead, or allow the directory: run 'systemctl edit reeve', add ReadWritePaths=${folder} under [Service], then run 'systemctl restart reeve'`;
+    const hint = `the systemd sandbox makes ${found[1] === undefined ? 'the directory' : folder} read-only for scripts. Write to /var/lib/reeve instead, or allow the directory: run 'systemctl edit reeve', add ReadWritePaths=${folder} under [Service], then run 'reeve restart -service'`;
     if (!reported.has(folder) && reported.size < MAX_FOLDERS) {
       reported.add(folder);
       warn(`A script tried to write to a read-only file system: ${hint}`);

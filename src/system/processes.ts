@@ -54,6 +54,19 @@ export function agentArguments(pid: number): readonly string[] {
   return words.slice(words.findIndex((word) => word === 'run' || word === 'agent') + 1);
 }
 
+/** Returns the path of a unix socket on which a process listens. After `reeve restart`, a child has the socket. */
+export function unixListenerOf(pid: number): string | undefined {
+  const family = [pid, ...processIds().filter((other) => statusOf(other)?.parent === pid)];
+  const rows = readOrEmpty(`/proc/${pid}/net/unix`).matchAll(
+    /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) ([^@].*)$/gm,
+  );
+  const paths = new Map([...rows].map(([, inode, path]) => [`socket:[${inode}]`, path]));
+  const isAgent = (other: number): boolean => agentArguments(other).join() === agentArguments(pid).join();
+  const files = family.filter(isAgent).flatMap(openFiles);
+  const path = files.map(({ name }) => paths.get(name)).find((found) => found !== undefined);
+  return path === undefined || path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
+}
+
 const MAX_ANCESTORS = 64;
 
 /**

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { type Diagnostic, inOrder } from '../../config/read/diagnostic.ts';
 import type { SourceFile } from '../../config/read/file.ts';
@@ -22,15 +23,19 @@ export type Inspection = Omit<ReadConfiguration, 'error'>;
 /**
  * Reads a configuration as `reeve run` would. Also reads the files that an agent would read at a later stage, such as
  * templates. Does not write files or open sockets.
+ * @param options.hasStateDirFlag true if the agent gets `-state-dir`, although `flags` may lack it
  */
 export async function inspectSources(
   flags: readonly GivenFlag[],
   env: Environment,
   host: ConfigHost,
+  { hasStateDirFlag = false } = {},
 ): Promise<Inspection> {
   const read = await readConfiguration(flags, env, host);
   const { config, files } = read;
-  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))];
+  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))].filter(
+    ({ code }) => !hasStateDirFlag || code !== 'ERR_JOB_STATE_DIR',
+  );
   const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
   const notes = [
     ...read.notes,
@@ -52,7 +57,7 @@ export const UNIT_STATE_DIR_NOTE =
 
 /** True if the error concerns the service's configuration, and a flag in the packaged systemd unit resolves the error. */
 function isSuppliedByUnit({ code, place }: Diagnostic): boolean {
-  return code === 'ERR_JOB_STATE_DIR' && place?.path.startsWith('/etc/reeve/') === true;
+  return code === 'ERR_JOB_STATE_DIR' && place !== undefined && resolve(place.path).startsWith('/etc/reeve/');
 }
 
 function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {

@@ -1,5 +1,6 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
+import type { Address } from '../../base/machine.ts';
 import type { RestartState } from '../../platform/stores.ts';
 import type { ResumeState } from '../../serf/config.ts';
 import type { AgentConfig } from '../config/config.ts';
@@ -23,6 +24,12 @@ export type FromPredecessor =
   | { readonly type: 'start'; readonly handover: Handover }
   /** The gossip port is free. */
   | { readonly type: 'released' };
+
+/** The old agent's first message to the relay of `reeve restart -service`. `start` follows without a `validated`. */
+export interface RelayGreeting {
+  readonly identity: string;
+  readonly bind: Address;
+}
 
 type TagList = readonly (readonly [string, string])[];
 

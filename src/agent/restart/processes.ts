@@ -2,14 +2,10 @@ import { CodedError } from '../../base/errors.ts';
 import { FORWARDED_SIGNALS } from '../signals.ts';
 import { probeStateDirectory } from '../state-dir.ts';
 import { launcher, RESTART_VARIABLE } from './launch.ts';
+import { connectToRelay, type Partner, type SocketPartner } from './socket-partner.ts';
 import { type FromSupervisor, Supervisor, type ToSupervisor } from './supervisor.ts';
 
-/** The connection between the old and the new process of a restart. */
-export interface Partner {
-  send(message: object): void;
-  /** Resolves to the next message from the other process. Rejects if that process is the successor and has exited. */
-  receive(): Promise<unknown>;
-}
+export type { Partner };
 
 export interface Successor extends Partner {
   /**
@@ -26,13 +22,15 @@ export interface RestartProcesses {
   /** The connection to the old process that this process replaces. Undefined after an ordinary start. */
   readonly predecessor: Partner | undefined;
   spawn(): Successor;
+  /** Connects to the relay of `reeve restart -service`, which takes the place of the new process. */
+  connectToRelay?(): Promise<SocketPartner | undefined>;
   /** Resolves when the state directory is responsive enough for a new process to start. Never rejects. */
   probeDisk?(stateDir: string): Promise<void>;
 }
 
 /** Connects this process to the supervisor. In the original process, the supervisor is an object in the same process. */
 export class AgentProcesses implements RestartProcesses {
-  readonly predecessor: Partner | undefined;
+  predecessor: Partner | undefined;
   /** Receives the signals that the supervisor forwards. */
   onSignal: (name: NodeJS.Signals) => void = () => undefined;
   readonly #supervisor: Supervisor | undefined;
@@ -56,6 +54,15 @@ export class AgentProcesses implements RestartProcesses {
         for (const name of FORWARDED_SIGNALS) process.on(name, () => forward(name));
       },
     });
+  }
+
+  /** Makes the relay the predecessor if `reeve restart -service` has started this process. */
+  async findRelay(): Promise<void> {
+    this.predecessor ??= await connectToRelay('new');
+  }
+
+  connectToRelay(): Promise<SocketPartner | undefined> {
+    return connectToRelay('old');
   }
 
   spawn(): Successor {

@@ -6,8 +6,14 @@ import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import { within } from '../../platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
-import type { RestartProcesses, Successor } from './processes.ts';
+import {
+  type FromPredecessor,
+  type FromSuccessor,
+  type Handover,
+  identityOf,
+  type RelayGreeting,
+} from './messages.ts';
+import type { Partner, RestartProcesses, Successor } from './processes.ts';
 
 /** How long the new process may take for each step of its startup. */
 const MAX_STEP_MS = 30_000;
@@ -38,6 +44,7 @@ export interface RestartParts extends Pick<FeatureHost<AgentConfig>, 'clock' | '
 export class Restart implements Feature {
   readonly operations = {
     restart: (): Promise<RestartRecord> => this.#request(),
+    'restart-service': (): Promise<RestartRecord> => this.#requestForService(),
     'restart-after-job': async ({ id }: { readonly id: string }) => ({ scheduled: await this.#schedule(id) }),
   };
   /** Resolves when the agent should stop for a restart. */
@@ -88,7 +95,18 @@ export class Restart implements Feature {
     return true;
   }
 
-  async #request(onValidated?: () => void): Promise<RestartRecord> {
+  async #requestForService(): Promise<RestartRecord> {
+    const partner = await this.#parts.processes?.connectToRelay?.();
+    if (partner === undefined)
+      throw refusal("no relay is waiting for this agent; run 'reeve restart -service'");
+    partner.send({ identity: identityOf(this.#started), bind: this.#started.bind } satisfies RelayGreeting);
+    const binding = expect(partner, 'binding');
+    binding.catch(() => undefined);
+    return this.#request(undefined, { successor: partner, binding }).finally(() => partner.close());
+  }
+
+  /** With a `relay`, the new process only validates the configuration, and the relay receives the state. */
+  async #request(onValidated?: () => void, relay?: Heir): Promise<RestartRecord> {
     const { processes, log } = this.#parts;
     if (processes === undefined)
       throw refusal('this agent is embedded in another program; restart that program');
@@ -122,21 +140,30 @@ export class Restart implements Feature {
         reject(refusal(`${messageOf(reason)}${outcome}`));
       };
       this.#cancel = cancel;
-      const ready = (waiting: WaitingSuccessor): void =>
+      relay?.binding.catch((error: unknown) => this.#stage === 'preparing' && cancel(error));
+      const ready = async (waiting: WaitingSuccessor): Promise<void> => {
+        if (relay !== undefined) {
+          waiting.successor.cancel();
+          for (const feature of this.#parts.features()) await feature.releaseForServiceRestart?.();
+          if (cancelled.signal.aborted) return;
+        }
         this.#onPrepared({
           needsReload: () => this.#isSuccessorStale,
           commit: () => {
             this.#cancel = undefined;
-            waiting.successor.promote();
+            if (relay === undefined) waiting.successor.promote();
           },
-          finish: (...args) => this.#finish(waiting, ...args).then(resolve, reject),
+          finish: (...args) => this.#finish(relay ?? waiting, ...args).then(resolve, reject),
         });
-      this.#prepare(spawn, cancelled.signal, onValidated).then(ready, cancel);
+      };
+      const features = this.#parts.features().filter((one) => !(relay && one.releaseForServiceRestart));
+      this.#prepare(spawn, features, cancelled.signal, onValidated).then(ready, cancel);
     });
   }
 
   async #prepare(
     spawn: () => Successor,
+    features: readonly Feature[],
     cancelled: AbortSignal,
     onValidated?: () => void,
   ): Promise<WaitingSuccessor> {
@@ -144,7 +171,7 @@ export class Restart implements Feature {
     onValidated?.();
     let respawns = 0;
     const disk = { prepareRestart: () => this.#refuseStalledDisk() };
-    for (const feature of [...this.#parts.features(), disk]) {
+    for (const feature of [...features, disk]) {
       cancelled.throwIfAborted();
       await Promise.race([waiting.lost, feature.prepareRestart?.()]);
       // A process reads its configuration once, so a reload needs a new process.
@@ -194,7 +221,7 @@ export class Restart implements Feature {
   }
 
   async #finish(
-    { successor, binding }: WaitingSuccessor,
+    { successor, binding }: Heir,
     handover: Handover,
     releasePort: () => Promise<void>,
   ): Promise<RestartRecord> {
@@ -213,10 +240,15 @@ export class Restart implements Feature {
   }
 }
 
-/** A new process that has accepted the configuration and waits for the old agent's state. */
-interface WaitingSuccessor {
-  readonly successor: Successor;
+/** The process that receives the old agent's state. */
+interface Heir {
+  readonly successor: Partner;
   readonly binding: Promise<unknown>;
+}
+
+/** A new process that has accepted the configuration and waits for the old agent's state. */
+interface WaitingSuccessor extends Heir {
+  readonly successor: Successor;
   /** Rejects if the new process exits while it waits. */
   readonly lost: Promise<unknown>;
 }
@@ -229,7 +261,7 @@ function refuseNewIdentity(config: AgentConfig, identity: string): void {
 }
 
 async function expect<T extends FromSuccessor['type']>(
-  successor: Successor,
+  successor: Partner,
   type: T,
 ): Promise<Extract<FromSuccessor, { type: T }>> {
   const message = (await successor.receive()) as FromSuccessor;

@@ -1,8 +1,9 @@
 import { JOB_ID_VARIABLE } from '../../api/jobs.ts';
 import { ancestorVariable } from '../../system/processes.ts';
 import { startTimer } from '../../system/timers.ts';
-import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
+import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { TASK_VARIABLE } from './service-restart/task.ts';
 
 /** If the restart takes longer than this, the command explains the delay (only on a terminal). */
 const SLOW_MS = 3_000;
@@ -10,15 +11,27 @@ const SLOW_MS = 3_000;
 /** `restart`: replaces the agent's process. The old process replies once the new process is serving requests. */
 export const command = defineCommand({
   command: 'restart',
-  examples: [['', 'Restart the agent after an upgrade or a configuration change']],
+  examples: [
+    ['', 'Restart the agent after an upgrade or a configuration change'],
+    ['-service', 'Apply a new or changed systemd drop-in'],
+  ],
   describe: [
     'Restarts the agent without leaving the cluster and without giving up its duties. The new process runs the currently installed reeve with the same arguments as the old process. Other members see no failure.',
     'If the new program rejects the configuration or does not start, the old agent keeps running. Handlers that are still running get 30 seconds to finish. The command returns when the new process serves requests, and exits 1 if the restart failed.',
     'The restart waits for running jobs, up to their timeouts. If you call this command from a job, the command returns as soon as the new program has accepted the configuration. The agent then restarts when the job has ended.',
+    "A plain restart keeps the systemd sandbox. With -service, the command runs 'systemctl daemon-reload', waits for jobs, hands the duties over, and restarts reeve.service, also without leaving the cluster. If the unit does not start, the command renames each new or changed drop-in to FILE.failed, restores the previous drop-ins, starts the service again and exits 1. That restart continues if the command is interrupted.",
   ].join('\n\n'),
-  builder: { ...RPC_FLAGS },
-  handler: (flags, context) =>
-    withAgent(context, flags, async (client) => {
+  builder: {
+    service: {
+      type: 'boolean',
+      describe:
+        'Restart the systemd service, which applies its drop-ins. Needs root, but no RPC address or key.',
+    },
+    ...RPC_FLAGS,
+  },
+  handler: async (flags, context) => {
+    if (flags.service) return restartUnit(flags['rpc-addr'], context);
+    return withAgent(context, flags, async (client) => {
       const id = context.env[JOB_ID_VARIABLE] ?? ancestorVariable(JOB_ID_VARIABLE);
       if (id !== undefined) {
         const { scheduled } = await explained('Error restarting', client.call('restart-after-job', { id }));
@@ -35,5 +48,15 @@ export const command = defineCommand({
       const { pid, version } = await explained('Error restarting', restarted);
       context.out.line(`Restart complete: reeve ${version} is running as process ${pid}`);
       return EXIT.ok;
-    }),
+    });
+  },
 });
+
+async function restartUnit(address: string, context: CommandContext): Promise<number> {
+  if (address !== '') throw usageError('Give either -service or -rpc-addr.');
+  const task = context.env[TASK_VARIABLE];
+  if (task !== undefined) return (await import('./service-restart/worker.ts')).runWorker(task, context);
+  const { restartService } = await import('./service-restart/launch.ts');
+  context.out.line(await restartService(context));
+  return EXIT.ok;
+}

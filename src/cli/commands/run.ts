@@ -39,6 +39,7 @@ export const command = defineCommand({
       );
     const { runAgent } = await import('../../agent/agent.ts');
     const processes = new AgentProcesses(isSingleExecutable());
+    await processes.findRelay();
     const code = await processes.exitCode(await runAgent(given, currentProcess(pageFiles, processes)));
     await prepareExit(code);
     return code;

@@ -135,7 +135,7 @@ async function overwriteWith(target: Target, before: Buffer, after: Buffer): Pro
 export function whyNotWritten(error: unknown): string {
   const text = messageOf(error);
   return codeOf(error) === 'EROFS'
-    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started until the file is mounted again; if this error persists, check that ReadWritePaths lists the file, and run systemctl restart reeve`
+    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started until the file is mounted again; if this error persists, check that ReadWritePaths lists the file, and run reeve restart -service`
     : text;
 }
 

@@ -320,7 +320,8 @@ export class RpcClient {
   #request(command: CommandName, body?: WireStruct): Promise<Answer> {
     const usualMs = LONG_COMMANDS.has(command) ? this.#longTimeoutMs : this.#timeoutMs;
     // The agent waits for work in progress before it restarts. The agent itself limits the length of that wait.
-    const timeoutMs = command === 'restart' ? Number.POSITIVE_INFINITY : usualMs;
+    const timeoutMs =
+      command === 'restart' || command === 'restart-service' ? Number.POSITIVE_INFINITY : usualMs;
     return this.#connection.request(command, this.#connection.nextSeq(), body, timeoutMs);
   }
 }

@@ -196,7 +196,7 @@ export class Session {
     const body = COMMANDS[command].request ? await this.#body() : NO_FIELDS;
     if (body === undefined) return false;
     this.#idleSince = undefined;
-    this.isAwaitingRestart = command === 'restart';
+    this.isAwaitingRestart = command === 'restart' || command === 'restart-service';
     const reply = await this.#run(command, seq, body);
     this.isAwaitingRestart = false;
     this.#idleSince = this.#options.now();

@@ -55,7 +55,7 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
     ),
     ...(missing.length > 0 && isSandboxed && target !== ''
       ? [
-          '      Install the missing items first, then: systemctl restart reeve (the systemd sandbox allows only paths that exist when the service starts)',
+          '      Install the missing items first, then: reeve restart -service (the systemd sandbox allows only paths that exist when the service starts)',
         ]
       : []),
     ...(sandbox === undefined
@@ -78,8 +78,8 @@ export function nextLines({ plan, written, next }: AddReport, program: string): 
 }
 
 /** Formats the message shown after `-now` has run its command. */
-export function doneText({ plan, next }: AddReport, program: string): string {
-  return `\nRan: ${next.command}\n      (check the status with '${program} ${showing(plan)}')`;
+export function doneText({ plan }: AddReport, command: string, program: string): string {
+  return `\nRan: ${command}\n      (check the status with '${program} ${showing(plan)}')`;
 }
 
 /** Returns the subcommand that shows the status of the installed recipe. */

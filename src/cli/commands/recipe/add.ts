@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
@@ -23,7 +22,8 @@ import {
 import { recipeDirectory } from '../../entry.ts';
 import { type FlagValues, outputFormat } from '../../flags.ts';
 import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
-import { isServiceConfigDir, type NextStep, nextStep } from './agents.ts';
+import { isServiceConfigDir, nextStep } from './agents.ts';
+import { applyStep } from './apply.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
 
@@ -62,7 +62,8 @@ const FLAGS = {
   },
   now: {
     type: 'boolean',
-    describe: 'Also start, reload or restart the service to apply the change.',
+    describe:
+      'Also start, reload or restart the service, and wait until the change is in effect. The host stays in the cluster. If the service does not start with a new drop-in, the files are rolled back.',
   },
   'dry-run': { type: 'boolean', describe: 'Only show what would be written.' },
 } as const;
@@ -127,28 +128,17 @@ export const command = defineCommand({
     else if (flags['dry-run']) out.line(planText(plan));
     else out.line([addText(report), ...(isCarriedOut ? [] : nextLines(report, context.program))].join('\n'));
     if (isCarriedOut) {
-      execute(report.next);
-      if (format !== 'json') out.line(doneText(report, context.program));
+      const ran = await applyStep(report.next, context, {
+        written,
+        dropIn: withDropIn ? dropIn.path : undefined,
+      });
+      if (format !== 'json') out.line(doneText(report, ran, context.program));
       if (report.missing.length > 0)
         throw failure(`${name} does not work yet: ${report.missing.join('; ')}.`);
     }
     return EXIT.ok;
   },
 });
-
-/**
- * Runs the command that applies the recipe, as requested by `-now`. Refuses to start an agent outside systemd, because
- * that agent would stay in the foreground.
- */
-function execute({ command, isReload }: NextStep): void {
-  if (!isReload && !command.startsWith('systemctl ')) {
-    throw failure(
-      `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,
-    );
-  }
-  const { status } = spawnSync('sh', ['-c', command], { stdio: ['ignore', 'inherit', 'inherit'] });
-  if (status !== 0) throw failure(`${command} failed; see its output above.`);
-}
 
 type Flags = FlagValues<typeof FLAGS>;
 

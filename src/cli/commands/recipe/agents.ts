@@ -10,7 +10,10 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import type { DropIn } from '../../../recipes/drop-in.ts';
+import { APPLY_DROP_INS, pendingDropIns } from '../../../system/drop-ins.ts';
 import { codeOf } from '../../../system/errors.ts';
+import { startedAt } from '../../../system/processes.ts';
+import { readServiceRecord } from '../../../system/service-record.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 
@@ -48,7 +51,7 @@ function readsDirectory(words: readonly string[], from: string, directory: strin
 }
 
 /** Lists all processes on this host except the current process. Returns an empty list if there is no `/proc`. */
-function processesHere(): readonly ProcessEntry[] {
+export function processesHere(): readonly ProcessEntry[] {
   if (!existsSync('/proc/self/cmdline')) return [];
   return readdirSync('/proc').flatMap((entry) => {
     if (!/^\d+$/.test(entry) || Number(entry) === process.pid) return [];
@@ -79,15 +82,11 @@ function textOf(path: string): string {
   }
 }
 
-/** Length of a clock tick in `/proc`, which is the same on every Linux system. */
-const TICK_MS = 10;
-
-/** True if the file was changed after process `pid` started. */
-function isNewer(path: string, pid: number): boolean {
-  const stat = textOf(`/proc/${pid}/stat`);
-  const ticks = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19]);
-  const ageMs = Number(textOf('/proc/uptime').split(' ')[0]) * 1_000 - ticks * TICK_MS;
-  return existsSync(path) && statSync(path).mtimeMs > Date.now() - ageMs;
+/** True if the service, whose agent is process `pid`, was started without the current content of the drop-in. */
+function isPending(path: string, pid: number): boolean {
+  const inEffect = readServiceRecord()?.dropIns;
+  if (inEffect !== undefined) return pendingDropIns(inEffect).includes(path);
+  return existsSync(path) && statSync(path).mtimeMs > (startedAt(pid) ?? 0);
 }
 
 /**
@@ -109,6 +108,8 @@ export interface NextStep {
   readonly why: string;
   /** True if the command reloads or restarts a running agent; false if the command starts a new agent. */
   readonly isReload: boolean;
+  /** The running agents that read the directory. */
+  readonly pids?: readonly number[];
 }
 
 /**
@@ -124,8 +125,8 @@ export function isServiceConfigDir(directory: string): boolean {
 
 /** Restarts the service. A reload cannot change the sandbox, which systemd sets up only when the unit starts. */
 const RESTART: NextStep = {
-  command: 'systemctl daemon-reload && systemctl restart reeve',
-  why: 'changes to the systemd sandbox take effect only when the service starts',
+  command: APPLY_DROP_INS,
+  why: 'changes to the systemd sandbox need a restart of the service; the host stays in the cluster',
   isReload: true,
 };
 
@@ -138,7 +139,7 @@ export function nextStep(
   const found = agentsAmong(processesHere(), directory);
   const lacksIt = (pid: number): boolean =>
     dropIn !== undefined &&
-    (isNewer(dropIn.path, pid) || (dropIn.opened !== undefined && isClosedTo(pid, dropIn.opened)));
+    (isPending(dropIn.path, pid) || (dropIn.opened !== undefined && isClosedTo(pid, dropIn.opened)));
   if (found.some(({ pid, isUnit: under }) => under && lacksIt(pid))) return RESTART;
   if (found.length === 0 && isServiceConfigDir(directory)) {
     return { command: START, why: 'the service is not running yet', isReload: false };
@@ -153,5 +154,6 @@ export function nextStep(
     command,
     why: 'the agent reloads its configuration without leaving the cluster',
     isReload: true,
+    pids: found.map(({ pid }) => pid),
   };
 }

@@ -21,6 +21,9 @@ import type { Environment } from '../../../system/programs.ts';
 
 const KEYS = ['renderers', 'handlers', 'duties', 'recipe_duties', 'checks'] as const;
 
+/** The agent may not be running, so its flags are unknown. A recipe does not change whether it has a state directory. */
+const UNKNOWN_FLAGS = { hasStateDirFlag: true };
+
 /** Reads a renderer as the agent does. */
 const loadRenderer: RendererLoader = (fragment, name) => {
   const spec = rendererSpecs(blocksOf(fragment, name, 'renderers')).find((one) => one.name === name);
@@ -62,7 +65,7 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   const { directory, fragmentPath, name, fragment } = plan;
   const present = existsSync(directory) ? filesOf(directory) : [];
   const others = present.filter((path) => path !== fragmentPath);
-  const before = await inspectSources(flagsForPaths(others), env, systemHost);
+  const before = await inspectSources(flagsForPaths(others), env, systemHost, UNKNOWN_FLAGS);
   const [diagnostic] = before.faults;
   if (diagnostic !== undefined) {
     throw new CodedError(
@@ -91,7 +94,12 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   const sources = [...others, fragmentPath]
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((path) => (path === fragmentPath ? draft : path));
-  const { faults: diagnostics } = await inspectSources(flagsForPaths(sources), env, systemHost);
+  const { faults: diagnostics } = await inspectSources(
+    flagsForPaths(sources),
+    env,
+    systemHost,
+    UNKNOWN_FLAGS,
+  );
   const texts = diagnostics.map(({ text }) => text);
   if (texts.length === 0) return;
   throw new CodedError('ERR_RECIPE_CONFIG', `nothing was written: ${texts.join('; ')}`);

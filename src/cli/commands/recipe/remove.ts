@@ -12,10 +12,13 @@ import {
 } from '../../../recipes/remove.ts';
 import type { RendererSpec } from '../../../render/spec.ts';
 import { decodeText } from '../../../system/decode-text.ts';
-import { defineCommand, EXIT, failure, usageError } from '../../command.ts';
+import { systemctl } from '../../../system/systemctl.ts';
+import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
 import { outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
+import { hasServiceUnit } from '../systemd-unit.ts';
 import { type NextStep, nextStep } from './agents.ts';
+import { applyStep } from './apply.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';
 
@@ -35,10 +38,15 @@ export const command = defineCommand({
     ...RECIPE_FLAGS,
     clean: { type: 'boolean', describe: 'Also remove the managed block from the target file.' },
     force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
+    now: {
+      type: 'boolean',
+      describe: 'Also reload the running agent, and wait until the change is in effect.',
+    },
     'dry-run': { type: 'boolean', describe: 'Only show what would be removed.' },
   },
   flagsAnywhere: true,
-  handler: async ({ _: args, ...flags }, { out, env, program }) => {
+  handler: async ({ _: args, ...flags }, context) => {
+    const { out, env, program } = context;
     const format = outputFormat(flags);
     const [name, ...more] = args;
     if (name === undefined)
@@ -64,7 +72,13 @@ export const command = defineCommand({
         : false;
     if (!flags['dry-run']) remove(plan);
     const remains = cleaned ? 'no-block' : before;
-    const next = commandAfter(plan.files, nextStep(program, directory));
+    const step = nextStep(program, directory);
+    const isCarriedOut = flags.now && !flags['dry-run'];
+    const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
+    // Until the reload, the agent may have restored the block.
+    if (ran !== undefined && flags.clean && spec?.block !== undefined)
+      await cleanBlock(target, spec.block, env['PATH']);
+    const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
     if (format === 'json') {
       out.line(
         goJson({ name, removed: flags['dry-run'] ? [] : plan.files, target, remains, next: next ?? null }),
@@ -78,7 +92,9 @@ export const command = defineCommand({
       out.line(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
     out.line(`\n${remainsText(remains, target, cleaned)}`);
     if (flags['dry-run']) return EXIT.ok;
-    if (next === undefined) out.line('\nNo running agent reads this directory: there is nothing else to do.');
+    if (ran !== undefined) out.line(`\nRan: ${ran}`);
+    else if (next === undefined)
+      out.line('\nNo running agent reads this directory: there is nothing else to do.');
     else {
       const back = cleaned ? ', and restores the block within seconds' : '';
       out.line(`\nNext: ${next}\n      (until then the agent continues to update the file${back})`);
@@ -93,10 +109,24 @@ export const command = defineCommand({
  */
 function commandAfter(removed: readonly string[], { command, isReload }: NextStep): string | undefined {
   const parts = [
-    ...(removed.some((path) => path.startsWith('/etc/systemd/')) ? ['systemctl daemon-reload'] : []),
+    ...(removed.some(isUnitFile) ? ['systemctl daemon-reload'] : []),
     ...(isReload ? [command] : []),
   ];
   return parts.length === 0 ? undefined : parts.join(' && ');
+}
+
+function isUnitFile(path: string): boolean {
+  return path.startsWith('/etc/systemd/');
+}
+
+/** Returns the command that has reloaded the agent, or undefined if no agent is running. */
+async function applyRemoval(
+  removed: readonly string[],
+  step: NextStep,
+  context: CommandContext,
+): Promise<string | undefined> {
+  if (removed.some(isUnitFile) && hasServiceUnit()) await systemctl(['daemon-reload']);
+  return step.isReload ? applyStep(step, context) : undefined;
 }
 
 function specOf(directory: string, name: string): RendererSpec | undefined {

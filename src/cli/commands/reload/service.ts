@@ -23,7 +23,9 @@ export async function isServiceStarting(): Promise<boolean> {
 export async function reloadService(context: CommandContext): Promise<void> {
   // systemd sets MAINPID for ExecReload, so a unit with another name reloads its own agent.
   const { MAINPID: given, RUNTIME_DIRECTORY: ownDirectory = '' } = context.env;
-  const pid = given === undefined ? await servicePid() : Number(given);
+  const pid = given === undefined ? await awaitServiceStart() : Number(given);
+  if (pid === 0)
+    throw failure("Error reloading: reeve.service is not running; start it with 'systemctl start reeve'");
   const read = () => readServiceRecord(given === undefined ? undefined : ownDirectory || '/nonexistent');
   const first = read();
   const flags = () => {
@@ -35,20 +37,19 @@ export async function reloadService(context: CommandContext): Promise<void> {
   else showReload(record, context);
 }
 
-async function servicePid(): Promise<number> {
+/** Waits while the service is starting, and returns its PID, or 0 if it is not running. */
+export async function awaitServiceStart(): Promise<number> {
   const until = performance.now() + MAX_START_MS;
   while (await isServiceStarting()) {
     if (performance.now() > until)
-      throw failure("Error reloading: reeve.service is still starting; see 'journalctl -u reeve'");
+      throw failure("reeve.service is still starting; see 'journalctl -u reeve'");
     await sleep(POLL_MS);
   }
-  const pid = Number((await unitProperties('MainPID')).MainPID);
-  if (pid > 0) return pid;
-  throw failure("Error reloading: reeve.service is not running; start it with 'systemctl start reeve'");
+  return Number((await unitProperties('MainPID')).MainPID);
 }
 
 /** Reloads an agent that cannot report the result. A check of its configuration takes the place of that report. */
-export async function reloadBySignal(pid: number, { env, out }: CommandContext): Promise<void> {
+async function reloadBySignal(pid: number, { env, out }: CommandContext): Promise<void> {
   try {
     if (!(pid > 1)) throw new RangeError('not the PID of an agent');
     process.kill(pid, 0);

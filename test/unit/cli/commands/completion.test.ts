@@ -18,7 +18,7 @@ const MEMBERS: FakeWorld = {
 describe('completion candidates', () => {
   it('for the first word are the first word of every command, and help', async () => {
     expect(await offered('')).toEqual([...commandsBelow('').map(([word]) => word), 'help']);
-    expect(await offered('help re')).toEqual(['reachability', 'recipe', 'render', 'restart']);
+    expect(await offered('help re')).toEqual(['reachability', 'recipe', 'reload', 'render', 'restart']);
     expect(await offered('--')).toEqual(['--help', '--version']);
   });
 

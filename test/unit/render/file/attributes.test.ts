@@ -65,7 +65,7 @@ describe('a file that a sandbox has made read-only again', () => {
   it('is reported with the step that makes it writable', () => {
     const system = (code: string) => Object.assign(new Error(`${code}: no`), { code });
     expect(whyNotWritten(system('EROFS'))).toMatch(
-      /^EROFS: no; the systemd sandbox .* systemctl restart reeve$/,
+      /^EROFS: no; the systemd sandbox .* reeve restart -service$/,
     );
     expect(whyNotWritten(system('EPERM'))).toBe('EPERM: no');
   });

@@ -1,0 +1,74 @@
+import { systemHost } from '../../../agent/config/host.ts';
+import { readConfiguration } from '../../../agent/config/load.ts';
+import type { PlannedFile } from '../../../recipes/install.ts';
+import { APPLY_DROP_INS } from '../../../system/drop-ins.ts';
+import { agentArguments, unixListenerOf } from '../../../system/processes.ts';
+import { SERVICE_UNIT, systemctl } from '../../../system/systemctl.ts';
+import { splitLine } from '../../argv.ts';
+import { type CommandContext, failure } from '../../command.ts';
+import { requestReload, showReload } from '../reload/request.ts';
+import { reloadService } from '../reload/service.ts';
+import { runFlags } from '../run.ts';
+import { restartService } from '../service-restart/launch.ts';
+import type { NextStep } from './agents.ts';
+
+export interface Change {
+  /** The files that are restored if the service does not start. */
+  readonly written?: readonly PlannedFile[];
+  readonly dropIn?: string | undefined;
+}
+
+/**
+ * Performs the next step, as `-now` requests, and waits until the change is in effect. Refuses to start an agent outside
+ * systemd, because that agent would stay in the foreground.
+ * @returns the command that describes what was done
+ */
+export async function applyStep(
+  step: NextStep,
+  context: CommandContext,
+  change: Change = {},
+): Promise<string> {
+  const { command } = step;
+  // The caller reports the success, possibly as JSON.
+  const quiet = { ...context, out: { ...context.out, line: () => undefined } };
+  const isStart = !step.isReload && command.startsWith('systemctl ');
+  if (isStart || command === APPLY_DROP_INS) {
+    const undo = (change.written ?? []).map(({ path, present, mode }) => {
+      return { path, mode, base64: present?.toString('base64') };
+    });
+    if (isStart) await systemctl(['enable', SERVICE_UNIT]);
+    await restartService(context, { undo, dropIn: change.dropIn });
+    return command;
+  }
+  if (command === 'systemctl reload reeve') {
+    await reloadService(quiet);
+    return `${context.program} reload -service`;
+  }
+  if (step.pids !== undefined) {
+    const commands: string[] = [];
+    for (const pid of step.pids) commands.push(await reloadProcess(pid, quiet));
+    return commands.join('; ');
+  }
+  throw failure(
+    `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,
+  );
+}
+
+/** Reloads an agent outside systemd. Falls back to SIGHUP for an older release, and if the RPC key is unknown. */
+async function reloadProcess(pid: number, context: CommandContext): Promise<string> {
+  const socket = unixListenerOf(pid);
+  if (socket !== undefined) {
+    const { given } = splitLine(agentArguments(pid), runFlags(), false);
+    const { config } = await readConfiguration(given, context.env, systemHost);
+    const flags = { 'rpc-addr': `unix:${socket}`, 'rpc-auth': config?.rpcAuth ?? '' };
+    const record = await requestReload(context, { flags: () => flags }).catch((error: Error) => {
+      if (!/Authentication required|Invalid authentication/.test(error.message)) throw error;
+    });
+    if (record !== undefined) {
+      showReload(record, context);
+      return `${context.program} reload -rpc-addr=unix:${socket}`;
+    }
+  }
+  process.kill(pid, 'SIGHUP');
+  return `kill -HUP ${pid}`;
+}
