@@ -71,7 +71,12 @@ function program(name: string, { program: called, screen }: HelpContext, command
   };
   add(cli, '', first);
   return name === ''
-    ? cli.option('version', { type: 'boolean', describe: 'Print the version.' }).example(EXAMPLES)
+    ? cli
+        .option('version', { type: 'boolean', describe: 'Print the version.' })
+        .example(EXAMPLES)
+        .epilogue(
+          'Messages refer to the manual as docs/PAGE.md. Packages install it in /usr/share/doc/reeve/docs.',
+        )
     : cli;
 }
 

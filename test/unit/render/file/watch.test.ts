@@ -101,3 +101,17 @@ describe('a watched file', () => {
     expect(await asking).toBe('the agent is stopping, or the target has changed');
   });
 });
+
+describe('the reason to wait', () => {
+  it('is available for health while another program has the file open', async () => {
+    put(watched(), 'one\ntwo\nthree\n');
+    isOpen = true;
+    const quiet = watch.quiet();
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(watch.waitReason).toBe('another program has the file open for writing');
+    isOpen = false;
+    await vi.advanceTimersByTimeAsync(5_000);
+    await quiet;
+    expect(watch.waitReason).toBeUndefined();
+  });
+});

@@ -1,0 +1,28 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { ROOT } from '../../scripts/lib/project.mjs';
+import { manualFiles } from '../../scripts/package/manual.ts';
+import { embeddedNodeText } from '../../scripts/package/node-support.ts';
+
+describe('the packages', () => {
+  it('include every page of the manual that the program names', () => {
+    const named = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith('.ts'))
+      .flatMap(
+        (path) =>
+          readFileSync(join(ROOT, 'src', path), 'utf8').match(/\b(?:docs|packaging)\/[\w/-]+\.md/g) ?? [],
+      );
+    const included = new Set(manualFiles());
+    expect(named).toContain('docs/encryption.md');
+    expect(named.filter((path) => !included.has(path))).toEqual([]);
+  });
+
+  it.each([
+    ['v20.20.2', '2026-04-30', /^Embedding Node.js v20.20.2 .* supported until 2026-04-30\n$/],
+    ['v20.20.2', '2026-05-01', /\nWarning: Node.js 20 is no longer supported/],
+    ['v99.0.0', '2026-05-01', /end-of-life date is unknown\n$/],
+  ])('report the support of Node.js %s on %s', (version, day, expected) => {
+    expect(embeddedNodeText({ path: '/bin/node', version, arch: 'x64' }, new Date(day))).toMatch(expected);
+  });
+});
