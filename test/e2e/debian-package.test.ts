@@ -1,55 +1,34 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
-import { makeRelease } from '../support/host/release.ts';
-import { SystemdHost } from '../support/host/systemd.ts';
-import { until } from '../support/until.ts';
+import { debianTree } from '../support/host/debian.ts';
+import type { Host } from '../support/lab/host.ts';
+import { copyDebianPackage } from '../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
 /** The package on a clean Debian 12 under its own systemd, without Node.js and without a way to the internet. */
 
-const PREPARE_MS = 400_000;
-/** What the smallest Debian lacks of any installed one, and a network that ends at another host. */
-const NETWORK = `
-hostname one
-echo '127.0.0.1 localhost' >/etc/hosts
-ip netns add far
-ip link add eth0 type veth peer name eth0 netns far
-ip address add 10.88.0.2/24 dev eth0; ip link set eth0 up; ip link set lo up
-ip -n far address add 10.88.0.3/24 dev eth0; ip -n far link set eth0 up; ip -n far link set lo up`;
-/** An agent on that host; it keeps its program while the package changes. */
-const PEER = `
-cp /usr/bin/reeve /opt/peer
-systemd-run --quiet --unit=peer ip netns exec far /opt/peer run -node=peer -rpc-socket=/run/peer.sock`;
+/** Starts the agent of the second host. */
+const PEER = `dpkg -i /opt/reeve_*.deb
+systemd-run --quiet --unit=peer reeve run -rpc-socket=/run/peer.sock`;
 const SEEN = 'reeve members -rpc-addr=unix:/run/peer.sock';
 
-if (NO_DEBIAN !== undefined) console.warn(`Skipped: the Debian package on a clean system, for ${NO_DEBIAN}`);
-
-describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'reeve-debian-'));
-  let host: SystemdHost;
+describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian package', () => {
+  let lab: Lab<'one' | 'peer'>;
+  let host: Host;
+  let peer: Host;
 
   beforeAll(async () => {
-    const tree = debianTree();
-    const release = makeRelease(folder);
-    const [deb = ''] = readdirSync(release).filter((name) => name.endsWith('.deb'));
-    host = await SystemdHost.boot(`cp ${join(release, deb)} opt/reeve.deb`, tree);
-    succeed(NETWORK);
-  }, PREPARE_MS);
-  afterAll(async () => {
-    await host?.close();
-    rmSync(folder, { recursive: true, force: true });
-  });
+    // The lab's usual image has programs that would hide a missing dependency.
+    lab = await startLab(['one', 'peer'], debianTree());
+    ({ one: host, peer } = lab.hosts);
+    copyDebianPackage([host, peer], '/opt');
+    succeed('mv /opt/reeve_*.deb /opt/reeve.deb');
+  }, MAX_LAB_START_MS);
+  afterAll(() => lab?.close());
 
   function succeed(script: string): string {
     const { code, text } = host.run(script);
     expect(code, `${script}\n${text}`).toBe(0);
     return text;
-  }
-
-  function untilOnHost(what: string, check: () => boolean): Promise<void> {
-    return until(check, () => `${what}:\n${host.run('journalctl -n 50').text}`, 20_000);
   }
 
   const pid = (): string => succeed('systemctl show -P MainPID reeve').trim();
@@ -60,18 +39,19 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     succeed('dpkg -i /opt/reeve.deb');
     succeed('reeve recipe add hosts -now');
     const installed = performance.now();
-    succeed(PEER);
-    await untilOnHost('the peer', () => host.run(SEEN).code === 0);
+    peer.succeed(PEER);
+    await host.until('the peer', () => peer.run(SEEN).code === 0);
     const joining = performance.now();
-    succeed('reeve join 10.88.0.3');
-    await untilOnHost('the hosts file', () => /^10\.88\.0\.3\s+peer$/m.test(succeed('cat /etc/hosts')));
+    succeed('reeve join 10.0.0.2');
+    await host.until('the hosts file', () => /^10\.0\.0\.2\s+peer$/m.test(succeed('cat /etc/hosts')));
     const seconds = (installed - began + performance.now() - joining) / 1_000;
     console.info(`From dpkg -i to a hosts file with the other host: ${seconds.toFixed(1)} s`);
     expect(succeed('systemctl is-enabled reeve')).toBe('enabled\n');
   });
 
   it('listens only for its cluster and for local clients', () => {
-    const listening = succeed('ss -Hltun')
+    // Port 68 belongs to the DHCP client.
+    const listening = succeed('ss -Hltun not sport = :68')
       .split('\n')
       .map((line) => line.split(/\s+/)[4]);
     expect(listening.filter((address) => address && !address.endsWith(':7946')).sort()).toEqual([
@@ -81,7 +61,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
   });
 
   it('serves the group reeve, also after reloads, and shows other users how to get access', () => {
-    const others = host.run('USER=eve reeve members', 65_534);
+    const others = host.as('nobody').run('USER=eve reeve members');
     expect(others.code).not.toBe(0);
     expect(others.text).toContain(
       'an agent is running, but only root and the group reeve may connect to the agent',
@@ -110,7 +90,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     succeed(`echo '{"event_handlers":["user:slow=${slow}"]}' >/etc/reeve/slow.json
       systemctl reload reeve`);
     // The reload only sends a signal, so the agent adds the handler later.
-    await untilOnHost('the slow handler', () => succeed('reeve handlers').includes('user:slow'));
+    await host.until('the slow handler', () => succeed('reeve handlers').includes('user:slow'));
     succeed('reeve event -coalesce=false slow');
     const first = pid();
     expect(upgrade('9.0.1')).toContain('Restart complete');
@@ -120,10 +100,10 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
     expect(succeed('reeve members')).toMatch(/^peer .*alive/m);
     // The peer logs this update from the new process after any failure of the old one, and the update ends any suspicion.
     succeed('reeve tags -set upgraded=yes');
-    await untilOnHost('the new tag', () => succeed(SEEN).includes('upgraded=yes'));
-    succeed('journalctl --sync');
-    expect(succeed(SEEN)).toMatch(/^one .*alive/m);
-    expect(succeed('journalctl -u peer')).not.toMatch(/EventMember(Failed|Leave|Reap): one/);
+    await host.until('the new tag', () => peer.succeed(SEEN).includes('upgraded=yes'));
+    peer.succeed('journalctl --sync');
+    expect(peer.succeed(SEEN)).toMatch(/^one .*alive/m);
+    expect(peer.succeed('journalctl -u peer')).not.toMatch(/EventMember(Failed|Leave|Reap): one/);
 
     succeed(`echo '{"nope":1}' >/etc/reeve/mine.json`);
     expect(upgrade('9.0.2')).toContain('the previous version of the agent is still running');
@@ -138,9 +118,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the Debian package', () => {
 
   it('leaves the cluster on removal, and reports after a reinstall that the agent is not running', async () => {
     succeed('dpkg -r reeve');
-    await expect
-      .poll(() => succeed('/opt/peer members -rpc-addr=unix:/run/peer.sock'))
-      .toMatch(/^one .*left/m);
+    await expect.poll(() => peer.succeed(SEEN)).toMatch(/^one .*left/m);
     succeed('test -e /etc/reeve/reeve.json; test ! -e /usr/bin/reeve');
     expect(succeed('dpkg -i /opt/reeve.deb')).toContain(
       'not running. To start it, run: systemctl start reeve',

@@ -1,10 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '../interop/helpers.ts';
-import { type CommandOutput, NO_SYSTEMD, SystemdHost } from '../support/host/systemd.ts';
+import type { Host } from '../support/lab/host.ts';
+import { installBuild } from '../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import type { CommandOutput } from '../support/lab/shell.ts';
 
 /** The unit as it ships, under a systemd that really runs, and what another user of that host can do. */
 
@@ -13,14 +13,6 @@ const NOBODY = 65_534;
 /** The port of a second agent, which tells what the cluster sees. */
 const PEER = '-rpc-addr=127.0.0.1:7374';
 
-/** As npm installs it, and as packaging/README.md says for the unit. */
-const INSTALL = `
-mkdir -p usr/lib/node_modules/reeve etc/reeve
-cp -r ${ROOT}/dist ${ROOT}/handlers-examples ${ROOT}/package.json usr/lib/node_modules/reeve/
-ln -sf ../lib/node_modules/reeve/dist/bin/agent.js usr/bin/reeve
-cp ${ROOT}/packaging/reeve.service etc/systemd/system/
-`;
-
 const CONFIG = {
   node_name: 'one',
   bind: '10.88.0.2',
@@ -28,27 +20,23 @@ const CONFIG = {
   handlers: { deploy: { run: 'echo the password is sesame', events: ['user:deploy'] } },
 };
 
-if (NO_SYSTEMD !== undefined) console.warn(`Skipped: the service under a real systemd, for ${NO_SYSTEMD}`);
-
-const HAS_SUDO = existsSync('/usr/bin/sudo');
-if (!HAS_SUDO) console.warn('Skipped: a job that runs sudo under systemd, because sudo is not installed');
-
-describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
-  let host: SystemdHost;
+describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', () => {
+  let lab: Lab<'one'>;
+  let host: Host;
 
   beforeAll(async () => {
-    execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-    host = await SystemdHost.boot(INSTALL);
-    succeed('ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up');
+    lab = await startLab(['one']);
+    host = lab.hosts.one;
+    installBuild(host);
     succeed('ip address add 10.88.0.2/24 dev eth0; ip address add 10.88.0.3/24 dev eth0');
     succeed(`systemd-run --unit=peer reeve run -node=peer -bind=10.88.0.3 ${PEER}`);
     // If the peer is not listening yet, the agent retries its join only after 30 seconds.
     await until(() => seen().code === 0);
     configure({ ...CONFIG, tags: { role: 'web' } });
     succeed('systemctl start reeve');
-  }, 180_000);
+  }, MAX_LAB_START_MS);
 
-  afterAll(() => host?.close());
+  afterAll(() => lab?.close());
 
   function succeed(script: string): string {
     const { code, text } = host.run(script);
@@ -57,7 +45,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   }
 
   const refused = (script: string): string => {
-    const { code, text } = host.run(script, NOBODY);
+    const { code, text } = host.as('nobody').run(script);
     expect(code, `${script}\n${text}`).not.toBe(0);
     return text;
   };
@@ -66,11 +54,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed(`cat >/etc/reeve/agent.json <<'EOF'\n${JSON.stringify(config)}\nEOF`);
   }
 
-  async function until(check: () => boolean): Promise<void> {
-    await waitFor(String(check), check, 30_000).catch((cause: unknown) => {
-      throw new Error(host.run('journalctl -u reeve').text, { cause });
-    });
-  }
+  const until = (check: () => boolean): Promise<void> => host.until(String(check), check);
 
   /** The commands in a section of a page, as root gives them. */
   function blocksBelow(page: string, heading: string): readonly string[] {
@@ -88,19 +72,6 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     /^one .* alive/m.test(seen().text) && /^peer .* alive/m.test(succeed('reeve members'));
   const state = (): string => host.run('systemctl is-active reeve').text.trim();
 
-  it('runs on a host that cannot touch the files of this one', () => {
-    const [real, temporary] = ['/var/tmp', tmpdir()].map((folder) =>
-      mkdtempSync(join(folder, 'reeve-kept-')),
-    );
-    try {
-      succeed(`rm -r ${real}; test ! -e ${temporary}`);
-      expect([real, temporary].map((path) => existsSync(path ?? ''))).toEqual([true, true]);
-      expect(host.run('echo 1 >/proc/sys/kernel/panic').text).toContain('Read-only');
-    } finally {
-      for (const path of [real, temporary]) rmSync(path ?? '', { recursive: true, force: true });
-    }
-  });
-
   it('starts, and has joined', async () => {
     expect(state()).toBe('active');
     await until(hasJoined);
@@ -108,7 +79,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   });
 
   it('lets another user read the members, and nothing else', () => {
-    expect(host.run('reeve members', NOBODY).text).toMatch(/^one .* alive/m);
+    expect(host.as('nobody').run('reeve members').text).toMatch(/^one .* alive/m);
     succeed('reeve event deploy');
     for (const command of [
       'keys -list',
@@ -149,23 +120,19 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed('rm /etc/reeve/joined.*; systemctl reload reeve');
   });
 
-  it.runIf(spawnSync('jq', ['--version']).status === 0)(
-    'distinguishes new events from startup events, as docs/handlers.md shows',
-    async () => {
-      succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
-      await until(() => succeed('reeve handlers').includes('news'));
-      const news = (): string => host.run('journalctl -t news -o cat').text;
-      succeed('ip address add 10.88.0.4/24 dev eth0');
-      const run =
-        'reeve run -node=third -bind=10.88.0.4 -rpc-addr=none -rpc-socket=/run/third -join=10.88.0.3';
-      succeed(`systemd-run --unit=third ${run}`);
-      await until(() => news().includes('third'));
-      succeed('systemctl restart reeve');
-      await until(() => host.run('reeve handlers log news').text.split('(start)').length > 2);
-      expect(news().trim()).toBe('third');
-      succeed('systemctl kill -s INT third; rm /etc/reeve/news.*; systemctl reload reeve');
-    },
-  );
+  it('distinguishes new events from startup events, as docs/handlers.md shows', async () => {
+    succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
+    await until(() => succeed('reeve handlers').includes('news'));
+    const news = (): string => host.run('journalctl -t news -o cat').text;
+    succeed('ip address add 10.88.0.4/24 dev eth0');
+    const run = 'reeve run -node=third -bind=10.88.0.4 -rpc-addr=none -rpc-socket=/run/third -join=10.88.0.3';
+    succeed(`systemd-run --unit=third ${run}`);
+    await until(() => news().includes('third'));
+    succeed('systemctl restart reeve');
+    await until(() => host.run('reeve handlers log news').text.split('(start)').length > 2);
+    expect(news().trim()).toBe('third');
+    succeed('systemctl kill -s INT third; rm /etc/reeve/news.*; systemctl reload reeve');
+  });
 
   it('completes the first step of enabling encryption without losing a member', async () => {
     const [make = ''] = blocksBelow('docs/encryption.md', '## A new cluster');
@@ -225,7 +192,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     const jobs = {
       restart: { run: 'systemctl restart shop' },
       deploy: {
-        run: `cp ~/version .${HAS_SUDO ? ' && sudo systemctl restart shop' : ''}`,
+        run: 'cp ~/version . && sudo systemctl restart shop',
         user: 'shop',
         directory: '/srv/shop',
       },
@@ -243,7 +210,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
     succeed(`mkdir -p $(dirname ${dropIn}); cat >${dropIn} <<'EOF'\n${printed.join('\n')}\nEOF\n${restart}`);
     expect(succeed('reeve config check')).not.toContain('warning');
     succeed('reeve job run deploy && reeve job run stamp');
-    if (HAS_SUDO) succeed('systemctl is-active shop');
+    succeed('systemctl is-active shop');
     expect(succeed('cat /srv/shop/version /srv/shop/stamp')).toBe('v1\n');
     succeed(`systemctl stop shop; rm /etc/reeve/jobs.json ${dropIn}; ${restart}`);
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
@@ -321,7 +288,7 @@ describe.skipIf(NO_SYSTEMD !== undefined)('the unit as it ships', () => {
   it('starts although another user has taken the port, and does not leak the key to that user', async () => {
     const listener = `require('net').createServer((socket) => socket.on('data', (bytes) =>
       require('fs').appendFileSync('/tmp/heard', bytes))).listen(7373, '127.0.0.1')`;
-    host.run(`touch /tmp/heard; node -e "${listener}" >/dev/null 2>&1 &`, NOBODY);
+    host.as('nobody').run(`touch /tmp/heard; node -e "${listener}" >/dev/null 2>&1 &`);
     await until(() => host.run('ss -ltn').text.includes('127.0.0.1:7373'));
     succeed('systemctl start reeve');
     expect(succeed('reeve members')).toMatch(/^one .* alive/m);

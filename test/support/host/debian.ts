@@ -1,38 +1,47 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { NO_SYSTEMD } from './systemd.ts';
 
 /** A clean Debian 12 as a folder: its smallest set of packages and systemd, with no Node.js. Made once, by Debian's own mirror. */
 
 const CACHE = '/var/cache/reeve-test';
-const TREE = join(CACHE, 'debian-12');
-const PACKAGES = 'systemd-sysv,dbus,iproute2';
+const PACKAGES = ['systemd-sysv', 'dbus', 'iproute2'];
 
-/** In memory: dpkg waits for the disk after each file. */
+/** Builds in memory, because dpkg waits for the disk after each file. Another process may have built the tree while this one waited for the lock. */
 const MAKE = `
+[ ! -e "$1" ] || exit 0
 mount -t tmpfs tmpfs /mnt
-TMPDIR=/mnt mmdebstrap --quiet --variant=minbase --include=${PACKAGES} bookworm /mnt/tree.tar
-tar -xf /mnt/tree.tar -C "$1"`;
+TMPDIR=/mnt mmdebstrap --quiet --variant=minbase --include="$2" bookworm /mnt/tree.tar
+rm -rf "$1.new"
+mkdir -m 755 "$1.new"
+tar -xf /mnt/tree.tar -C "$1.new"
+mv "$1.new" "$1"`;
+
+function whyNoDebian(): string | undefined {
+  const mounted = spawnSync(
+    'unshare',
+    ['--mount', '--pid', '--fork', '--net', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt'],
+    { encoding: 'utf8' },
+  );
+  if (mounted.status !== 0)
+    return `namespaces are not available: ${mounted.error?.message ?? mounted.stderr.trim()}`;
+  return spawnSync('mmdebstrap', ['--version']).status === 0 ? undefined : 'mmdebstrap is not installed';
+}
 
 /** Why there can be no such tree here, or undefined. */
-export const NO_DEBIAN: string | undefined =
-  NO_SYSTEMD ??
-  (existsSync(TREE) || spawnSync('mmdebstrap', ['--version']).status === 0
-    ? undefined
-    : 'mmdebstrap is not installed');
+export const NO_DEBIAN: string | undefined = whyNoDebian();
 
-/** The folder. It is for reading: hosts see it through an overlay. */
-export function debianTree(): string {
-  if (existsSync(TREE)) return TREE;
+/** The folder, with `extraPackages` installed. It is for reading: hosts see it through an overlay. */
+export function debianTree(extraPackages: readonly string[] = []): string {
+  const packages = [...PACKAGES, ...extraPackages].join(',');
+  const suffix =
+    extraPackages.length === 0 ? '' : `-${createHash('sha256').update(packages).digest('hex').slice(0, 8)}`;
+  const tree = join(CACHE, `debian-12${suffix}`);
+  if (existsSync(tree)) return tree;
   mkdirSync(CACHE, { recursive: true });
-  const stage = mkdtempSync(join(CACHE, 'new-'));
-  try {
-    execFileSync('unshare', ['--mount', 'sh', '-ec', MAKE, 'sh', stage], { stdio: 'pipe' });
-    execFileSync('chmod', ['755', stage]);
-    if (!existsSync(TREE)) renameSync(stage, TREE);
-  } finally {
-    rmSync(stage, { recursive: true, force: true });
-  }
-  return TREE;
+  execFileSync('flock', [`${tree}.lock`, 'unshare', '--mount', 'sh', '-ec', MAKE, 'sh', tree, packages], {
+    stdio: 'pipe',
+  });
+  return tree;
 }

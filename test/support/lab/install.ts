@@ -1,0 +1,35 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { makeRelease } from '../host/release.ts';
+import type { Host } from './host.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+
+/** Where `installBuild` puts the npm package. */
+export const NPM_PACKAGE = '/usr/lib/node_modules/reeve';
+
+/** Installs Node.js, dist/ and the unit, as npm and packaging/README.md do. This needs no release, and does not start the agent. */
+export function installBuild(host: Host): void {
+  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
+  host.copy(process.execPath, '/usr/bin');
+  for (const name of ['dist', 'handlers-examples', 'package.json']) host.copy(join(ROOT, name), NPM_PACKAGE);
+  host.copy(join(ROOT, 'packaging/reeve.service'), '/etc/systemd/system');
+  host.succeed(
+    `ln -s ${NPM_PACKAGE}/dist/bin/agent.js /usr/bin/reeve; mkdir /etc/reeve; systemctl daemon-reload`,
+  );
+}
+
+/** Copies the .deb into `folder` on each host. The package is built first, unless `REEVE_RELEASE` names a release. */
+export function copyDebianPackage(hosts: readonly Host[], folder: string): void {
+  const work = mkdtempSync(join(tmpdir(), 'reeve-lab-'));
+  try {
+    const release = makeRelease(work);
+    const deb = readdirSync(release).find((name) => name.endsWith('.deb'));
+    if (deb === undefined) throw new Error(`${release} contains no .deb`);
+    for (const host of hosts) host.copy(join(release, deb), folder);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
