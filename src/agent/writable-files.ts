@@ -6,7 +6,7 @@ import { type Clock, sleep } from '../platform/clock.ts';
 import type { UnitMounts } from '../system/unit-mounts.ts';
 
 const POLL_MS: Millis = 1_000;
-/** A file is mounted once it has been unchanged for this long, because a version that is replaced meanwhile would hide its successor. */
+/** A file must be unchanged for this long first, because mounting a version that was just replaced hides the new one. */
 const SETTLE_MS: Millis = 200;
 const RETRY_MS: Millis = 10_000;
 const MAX_LIST_ATTEMPTS = 5;

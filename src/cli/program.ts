@@ -74,9 +74,7 @@ function program(name: string, { program: called, screen }: HelpContext, command
     ? cli
         .option('version', { type: 'boolean', describe: 'Print the version.' })
         .example(EXAMPLES)
-        .epilogue(
-          'Messages refer to the manual as docs/PAGE.md. Packages install it in /usr/share/doc/reeve/docs.',
-        )
+        .epilogue('Packages install the manual that messages refer to in /usr/share/doc/reeve/docs.')
     : cli;
 }
 
