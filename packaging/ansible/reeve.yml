@@ -1,6 +1,6 @@
 # Installs or upgrades reeve on every host:
 #   ansible-playbook -i hosts.ini reeve.yml
-# Put the package (reeve.deb) and the gossip encryption key (reeve.key) in the same directory as this playbook.
+# Put the package (reeve.deb) in the same directory as this playbook. The gossip key is created on the first host.
 # For Debian and Ubuntu hosts, with Ansible 2.9 or newer.
 - name: Set up a reeve cluster on all hosts
   hosts: all
@@ -10,16 +10,10 @@
   max_fail_percentage: 0
   vars:
     reeve_package: "{{ playbook_dir }}/reeve.deb"
-    reeve_key: "{{ playbook_dir }}/reeve.key"
-    # Any three hosts are enough as seeds for joining the cluster.
-    # A host without ansible_host is reached by its inventory name.
-    reeve_seeds: >-
-      {{ groups['all'][:3] | map('extract', hostvars) | selectattr('ansible_host', 'defined') | map(attribute='ansible_host') | list
-       + groups['all'][:3] | map('extract', hostvars) | rejectattr('ansible_host', 'defined') | map(attribute='inventory_hostname') | list }}
-    reeve_config:
-      retry_join: "{{ reeve_seeds }}"
-      encrypt_key_file: /etc/reeve/key
-      tags: "{{ {'role': reeve_role} if reeve_role is defined else {} }}"
+    # Asking several hosts lets a rebuilt first host join its cluster instead of starting another one.
+    reeve_seeds: "{{ groups['all'][:3] }}"
+    reeve_tags: "{{ ['-tag', 'role=' ~ reeve_role] if reeve_role is defined else [] }}"
+    reeve_tokens: "{{ asked.results | selectattr('rc', 'defined') | selectattr('rc', 'eq', 0) | map(attribute='stdout') | list }}"
 
   tasks:
     - name: Copy the package
@@ -32,27 +26,38 @@
       ansible.builtin.apt:
         deb: /var/cache/reeve.deb
 
-    # Never overwrite an existing key. Use `reeve keys` to rotate the key of a running cluster.
-    - name: Install the shared encryption key
-      ansible.builtin.copy:
-        src: "{{ reeve_key }}"
-        dest: /etc/reeve/key
-        mode: "0600"
-        force: false
+    # The token contains the gossip key, so every task that handles it has no_log.
+    - name: Ask the first hosts for the join token
+      ansible.builtin.command: reeve token -q
+      delegate_to: "{{ item }}"
+      loop: "{{ reeve_seeds }}"
+      register: asked
+      changed_when: false
+      failed_when: false
+      ignore_unreachable: true
+      no_log: true
 
-    - name: Write the cluster configuration
-      ansible.builtin.copy:
-        content: "{{ reeve_config | to_nice_json }}\n"
-        dest: /etc/reeve/site.json
-        mode: "0600"
-        validate: reeve config check -state-dir=/var/lib/reeve %s
-      notify: Reload
+    - name: Refuse to start a second cluster
+      ansible.builtin.fail:
+        msg: "No agent on {{ reeve_seeds | join(', ') }} has a join token. A new cluster starts on the first of these hosts, and only if all are reachable."
+      when:
+        - reeve_tokens | length == 0
+        - inventory_hostname != reeve_seeds[0] or asked.results | rejectattr('rc', 'defined') | list | length > 0
 
-    - name: Start and enable the service
-      ansible.builtin.service:
-        name: reeve
-        state: started
-        enabled: true
+    # Neither command replaces an existing key. Use `reeve keys` to rotate the key of a running cluster.
+    - name: Join the cluster, or start it on the first host
+      ansible.builtin.command:
+        argv: "{{ ['reeve', 'join'] + reeve_tags + ['-'] if reeve_tokens else ['reeve', 'init'] + reeve_tags }}"
+        stdin: "{{ reeve_tokens[0] | default('') }}"
+      register: setup
+      changed_when: "'Wrote ' in setup.stdout | default('')"
+      failed_when: false
+      no_log: true
+
+    - name: Report why the host has not joined
+      ansible.builtin.fail:
+        msg: "{{ setup.stderr | default('reeve did not run') }}"
+      when: setup.rc | default(1) != 0
 
     - name: Wait until the agent is ready
       ansible.builtin.command: reeve health -ready
@@ -61,9 +66,3 @@
       retries: 10
       delay: 2
       changed_when: false
-
-  handlers:
-    - name: Reload
-      ansible.builtin.service:
-        name: reeve
-        state: reloaded

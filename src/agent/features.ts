@@ -1,5 +1,6 @@
 import type { OperationHandlers } from '../api/operations.ts';
 import { systemProbe } from '../checks/probes/system.ts';
+import { joinInfoFeature } from '../discovery/join-info.ts';
 import { DutyManager } from '../duties/feature.ts';
 import { voterFeature } from '../duties/voter/feature.ts';
 import type { Feature } from '../feature/feature.ts';
@@ -99,6 +100,7 @@ export async function startFeatures(
     dns,
     health,
     why,
+    joinInfo: joinInfoFeature(host),
   };
   const all: readonly Feature<AgentConfig>[] = Object.values(features);
   const operations: OperationHandlers = mergeOperations(Object.values(features));

@@ -1,7 +1,8 @@
 import { availableParallelism, cpus } from 'node:os';
-import { messageOf } from '../base/errors.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
 import { PROGRAM, VERSION } from '../base/release.ts';
 import type { KeyRequest } from '../base/requests.ts';
+import { holdsToken, TOKEN_AS_ADDRESS } from '../base/token-text.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
@@ -66,6 +67,7 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
   };
   return {
     async join(addresses, replay, isUnprivileged, onWarning) {
+      if (addresses.some(holdsToken)) throw new CodedError('ERR_ADDRESS', TOKEN_AS_ADDRESS);
       writeLog('INFO', `joining: [${oneLine(addresses.join(' '))}] replay: ${replay}`);
       try {
         const joined = await cluster.join(addresses, {

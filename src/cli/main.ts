@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
+import { hideTokens } from '../base/token-text.ts';
 import { mentions, parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
@@ -26,7 +27,7 @@ export async function main(argv: readonly string[], context: CommandContext): Pr
   try {
     code = await dispatch(argv, context);
   } catch (error) {
-    out.error(error instanceof CodedError ? error.message : unexpected(error));
+    out.error(hideTokens(error instanceof CodedError ? error.message : unexpected(error)));
     code = EXIT.error;
   }
   await out.flush();
@@ -49,7 +50,9 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
     context.out.line(helpText(name, context));
     return EXIT.ok;
   }
-  context.out.error(next.startsWith('-') ? helpText(name, context) : unknownCommand(name, next, context));
+  context.out.error(
+    next.startsWith('-') ? helpText(name, context) : unknownCommand(name, hideTokens(next), context),
+  );
   return EXIT.noCommand;
 }
 
@@ -98,7 +101,7 @@ async function runCommand(
     return await runLikeCalled(name, command.handler, [values, context, line.given]);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
-    out.error(error.message);
+    out.error(hideTokens(error.message));
     // Print the full help, as Serf does, except on a terminal, where the help would scroll the error out of view.
     if (context.screen.interactive)
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);

@@ -13,8 +13,8 @@ export function nameProcess(name: string): void {
   }
 }
 
-/** Matches the value of a secret flag in the kernel's NUL-separated command line. */
-const SECRETS = /(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+/g;
+/** Matches the value of a secret flag, or a join token, in the kernel's NUL-separated command line. */
+const SECRETS = /(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+|(?<=\0reeve1-)[\w-]{40,}/g;
 /**
  * The index of the `/proc/self/stat` field that holds the memory address of the command line. Fields are counted from
  * the first field after the process name.
@@ -26,7 +26,8 @@ const ARGUMENTS_START = 45;
  * host. Other arguments are unchanged. Does nothing if the kernel forbids the write.
  */
 export function hideSecrets(args: readonly string[] = process.argv): void {
-  if (process.platform !== 'linux' || !args.some((word) => /^--?(?:encrypt|rpc-auth)\b/.test(word))) return;
+  if (process.platform !== 'linux' || !args.some((word) => /^--?(?:encrypt|rpc-auth)\b|^reeve1-/.test(word)))
+    return;
   try {
     const line = readFileSync('/proc/self/cmdline', 'latin1');
     const stat = readFileSync('/proc/self/stat', 'latin1');

@@ -1,19 +1,61 @@
 import { messageOf } from '../../base/errors.ts';
+import { holdsToken } from '../../base/token-text.ts';
 import { joinAdvice } from '../../rpc/client/join-advice.ts';
+import { parseFlags, splitLine, yargsArgs } from '../argv.ts';
 import { defineCommand, EXIT, explained, failure, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { SETUP_FLAGS } from './setup/flags.ts';
+
+const TOKEN_FLAGS = {
+  ...SETUP_FLAGS,
+  'token-file': {
+    type: 'string',
+    value: 'path',
+    offer: 'files',
+    ifEmpty: 'The value of -token-file is empty; give the path of a file',
+    describe: 'Read the token from this file.',
+  },
+} as const;
+
+const FLAGS = {
+  replay: { type: 'boolean', describe: 'Replay past user events. Only with addresses.' },
+  ...TOKEN_FLAGS,
+  ...RPC_FLAGS,
+} as const;
 
 export const command = defineCommand({
-  command: 'join <address..>',
+  command: 'join [token|address..]',
   examples: [
+    ['-tag role=web reeve1-…', "Set this host up with the token from 'init' or 'token'"],
+    ['-token-file /run/token', 'Read the token from a file; - reads it from stdin'],
     ['10.0.0.1', 'Join the cluster that this address belongs to'],
     ['10.0.0.1:7950 db.example', 'Try several addresses; at least one must respond'],
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
-  describe:
-    'Joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
-  builder: { replay: { type: 'boolean', describe: 'Replay past user events.' }, ...RPC_FLAGS },
-  handler: async ({ _: args, ...flags }, context) => {
+  describe: [
+    "With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key and the members' addresses, enables and starts the reeve service, and waits until the agent has joined. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.",
+    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -config-dir and -token-file apply only to a token.",
+    'With addresses, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
+  ].join('\n\n'),
+  builder: FLAGS,
+  handler: async ({ _: args, ...flags }, context, given) => {
+    // Serf's flags end at the first address, but flags may follow a token.
+    const rest = splitLine(args, FLAGS, true);
+    const line = { ...rest, given: [...given, ...rest.given] };
+    if (line.given.some(({ name }) => name === 'token-file') || (await includesToken(args))) {
+      const all = parseFlags(yargsArgs(line, FLAGS), FLAGS);
+      if (all === undefined) throw usageError('A flag after the token is unknown or lacks its value.');
+      if (all.replay) throw usageError('-replay applies only to addresses, not to a token.');
+      const { joinWithToken } = await import('./setup/join-cluster.ts');
+      await joinWithToken(rest.args, all, context);
+      return EXIT.ok;
+    }
+    const misplaced = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));
+    if (misplaced !== undefined) {
+      throw usageError(
+        `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member. To tag a running agent, use '${context.program} tags -set key=value'.`,
+      );
+    }
     if (args.length === 0) throw usageError('At least one address to join must be specified.');
     return withAgent(context, flags, async (client) => {
       const warnings: string[] = [];
@@ -26,6 +68,17 @@ export const command = defineCommand({
     });
   },
 });
+
+/** True if an argument is meant as a token, even a damaged one. Such an argument must not reach the agent or DNS. */
+async function includesToken(args: readonly string[]): Promise<boolean> {
+  if (args.some((word) => word === '-' || holdsToken(word))) return true;
+  const [only = ''] = args;
+  if (args.length !== 1 || !/^reeve1-[^.:/]*$/.test(only)) return false;
+  // Only the resolver can tell the start of a token from a host name such as `reeve1-db`.
+  if (!/^[a-z\d-]+[a-z\d]$/.test(only)) return true;
+  const { lookup } = await import('node:dns/promises');
+  return (await lookup(only).catch(() => undefined)) === undefined;
+}
 
 /** Rethrows the error of a failed join. Appends suggested fixes below the reasons for the failure. */
 function advised(error: unknown): never {

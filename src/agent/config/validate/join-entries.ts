@@ -1,4 +1,5 @@
 import { CodedError } from '../../../base/errors.ts';
+import { holdsToken, TOKEN_AS_ADDRESS } from '../../../base/token-text.ts';
 import { cloudAutoJoinError, isCloudAutoJoin } from '../../../runtime/network/resolve.ts';
 import type { ConfigValues } from '../table/table.ts';
 
@@ -11,6 +12,10 @@ export function checkJoinEntries(
   values: ConfigValues,
   notes: string[],
 ): void {
+  // The agent logs its join addresses.
+  if (values[key].some((text) => text.startsWith('reeve1-') && holdsToken(text))) {
+    throw new CodedError('ERR_JOIN_SOURCE', `${key}: ${TOKEN_AS_ADDRESS}`);
+  }
   const entry = values[key].find(isCloudAutoJoin);
   if (entry === undefined) return;
   const text = `${key}: ${cloudAutoJoinError(entry)}`;

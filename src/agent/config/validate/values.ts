@@ -207,12 +207,18 @@ export function openGossipNotes({
   encryptKey,
   handlers,
   supervised,
-}: Pick<AgentConfig, 'values' | 'encryptKey' | 'handlers' | 'supervised'>): string[] {
+  jobs,
+}: Pick<AgentConfig, 'values' | 'encryptKey' | 'handlers' | 'supervised' | 'jobs'>): string[] {
   const isStrict = values.rpc_others === 'none' || values.rpc_others === 'read';
   const hasKey = encryptKey !== undefined || values.keyring_file !== '';
-  if (!isStrict || hasKey || handlers.length + supervised.length === 0) return [];
+  const unsigned = jobs.filter(({ signers }) => signers === undefined).map(({ name }) => name);
+  const risks = [
+    ...(isStrict && handlers.length + supervised.length > 0 ? ["trigger this node's handlers"] : []),
+    ...(unsigned.length > 0 ? [`run this node's unsigned jobs (${unsigned.join(', ')})`] : []),
+  ];
+  if (hasKey || risks.length === 0) return [];
   return [
-    "Warning: without a gossip key, any host that can reach this node, and any local user, can join the cluster and trigger this node's handlers. Generate a key with 'reeve keygen', then set keyring_file or encrypt_key_file",
+    `Warning: without a gossip key, any host that can reach this node, and any local user, can join the cluster and ${risks.join(' and ')}. Run 'reeve init' for a new cluster, or generate a key with 'reeve keygen', then set keyring_file or encrypt_key_file`,
   ];
 }
 

@@ -1,0 +1,21 @@
+/** Recognizes join tokens in free text, so that no message or log shows one, even if it is cut or mistyped. */
+
+/** A word with a token's prefix, or a word that is long enough to hold most of a key. */
+const CANDIDATES = /reeve\d+-[\w-]{8,}|[\w-]{40,}/gi;
+
+/** Tokens are in mixed case. Host names, checksums and IDs are not. */
+function isToken(word: string): boolean {
+  return /[A-Z].*[A-Z]/.test(word) && /[a-z]/.test(word);
+}
+
+export function holdsToken(text: string): boolean {
+  return (text.match(CANDIDATES) ?? []).some(isToken);
+}
+
+/** Replaces each word that has a token's prefix. Other long words stay, because they may be paths or keys. */
+export function hideTokens(text: string): string {
+  return text.replace(/reeve\d+-[\w-]{8,}/g, (word) => (isToken(word) ? '<join token>' : word));
+}
+
+export const TOKEN_AS_ADDRESS =
+  "a join token was given as an address, so it was not used. Pass the token to 'reeve join' on the new host";

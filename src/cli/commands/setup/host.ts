@@ -1,0 +1,103 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { AgentConfig } from '../../../agent/config/config.ts';
+import { systemHost } from '../../../agent/config/host.ts';
+import { readConfiguration } from '../../../agent/config/load.ts';
+import { NO_PORT } from '../../../agent/config/validate/address.ts';
+import { decodeBase64 } from '../../../base/base64.ts';
+import { messageOf } from '../../../base/errors.ts';
+import type { SourceFile } from '../../../config/read/file.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { RpcClient } from '../../../rpc/client/client.ts';
+import { DEFAULT_RPC_ADDRESS, defaultSocketPath } from '../../../rpc/socket-path.ts';
+import { sleep } from '../../../system/timers.ts';
+import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
+import { type Launch, launchOf } from './launch.ts';
+
+/** Reads the configuration of a directory and the state of the agent that uses it. Changes nothing. */
+
+/** How long an agent that is starting or stopping gets to open its socket or to exit. */
+const MAX_CONNECT_MS = 10_000;
+export const POLL_MS = 50;
+
+export interface Host {
+  readonly directory: string;
+  readonly launch: Launch;
+  readonly config: AgentConfig;
+  readonly files: readonly SourceFile[];
+}
+
+export interface AgentState {
+  readonly name: string;
+  readonly self: MemberInfo | undefined;
+  /** The other members that have not left. */
+  readonly peers: readonly MemberInfo[];
+  readonly keys: readonly Uint8Array[];
+  /** Known only if the agent has a key. */
+  readonly label: string | undefined;
+}
+
+export async function readHost(directory: string, { env }: CommandContext): Promise<Host> {
+  const launch = launchOf(directory, env);
+  const { config, error, files } = await readConfiguration(launch.flags, launch.env, systemHost);
+  if (config === undefined || error !== undefined) throw invalidConfig(directory, error);
+  return { directory, launch, config, files };
+}
+
+export function invalidConfig(directory: string, error: unknown): Error {
+  return failure(
+    `An agent would not start with the configuration in ${directory}, so nothing was changed: ${messageOf(error)}`,
+    error,
+  );
+}
+
+/** Connects to the agent through its own socket. Returns undefined if the agent is not running. */
+export async function connectTo({ launch, config }: Host): Promise<AgentClient | undefined> {
+  const { pid, env, workingDirectory } = launch;
+  const { rpc_socket: socket, rpc_addr: address, state_dir: stateDir } = config.values;
+  const path = resolve(
+    workingDirectory,
+    socket ||
+      defaultSocketPath({
+        rpcAddress: address === NO_PORT ? DEFAULT_RPC_ADDRESS : address,
+        stateDir: stateDir && resolve(workingDirectory, stateDir),
+        env,
+        uid: process.getuid?.() ?? -1,
+        shared: config.rpcSocketGroup !== undefined,
+      }),
+  );
+  const giveUpAt = performance.now() + MAX_CONNECT_MS;
+  while (pid !== undefined && existsSync(`/proc/${pid}/root`)) {
+    try {
+      return await RpcClient.connect({ address: { path } });
+    } catch (error) {
+      if (performance.now() > giveUpAt) {
+        throw failure(
+          `The agent (process ${pid}) does not answer: ${messageOf(error)}. Stop the agent, and repeat this command.`,
+        );
+      }
+    }
+    await sleep(POLL_MS);
+  }
+  return undefined;
+}
+
+/** Asks an agent for its members and keys, and closes the connection. */
+export async function stateOf(client: AgentClient | undefined): Promise<AgentState | undefined> {
+  if (client === undefined) return undefined;
+  const ask = async (): Promise<AgentState> => {
+    const [stats, members] = await Promise.all([client.stats(), client.members()]);
+    const name = stats.get('agent')?.get('name') ?? '';
+    const info = stats.get('serf')?.get('encrypted') === 'true' ? await client.call('join-info') : undefined;
+    return {
+      name,
+      self: members.find((one) => one.name === name),
+      peers: members.filter(
+        (one) => one.name !== name && (one.status === 'alive' || one.status === 'failed'),
+      ),
+      keys: info?.keys.map(decodeBase64) ?? [],
+      label: info?.label,
+    };
+  };
+  return explained('Error inspecting the running agent', ask()).finally(() => client.close());
+}

@@ -1,0 +1,35 @@
+import { defineCommand, EXIT, explained, readTags } from '../../command.ts';
+import { RPC_FLAGS } from '../../flags.ts';
+import { joinCommand, tokenOf } from '../../join-token.ts';
+import { SETUP_FLAGS } from './flags.ts';
+
+export const command = defineCommand({
+  command: 'init',
+  examples: [
+    ['', 'Start an encrypted cluster on this host'],
+    ['-tag role=lb', 'Also set a tag'],
+    ['-config-dir ./conf', 'Only write the files, for an agent that you start yourself'],
+  ],
+  describe: [
+    'Makes this host the first member of an encrypted cluster. Creates a gossip key, enables and starts the reeve service, and prints the command that joins other hosts. That command contains the key, so keep it secret.',
+    'The command is idempotent and never replaces a key. It refuses to run on a member of a cluster without a key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
+  ].join('\n\n'),
+  stray: (_args, program) => `to join an existing cluster, use '${program} join TOKEN'`,
+  builder: { ...SETUP_FLAGS, ...RPC_FLAGS },
+  handler: async (flags, context) => {
+    const { out, program } = context;
+    const { setUp } = await import('./set-up.ts');
+    await setUp({ flags, tags: readTags(flags.tag) }, context, async (client) => {
+      if (client === undefined) {
+        out.line(`Then '${program} token' prints the command that joins other hosts.`);
+        return;
+      }
+      const token = tokenOf(await explained('Error creating the token', client.call('join-info')));
+      out.line(
+        'To add a host, run this command on it. The token contains the gossip key, so keep it secret.',
+      );
+      out.line(`\n  ${joinCommand(program, token)}`);
+    });
+    return EXIT.ok;
+  },
+});

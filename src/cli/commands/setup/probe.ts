@@ -1,0 +1,114 @@
+import { connect } from 'node:net';
+import { hostPort } from '../../../base/address.ts';
+import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
+import { WireError } from '../../../base/errors.ts';
+import type { Address } from '../../../base/machine.ts';
+import { systemRandom } from '../../../runtime/system.ts';
+import { decodeState, STATE_NUMBERS } from '../../../swim/exchange/state-codec.ts';
+import { StreamDecoder } from '../../../swim/exchange/stream-decoder.ts';
+import { encodePushPull, MessageType } from '../../../swim/messages/messages.ts';
+import { codeOf } from '../../../system/errors.ts';
+import { type EnvelopeConfig, labelHeader, sealStream } from '../../../wire/envelope.ts';
+import { Keyring } from '../../../wire/keyring.ts';
+import { failure } from '../../command.ts';
+import { type JoinToken, MIGRATION } from '../../join-token.ts';
+
+/** Asks members for their member list with an empty push/pull, which adds no member to the cluster. */
+
+/** Long enough for one lost SYN, which TCP repeats after a second. */
+const MAX_PROBE_MS = 2_500;
+const PROTOCOL_VERSION = 2;
+
+export interface Answer {
+  readonly address: Address;
+  /** The addresses of the live members, by name. */
+  readonly live: ReadonlyMap<string, Address>;
+}
+
+/** The reasons why a probe fails, most specific first. */
+const REASONS = {
+  key: "The member at % rejected the token's key. The key has been rotated, or the token belongs to another cluster. Get a new token with 'reeve token' on a member.",
+  plaintext: `The member at % does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
+  label:
+    "The member at % closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
+  garbage: "The program at % is not a gossip agent. Get a new token with 'reeve token' on a member.",
+  refused:
+    "Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. 'reeve token' on a member prints a token with current addresses.",
+  silent:
+    "Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. 'reeve token' on a member prints a token with current addresses.",
+} as const;
+
+export interface Miss {
+  readonly address: Address;
+  readonly reason: keyof typeof REASONS;
+}
+
+/** Probes all addresses at once. Returns the first answer, or the reason for each failure. */
+export async function probe(token: JoinToken, maxMs = MAX_PROBE_MS): Promise<Answer | Miss[]> {
+  const envelope: EnvelopeConfig = {
+    label: bytesOfText(token.label),
+    keyring: new Keyring([], token.key),
+    skipInboundLabelCheck: false,
+    // `ask` rejects a plaintext reply itself, after it has seen that the reply is from a gossip agent.
+    verifyIncoming: false,
+    verifyOutgoing: true,
+    compression: false,
+    protocolVersion: PROTOCOL_VERSION,
+  };
+  const done = new AbortController();
+  const timer = setTimeout(() => done.abort(), maxMs);
+  const results = await Promise.all(
+    token.addresses.map(async (address) => {
+      const result = await ask(address, envelope, done.signal);
+      if (typeof result === 'string') return { address, reason: result };
+      done.abort();
+      return { address, live: result };
+    }),
+  );
+  clearTimeout(timer);
+  return results.find((one): one is Answer => one.live !== undefined) ?? (results as Miss[]);
+}
+
+export function probeFailure(misses: readonly Miss[]): Error {
+  const lines = Object.entries(REASONS).flatMap(([reason, text]) => {
+    const places = misses.filter((one) => one.reason === reason).map(({ address }) => hostPort(address));
+    return places.length === 0 ? [] : [text.replace('%', places.join(', '))];
+  });
+  return failure([...lines, 'Nothing was changed.'].join('\n'));
+}
+
+type Result = Answer['live'] | Miss['reason'];
+
+function ask({ ip, port }: Address, envelope: EnvelopeConfig, signal: AbortSignal): Promise<Result> {
+  const socket = connect({ host: ip, port, signal });
+  const request = encodePushPull({ join: false, nodes: [], userState: NO_BYTES });
+  socket.write(Buffer.concat([labelHeader(envelope), sealStream(request, envelope, systemRandom())]));
+  const decoder = new StreamDecoder(envelope, 'dialling');
+  let isEncrypted: boolean | undefined;
+  return new Promise<Result>((resolve, reject) => {
+    socket.on('data', (bytes) => {
+      isEncrypted ??= bytes[0] === MessageType.encrypt;
+      try {
+        decoder.push(bytes);
+        const message = decoder.take();
+        if (message !== undefined) resolve(isEncrypted ? liveMembers(message, port) : 'plaintext');
+      } catch (error) {
+        if (error instanceof WireError) resolve(error.code.startsWith('cipher-') ? 'key' : 'garbage');
+        else reject(error);
+      }
+    });
+    socket.on('end', () => resolve('label'));
+    socket.on('error', (error) => {
+      const code = codeOf(error);
+      if (code === 'ECONNRESET' || code === 'EPIPE') resolve('label');
+      else resolve(code === 'ECONNREFUSED' ? 'refused' : 'silent');
+    });
+  }).finally(() => socket.destroy());
+}
+
+function liveMembers(message: Uint8Array, bindPort: number): Result {
+  if (message[0] !== MessageType.pushPull) return 'garbage';
+  const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
+  const live = members.filter(({ state }) => state === STATE_NUMBERS.alive);
+  return new Map(live.map(({ facts }) => [facts.name, facts.address]));
+}

@@ -1,0 +1,137 @@
+import { accessSync, chownSync, constants, mkdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { systemHost } from '../../../agent/config/host.ts';
+import { writeKeyringFile } from '../../../config/keyring-file.ts';
+import { codeOf, systemText } from '../../../system/errors.ts';
+import { replaceFile } from '../../../system/files.ts';
+import { type Lock, lockFile } from '../../../system/lock.ts';
+import { type AgentClient, type CommandContext, failure } from '../../command.ts';
+import { nextStep } from '../recipe/agents.ts';
+import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
+import type { SetupFlags } from './flags.ts';
+import { type AgentState, connectTo, type Host, readHost, stateOf } from './host.ts';
+import { systemctl } from './launch.ts';
+import { type Plan, planSetup, refuseOtherCluster, type Wish } from './plan.ts';
+
+/** The steps that `init` and `join TOKEN` share: check the host, write the files, and start the service. */
+
+const LOCK_NAME = '.setup.lock';
+const MAX_LOCK_WAIT_MS = 60_000;
+
+export interface Setup extends Wish {
+  readonly flags: SetupFlags;
+  /** A further check before any file is written. */
+  readonly check?: (host: Host, agent: AgentState | undefined) => Promise<void>;
+}
+
+/** @param finish gets a connection to the agent, or undefined if the operator has yet to start the agent with its key */
+export async function setUp(
+  setup: Setup,
+  context: CommandContext,
+  finish: (client: AgentClient | undefined) => Promise<void>,
+): Promise<void> {
+  const directory = resolve(setup.flags['config-dir']);
+  const lock = await lockDirectory(directory);
+  let client: AgentClient | undefined;
+  try {
+    const host = await readHost(directory, context);
+    const agent = await stateOf(await connectTo(host));
+    if (agent === undefined) await checkOtherAgent(directory, setup, context);
+    const plan = await planSetup(host, agent, setup);
+    await setup.check?.(host, agent);
+    await write(plan, host, context);
+    const step = stepFor(agent, setup, plan);
+    const isManaged = host.launch.isService && process.getuid?.() === 0;
+    if (isManaged) {
+      systemctl('enable', '--quiet');
+      if (step !== undefined) systemctl(step);
+      context.out.line('The reeve service is enabled and running.');
+    } else if (step !== undefined) context.out.line(instruction(step, host, context));
+    if (isManaged || step === undefined || step === 'reload') {
+      client = await connectTo(await readHost(directory, context));
+      if (client === undefined) throw failure("The agent has stopped; 'journalctl -u reeve' shows why.");
+    }
+    await finish(client);
+  } finally {
+    await client?.close();
+    await lock?.release();
+  }
+}
+
+/** Creates the directory if necessary, and waits for any other `init` or `join` that uses it. */
+async function lockDirectory(directory: string): Promise<Lock | undefined> {
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o755 });
+    accessSync(directory, constants.W_OK);
+  } catch (error) {
+    const fix = codeOf(error) === 'EACCES' ? 'Run the command with sudo, or choose' : 'Choose';
+    throw failure(
+      `Cannot write to ${directory}: ${systemText(error)}. ${fix} another directory with -config-dir.`,
+    );
+  }
+  try {
+    const lock = await lockFile(join(directory, LOCK_NAME), directory, MAX_LOCK_WAIT_MS);
+    if (lock !== undefined) return lock;
+  } catch (error) {
+    // Like the agent, work without a lock on a system that lacks flock.
+    if (codeOf(error) === 'ERR_LOCK_PROGRAM') return undefined;
+    throw error;
+  }
+  throw failure(
+    `Another 'init' or 'join' is still changing ${directory}. Repeat this command when it has ended.`,
+  );
+}
+
+/** Applies the refusals to an agent that does not read the directory: the host's default agent, or that of -rpc-addr. */
+async function checkOtherAgent(directory: string, { flags, token }: Setup, context: CommandContext) {
+  const isNamed = flags['rpc-addr'] !== '';
+  if (!isNamed && directory !== DEFAULT_CONFIG_DIR) return;
+  const connecting = context.connect(flags);
+  const other = await stateOf(await (isNamed ? connecting : connecting.catch(() => undefined)));
+  if (other === undefined) return;
+  refuseOtherCluster(other, token);
+  if (token !== undefined || other.keys.length === 0) return;
+  throw failure(
+    `The agent '${other.name}' already has a gossip key, but does not read ${directory}. Nothing was changed. '${context.program} token' prints the join command of its cluster.`,
+  );
+}
+
+/** Writes the keyring first, because a configuration that names a missing keyring does not start. */
+async function write({ keyring, fragment }: Plan, { launch }: Host, { out }: CommandContext): Promise<void> {
+  if (keyring !== undefined) {
+    await writeKeyringFile(keyring.path, keyring.keys);
+    const owner = launch.user === '' ? undefined : systemHost.user(launch.user);
+    if (owner !== undefined) chownSync(keyring.path, owner.uid, owner.gid);
+    out.line(`Wrote ${keyring.path}`);
+  }
+  if (fragment !== undefined) {
+    await replaceFile(fragment.path, fragment.text, 0o644).catch((error: unknown) => {
+      throw failure(
+        `Cannot write ${fragment.path}: ${systemText(error)}. Fix the cause, and repeat this command.`,
+      );
+    });
+    out.line(`Wrote ${fragment.path}`);
+  }
+  if (keyring === undefined && fragment === undefined) out.line('The configuration is already up to date.');
+}
+
+type Step = 'start' | 'restart' | 'reload';
+
+function stepFor(agent: AgentState | undefined, { tags }: Wish, plan: Plan): Step | undefined {
+  if (agent === undefined) return 'start';
+  // A reload does not enable encryption.
+  if (agent.keys.length === 0) return 'restart';
+  const lacksTag = [...tags].some(([name, value]) => agent.self?.tags.get(name) !== value);
+  return lacksTag || plan.fragment !== undefined ? 'reload' : undefined;
+}
+
+function instruction(step: Step, { directory, launch }: Host, { program }: CommandContext): string {
+  if (launch.isService)
+    return `To apply the configuration, run:\n  sudo systemctl enable reeve && sudo systemctl ${step} reeve`;
+  if (step === 'reload') return `To apply the configuration, run:\n  ${nextStep(program, directory).command}`;
+  const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
+  const start = `${program} run -config-dir=${path}`;
+  return step === 'start'
+    ? `No systemd unit uses this directory. To start the agent, run:\n  ${start}`
+    : `The running agent (process ${launch.pid}) uses the key only after a restart. Stop it, and start it again:\n  ${start}`;
+}

@@ -1,0 +1,22 @@
+import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
+import { RPC_FLAGS } from '../flags.ts';
+import { joinCommand, tokenOf } from '../join-token.ts';
+
+export const command = defineCommand({
+  command: 'token',
+  examples: [
+    ['', 'Print the command that joins another host to this cluster'],
+    ['-q', 'Print only the token, for a file or a pipe'],
+  ],
+  describe: [
+    "Prints the command that joins another host to this agent's cluster. The token in that command holds the primary gossip key, the cluster label and the addresses of a few live members. Requires full access to the agent.",
+    'The token is a secret. It does not expire, but a key rotation invalidates it.',
+  ].join('\n\n'),
+  builder: { q: { type: 'boolean', describe: 'Print only the token.' }, ...RPC_FLAGS },
+  handler: (flags, context) =>
+    withAgent(context, flags, async (client) => {
+      const token = tokenOf(await explained('Error creating the token', client.call('join-info')));
+      context.out.line(flags.q ? token : joinCommand(context.program, token));
+      return EXIT.ok;
+    }),
+});

@@ -1,0 +1,26 @@
+import type { JoinInfo } from '../api/join-info.ts';
+import { hostPort, ipText } from '../base/address.ts';
+import { encodeBase64 } from '../base/base64.ts';
+import type { Feature } from '../feature/feature.ts';
+import type { FeatureHost } from '../feature/host.ts';
+
+/** More addresses would keep a token usable for longer, but each adds ten characters. */
+const MAX_ADDRESSES = 4;
+
+/** Provides the contents of a join token. */
+export function joinInfoFeature({ cluster, config }: FeatureHost<{ readonly label: string }>) {
+  // A reload does not change the label that the node uses.
+  const { label } = config();
+  const joinInfo = (): JoinInfo => {
+    const self = cluster.localMember();
+    const others = cluster
+      .members()
+      .filter(({ name, status }) => status === 'alive' && name !== self.name)
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    const addresses = [self, ...others]
+      .slice(0, MAX_ADDRESSES)
+      .map(({ addr, port }) => hostPort({ ip: ipText(addr) ?? '', port }));
+    return { keys: cluster.resumeState().keys.map(encodeBase64), label, addresses };
+  };
+  return { operations: { 'join-info': joinInfo } } satisfies Feature;
+}

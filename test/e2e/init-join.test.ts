@@ -1,0 +1,119 @@
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { decodeToken, encodeToken } from '../../src/cli/join-token.ts';
+import { RpcClient } from '../../src/rpc/client/client.ts';
+import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
+
+/** `init`, `token` and `join TOKEN` with real agents, on directories that no systemd unit uses. */
+
+const ROOT = join(import.meta.dirname, '../..');
+const PROGRAM = join(ROOT, 'dist/bin/agent.js');
+const NET = '127.171.0';
+
+beforeAll(() => {
+  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
+}, 120_000);
+
+function reeve(words: readonly string[], stdin = '') {
+  return new Promise<{ isOk: boolean; text: string }>((resolve) => {
+    const child = execFile(process.execPath, [PROGRAM, ...words], (error, stdout, stderr) =>
+      resolve({ isOk: error === null, text: stdout + stderr }),
+    );
+    child.stdin?.end(stdin);
+  });
+}
+
+async function startAgent(directory: string, number: number, ...flags: readonly string[]) {
+  mkdirSync(directory, { recursive: true });
+  const own = [
+    `-node=n${number}`,
+    `-bind=${NET}.${number}`,
+    '-rpc-addr=none',
+    `-state-dir=${directory}.state`,
+  ];
+  const child = spawn(process.execPath, [PROGRAM, 'run', `-config-dir=${directory}`, ...own, ...flags]);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let log = '';
+  child.stdout.on('data', (bytes) => {
+    log += bytes;
+  });
+  await until(
+    () => log.includes('agent running'),
+    () => log,
+  );
+  const path = `${directory}.state/rpc.sock`;
+  const client = await RpcClient.connect({ address: { path } });
+  onTestFinished(() => client.close());
+  const token = async () => (await reeve(['token', '-q', `-rpc-addr=unix:${path}`])).text.trim();
+  return { client, token, log: () => log };
+}
+
+const refusal = (text: string) => ({ isOk: false, text: expect.stringContaining(text) });
+
+it('init and join form an encrypted cluster, and reject every token that does not fit it', async () => {
+  const folder = folderOfTest();
+  const [a, b, c] = [join(folder, 'a'), join(folder, 'b'), join(folder, 'c')];
+  const twice = await Promise.all([1, 2].map(() => reeve(['init', '-config-dir', a])));
+  for (const { text } of twice) expect(text).toContain(`run -config-dir=${a}`);
+  expect(twice.filter(({ text }) => text.includes('Wrote'))).toHaveLength(1);
+  expect(statSync(join(a, 'keyring')).mode & 0o777).toBe(0o600);
+  const first = await startAgent(a, 1, '-label=shop');
+  const token = await first.token();
+  expect((await reeve(['init', '-config-dir', a])).text).toContain(token);
+
+  const silent = createServer().listen(0, `${NET}.8`);
+  onTestFinished(() => void silent.close());
+  await until(() => silent.listening);
+  const content = decodeToken(token);
+  const dead = { ip: `${NET}.8`, port: (silent.address() as AddressInfo).port };
+  const joinWith = (directory: string, change: object) =>
+    reeve(
+      ['join', '-tag', 'role=web', '-config-dir', directory, '-'],
+      `${encodeToken({ ...content, ...change })}\r\n`,
+    );
+  expect(await joinWith(b, { label: 'other' })).toEqual(refusal('label differs'));
+  expect(await joinWith(b, { addresses: [{ ip: `${NET}.9`, port: 7946 }] })).toEqual(
+    refusal('port is closed'),
+  );
+  expect(existsSync(b)).toBe(false);
+  expect(await joinWith(b, { addresses: [dead, ...content.addresses] })).toMatchObject({ isOk: true });
+  expect(await first.client.members()).toHaveLength(1);
+
+  const second = await startAgent(b, 2);
+  await until(async () => (await first.client.members()).some(({ tags }) => tags.get('role') === 'web'));
+  await until(async () => (await second.client.members()).length === 2);
+  const key = (await reeve(['keygen'])).text.trim();
+  for (const step of ['install', 'use']) {
+    const result = await reeve(['keys', `-${step}=${key}`, `-rpc-addr=unix:${a}.state/rpc.sock`]);
+    expect(result).toMatchObject({ isOk: true });
+  }
+  expect(await joinWith(c, {})).toEqual(refusal("rejected the token's key"));
+  const rotated = await second.token();
+  const again = await reeve(['join', rotated, '-config-dir', b]);
+  expect(again.text).toMatch(/already up to date.*Joined the cluster/s);
+
+  await reeve(['init', '-config-dir', c]);
+  const own = readFileSync(join(c, 'keyring'), 'utf8');
+  expect(await reeve(['join', '-config-dir', c, rotated])).toEqual(refusal('different gossip key'));
+  expect(readFileSync(join(c, 'keyring'), 'utf8')).toBe(own);
+
+  await expect(first.client.join([token])).rejects.toThrow('join token');
+  expect(first.log() + second.log()).not.toContain('reeve1-');
+});
+
+it('init refuses on a member of a cluster without a key, whose unsigned job causes a warning', async () => {
+  const folder = folderOfTest();
+  const [a, b] = [join(folder, 'a'), join(folder, 'b')];
+  mkdirSync(a);
+  writeFileSync(join(a, 'jobs.json'), '{ "jobs": { "deploy": { "run": "id" } } }');
+  const first = await startAgent(a, 11);
+  await until(() => /without a gossip key.*unsigned jobs \(deploy\)/.test(first.log()), first.log);
+  const second = await startAgent(b, 12, `-join=${NET}.11`);
+  await until(async () => (await second.client.members()).length === 2);
+  expect(await reeve(['init', '-config-dir', b])).toEqual(refusal('encryption.md'));
+  expect(existsSync(join(b, 'keyring'))).toBe(false);
+});
