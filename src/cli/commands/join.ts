@@ -46,8 +46,10 @@ export const command = defineCommand({
       const all = parseFlags(yargsArgs(line, FLAGS), FLAGS);
       if (all === undefined) throw usageError('A flag after the token is unknown or lacks its value.');
       if (all.replay) throw usageError('-replay applies only to addresses, not to a token.');
+      const { readToken } = await import('./setup/read-token.ts');
+      const token = await readToken(rest.args, all['token-file'], context);
       const { joinWithToken } = await import('./setup/join-cluster.ts');
-      await joinWithToken(rest.args, all, context);
+      await joinWithToken(token, all, context);
       return EXIT.ok;
     }
     const misplaced = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));

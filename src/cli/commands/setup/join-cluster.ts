@@ -1,11 +1,8 @@
-import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { hostPort, ipText } from '../../../base/address.ts';
 import type { Address } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
-import { holdsToken } from '../../../base/token-text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import { systemText } from '../../../system/errors.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
@@ -13,9 +10,8 @@ import {
   explained,
   failure,
   readTags,
-  usageError,
 } from '../../command.ts';
-import { decodeToken, type JoinToken } from '../../join-token.ts';
+import type { JoinToken } from '../../join-token.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, connectTo, type Host, POLL_MS, readHost, stateOf } from './host.ts';
 import { type Answer, probe, probeFailure } from './probe.ts';
@@ -23,18 +19,16 @@ import { setUp } from './set-up.ts';
 
 /** `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it. */
 
-const MAX_INPUT_BYTES = 65_536;
 const MAX_JOIN_MS = 10_000;
 const MAX_NAMESAKE_MS = 1_000;
 const MAX_OWN_PEERS = 4;
 
 export async function joinWithToken(
-  args: readonly string[],
-  flags: SetupFlags & { readonly 'token-file': string },
+  given: JoinToken,
+  flags: SetupFlags,
   context: CommandContext,
 ): Promise<void> {
   const tags = readTags(flags.tag);
-  const given = decodeToken(await tokenText(args, flags['token-file'], context));
   const answer = await verify(given, resolve(flags['config-dir']), context);
   // The agent tries its seeds in turn, and a dead seed takes ten seconds.
   const token = { ...given, addresses: [answer.address, ...given.addresses] };
@@ -42,34 +36,6 @@ export async function joinWithToken(
   await setUp({ flags, tags, token, check }, context, async (client) => {
     if (client !== undefined) context.out.line(await awaitMembership(client, token, answer));
   });
-}
-
-async function tokenText(args: readonly string[], file: string, context: CommandContext): Promise<string> {
-  // The whole printed command may have been pasted behind `join`.
-  const words = args.slice(args.lastIndexOf('join') + 1);
-  if (file !== '' && args.length > 0) throw usageError('Give either a token or -token-file, but not both.');
-  if (words.length > 1) {
-    throw usageError('Give one token, without spaces or line breaks in it, and without any address.');
-  }
-  if (holdsToken(file) && !file.includes('/'))
-    throw usageError('-token-file takes the path of a file, not the token.');
-  const source = file || words[0] || '';
-  if (file === '' && source !== '-') return source;
-  const input = source === '-' ? context.stdin() : createReadStream(source);
-  const isTyped = 'isTTY' in input && input.isTTY === true;
-  if (isTyped) context.out.error('Paste the token, and press Enter:');
-  let text = '';
-  try {
-    for await (const chunk of input) {
-      text += String(chunk);
-      if (isTyped || text.length > MAX_INPUT_BYTES) break;
-    }
-  } catch (error) {
-    throw failure(`Cannot read the token from ${source}: ${systemText(error)}`, error);
-  }
-  if (text.trim() === '')
-    throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
-  return text;
 }
 
 /** Returns the answer of a member that accepts the token. A host that has joined before also asks its current peers. */
