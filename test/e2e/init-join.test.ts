@@ -116,4 +116,12 @@ it('init refuses on a member of a cluster without a key, whose unsigned job caus
   await until(async () => (await second.client.members()).length === 2);
   expect(await reeve(['init', '-config-dir', b])).toEqual(refusal('encryption.md'));
   expect(existsSync(join(b, 'keyring'))).toBe(false);
+
+  const stopped = join(folder, 'stopped');
+  mkdirSync(stopped);
+  await until(() => existsSync(`${b}.state/peers.json`));
+  for (const config of [{ retry_join: [`${NET}.11`] }, { state_dir: `${b}.state`, node_name: 'n12' }]) {
+    writeFileSync(join(stopped, 'site.json'), JSON.stringify(config));
+    expect(await reeve(['init', '-config-dir', stopped])).toEqual(refusal('encryption.md'));
+  }
 });

@@ -4,13 +4,7 @@ import type { Address } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { sleep } from '../../../system/timers.ts';
-import {
-  type AgentClient,
-  type CommandContext,
-  explained,
-  failure,
-  readTags,
-} from '../../command.ts';
+import { type AgentClient, type CommandContext, explained, failure, readTags } from '../../command.ts';
 import type { JoinToken } from '../../join-token.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, connectTo, type Host, POLL_MS, readHost, stateOf } from './host.ts';

@@ -74,7 +74,7 @@ export function refuseOtherCluster({ keys, peers, label }: AgentState, token: Jo
   refuseOtherLabel(label, token);
 }
 
-export function plaintextMember(): Error {
+function plaintextMember(): Error {
   return failure(
     `This host is a member of a cluster without a gossip key, and a key would cut it off from that cluster. Nothing was changed. To encrypt the cluster, ${MIGRATION} To take this host out of the cluster instead, run 'reeve leave' first.`,
   );

@@ -27,10 +27,10 @@ export interface Answer {
 
 /** The reasons why a probe fails, most specific first. */
 const REASONS = {
-  key: "The member at % rejected the token's key. The key has been rotated, or the token belongs to another cluster. Get a new token with 'reeve token' on a member.",
-  plaintext: `The member at % does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
+  key: "A member (%) rejected the token's key. The key has been rotated, or the token belongs to another cluster. Get a new token with 'reeve token' on a member.",
+  plaintext: `A member (%) does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
   label:
-    "The member at % closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
+    "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
   garbage: "The program at % is not a gossip agent. Get a new token with 'reeve token' on a member.",
   refused:
     "Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. 'reeve token' on a member prints a token with current addresses.",

@@ -7,7 +7,11 @@ import { decodeToken, type JoinToken } from '../../join-token.ts';
 const MAX_INPUT_BYTES = 65_536;
 
 /** Reads the token from the arguments, from standard input or from `file`. */
-export async function readToken(args: readonly string[], file: string, context: CommandContext): Promise<JoinToken> {
+export async function readToken(
+  args: readonly string[],
+  file: string,
+  context: CommandContext,
+): Promise<JoinToken> {
   return decodeToken(await tokenText(args, file, context));
 }
 
@@ -38,4 +42,3 @@ async function tokenText(args: readonly string[], file: string, context: Command
     throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
   return text;
 }
-

@@ -8,6 +8,7 @@ import { type Lock, lockFile } from '../../../system/lock.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
+import { refuseAbsentMember } from './absent-member.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, connectTo, type Host, readHost, stateOf } from './host.ts';
 import { systemctl } from './launch.ts';
@@ -37,6 +38,7 @@ export async function setUp(
     const host = await readHost(directory, context);
     const agent = await stateOf(await connectTo(host));
     if (agent === undefined) await checkOtherAgent(directory, setup, context);
+    await refuseAbsentMember(host, agent);
     const plan = await planSetup(host, agent, setup);
     await setup.check?.(host, agent);
     await write(plan, host, context);

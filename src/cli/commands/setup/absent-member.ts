@@ -1,0 +1,64 @@
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { PEERS_FILE } from '../../../agent/peer-file.ts';
+import { OWNER_FILE } from '../../../agent/state-owner.ts';
+import { parseHostPort } from '../../../base/address.ts';
+import { failure } from '../../command.ts';
+import { MIGRATION } from '../../join-token.ts';
+import type { AgentState, Host } from './host.ts';
+import { probe } from './probe.ts';
+
+/** Recognizes a member of a cluster without a key whose agent is stopped, or has not found its peers yet. */
+
+const MAX_SEEDS = 8;
+const MAX_SEED_PROBE_MS = 1_000;
+const GOSSIP_PORT = 7946;
+/** Any key will do, because only an agent without a key answers in plaintext. */
+const PROBE_KEY = new Uint8Array(32);
+
+export async function refuseAbsentMember(
+  { config, launch }: Host,
+  agent: AgentState | undefined,
+): Promise<void> {
+  const { values, label } = config;
+  const hasKey =
+    config.encryptKey !== undefined || values.keyring_file !== '' || (agent?.keys.length ?? 0) > 0;
+  if (hasKey) return;
+  const refuse = (evidence: string, fix: string): never => {
+    throw failure(
+      `This host is a member of a cluster without a gossip key: ${evidence}. Nothing was changed. To encrypt that cluster, ${MIGRATION} To take this host out of it instead, stop the agent and ${fix}.`,
+    );
+  };
+  if (values.state_dir !== '') {
+    const pathOf = (file: string): string => resolve(launch.workingDirectory, values.state_dir, file);
+    const { peers } = jsonOf(pathOf(PEERS_FILE));
+    // A clone does not inherit the peers.
+    const isOwn = (jsonOf(pathOf(OWNER_FILE))['name'] ?? config.nodeName) === config.nodeName;
+    if (isOwn && Array.isArray(peers) && peers.length > 0) {
+      refuse('its agent remembers other members', `delete ${pathOf(PEERS_FILE)}`);
+    }
+  }
+  const addresses = [...values.retry_join, ...values.start_join]
+    .flatMap((text) => [text, `${text}:${GOSSIP_PORT}`, `[${text}]:${GOSSIP_PORT}`])
+    .flatMap((text) => parseHostPort(text) ?? [])
+    .slice(0, MAX_SEEDS);
+  // A running agent has tried its seeds, and may be one of them.
+  const misses =
+    agent === undefined ? await probe({ key: PROBE_KEY, label, addresses }, MAX_SEED_PROBE_MS) : [];
+  const seed = Array.isArray(misses) ? misses.find(({ reason }) => reason === 'plaintext') : undefined;
+  if (seed !== undefined) {
+    refuse(
+      `its configuration joins ${seed.address.ip}, which has no key`,
+      'remove that address from the configuration',
+    );
+  }
+}
+
+function jsonOf(path: string): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(readFileSync(path, 'utf8')) };
+  } catch {
+    // The agent also ignores a missing or damaged file.
+    return {};
+  }
+}
