@@ -141,8 +141,9 @@ function printed(cli: Argv, args: readonly string[]): string {
 export function helpText(name: string, context: HelpContext, command?: Command): string {
   const text = printed(program(name, context, command), [...name.split(' ').filter(Boolean), '--help']);
   const paint = palette(context.screen.colours);
-  // Show flags with one dash, to match the examples and Serf's documentation.
-  return text.replace(/^ {2}--([\w-]+)/gm, '  -$1 ').replace(/^\S.*:$/gm, paint.bold);
+  // Show flags with one dash, to match the examples and Serf's documentation. yargs indents them further if the
+  // command has a one-letter flag.
+  return text.replace(/^ {2}( {4})?--([\w-]+)/gm, '  -$2 $1').replace(/^\S.*:$/gm, paint.bold);
 }
 
 /** Returns the error message for invalid flags. `args` must be in yargs syntax. */

@@ -8,6 +8,7 @@ import { decodeState, STATE_NUMBERS } from '../../../swim/exchange/state-codec.t
 import { StreamDecoder } from '../../../swim/exchange/stream-decoder.ts';
 import { encodePushPull, MessageType } from '../../../swim/messages/messages.ts';
 import { codeOf } from '../../../system/errors.ts';
+import { startTimer } from '../../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../wire/envelope.ts';
 import { Keyring } from '../../../wire/keyring.ts';
 import { failure } from '../../command.ts';
@@ -56,7 +57,7 @@ export async function probe(token: JoinToken, maxMs = MAX_PROBE_MS): Promise<Ans
     protocolVersion: PROTOCOL_VERSION,
   };
   const done = new AbortController();
-  const timer = setTimeout(() => done.abort(), maxMs);
+  const timer = startTimer(() => done.abort(), maxMs);
   const results = await Promise.all(
     token.addresses.map(async (address) => {
       const result = await ask(address, envelope, done.signal);
