@@ -169,17 +169,15 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('opens its sandbox for a recipe with -now, also in a later call, and restarts only once', async () => {
-    expect(succeed('touch /etc/hosts; reeve recipe add hosts')).toContain(
-      'Next: systemctl daemon-reload && systemctl restart reeve',
-    );
+    expect(succeed('touch /etc/hosts; reeve recipe add hosts')).toContain('Next: reeve restart -service');
     const later = succeed('reeve recipe add hosts -now');
     expect(later).toContain('nothing was written');
-    expect(later).toContain('Ran: systemctl daemon-reload && systemctl restart reeve');
+    expect(later).toContain('Ran: reeve restart -service');
     await until(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
-    expect(succeed('reeve recipe add hosts -now')).toContain('Ran: systemctl reload reeve');
+    expect(succeed('reeve recipe add hosts -now')).toContain('Ran: reeve reload -service');
     // This replaces the file, and the sandbox had opened the one that was there before.
     succeed('sed -i /10.88.0.3/d /etc/hosts');
-    expect(succeed('reeve recipe add hosts -now')).toContain('&& systemctl restart reeve');
+    expect(succeed('reeve recipe add hosts -now')).toMatch(/Ran: reeve (?:restart|reload) -service/);
     await until(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
     succeed('reeve recipe remove -clean hosts; systemctl daemon-reload; systemctl restart reeve');
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
