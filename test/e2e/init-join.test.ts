@@ -114,12 +114,14 @@ it('init refuses on a member of a cluster without a key, whose unsigned job caus
   await until(() => /without a gossip key.*unsigned jobs \(deploy\)/.test(first.log()), first.log);
   const second = await startAgent(b, 12, `-join=${NET}.11`);
   await until(async () => (await second.client.members()).length === 2);
-  expect(await reeve(['init', '-config-dir', b])).toEqual(refusal('encryption.md'));
+  await until(() => existsSync(`${b}.state/peers.json`));
+  const running = await reeve(['init', '-config-dir', b]);
+  expect(running).toEqual(refusal('encryption.md'));
+  expect(running).toEqual(refusal("run 'reeve leave' first"));
   expect(existsSync(join(b, 'keyring'))).toBe(false);
 
   const stopped = join(folder, 'stopped');
   mkdirSync(stopped);
-  await until(() => existsSync(`${b}.state/peers.json`));
   for (const config of [{ retry_join: [`${NET}.11`] }, { state_dir: `${b}.state`, node_name: 'n12' }]) {
     writeFileSync(join(stopped, 'site.json'), JSON.stringify(config));
     expect(await reeve(['init', '-config-dir', stopped])).toEqual(refusal('encryption.md'));

@@ -23,7 +23,8 @@ export async function refuseAbsentMember(
   const { values, label } = config;
   const hasKey =
     config.encryptKey !== undefined || values.keyring_file !== '' || (agent?.keys.length ?? 0) > 0;
-  if (hasKey) return;
+  // An agent that lists its peers gets the refusal in plan.ts, whose fix is 'reeve leave'.
+  if (hasKey || (agent?.peers.length ?? 0) > 0) return;
   const refuse = (evidence: string, fix: string): never => {
     throw failure(
       `This host is a member of a cluster without a gossip key: ${evidence}. Nothing was changed. To encrypt that cluster, ${MIGRATION} To take this host out of it instead, stop the agent and ${fix}.`,
