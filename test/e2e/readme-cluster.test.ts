@@ -1,0 +1,175 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Host } from '../support/lab/host.ts';
+import { copyDebianPackage } from '../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+
+/** Runs the README from `apt install` to DNS on three hosts, and then checks that they recover from faults without a command. */
+
+const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8');
+const TOKEN_PLACEHOLDER = 'reeve1-…';
+const MAX_RECOVERY_MS = 60_000;
+const MAX_TEST_MS = 240_000;
+
+/** Answers HTTP requests with the host's name. */
+const WEB_SERVER = `
+mkdir /srv/www; hostname >/srv/www/index.html
+printf '[Service]\\nExecStart=python3 -m http.server -d /srv/www 80\\n[Install]\\nWantedBy=multi-user.target\\n' >/etc/systemd/system/www.service
+systemctl enable --now www`;
+
+/** systemd stops waiting for the network after one second instead of two minutes, and then starts the agent. */
+const SHORT_NETWORK_WAIT = `
+cd /etc/systemd/system; mkdir systemd-networkd-wait-online.service.d
+printf '[Service]\\nExecStart=\\nExecStart=/lib/systemd/systemd-networkd-wait-online --timeout=1\\n' >systemd-networkd-wait-online.service.d/short.conf`;
+
+const BRIDGE_ADDRESS = '172.17.0.1';
+/** From the next boot, the host has a bridge with a running container. Node.js lists only interfaces that have a carrier. */
+const CONTAINER_BRIDGE = `
+cat >/etc/systemd/system/bridge.service <<END
+[Unit]
+Before=network-online.target
+[Service]
+Type=oneshot
+ExecStart=ip link add docker0 up type bridge
+ExecStart=ip address add ${BRIDGE_ADDRESS}/16 dev docker0
+ExecStart=ip link add veth0 up master docker0 type veth peer name veth1
+ExecStart=ip link set veth1 up
+[Install]
+WantedBy=multi-user.target
+END
+systemctl enable bridge`;
+
+/** The shell blocks of a README section. */
+function blocksOf(heading: string): string[] {
+  const section = README.split('\n## ').find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = '']) => block);
+  expect(blocks, heading).not.toEqual([]);
+  return blocks;
+}
+
+const captures = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map((match) => match.slice(1).join(' ')).sort();
+
+describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { timeout: MAX_TEST_MS }, () => {
+  let lab: Lab<'lb' | 'web1' | 'web2'>;
+  let lb: Host;
+  let webs: Host[];
+  let all: Host[];
+
+  beforeAll(async () => {
+    lab = await startLab(['lb', 'web1', 'web2']);
+    lb = lab.hosts.lb;
+    webs = [lab.hosts.web1, lab.hosts.web2];
+    all = [lb, ...webs];
+    copyDebianPackage(all, '/home/admin/release');
+    lb.succeed('systemctl enable --now haproxy');
+    for (const host of webs) host.succeed(WEB_SERVER);
+  }, MAX_LAB_START_MS);
+  afterAll(() => lab?.close());
+
+  const onAll = (script: string): Promise<string[]> =>
+    Promise.all(all.map((host) => host.admin.succeedAsync(script)));
+
+  /** Waits until the matches of `pattern` in the output of `script` are exactly `expected`. */
+  async function shows(
+    host: Host,
+    script: string,
+    pattern: RegExp,
+    expected: readonly string[],
+  ): Promise<void> {
+    let text = '';
+    const matches = (): boolean => {
+      text = host.run(script).text;
+      return captures(text, pattern).join() === expected.toSorted().join();
+    };
+    await host.until(`${script} shows ${expected.join(', ')}`, matches, MAX_RECOVERY_MS).catch((cause) => {
+      throw new Error(`The last output was:\n${text}`, { cause });
+    });
+  }
+
+  /** Waits until the member lists, the hosts files and HAProxy have every host at its current address. Changes nothing. */
+  async function everythingIsCorrect(): Promise<void> {
+    for (const host of all) {
+      // The recipe omits the host's own name, which Debian maps to 127.0.1.1.
+      const lines = all.filter((other) => other !== host).map(({ name, address }) => `${address} ${name}`);
+      await shows(host, "sed -n '/BEGIN/,/END/p' /etc/hosts", /^([\d.]+)\s+(\S+)/gm, lines);
+      const members = all.map(({ name, address }) => `${name} ${address} alive`);
+      await shows(host, 'reeve members', /^(\S+) +([\d.]+):7946 +(\w+)/gm, members);
+    }
+    const servers = webs.map(({ name, address }) => `${name} ${address}`);
+    await shows(lb, 'cat /etc/haproxy/haproxy.cfg', /^\s*server (\S+) ([\d.]+):80/gm, servers);
+    const names = webs.map(({ name }) => name);
+    await shows(lb, 'curl -sS -m 2 localhost localhost', /^(.+)$/gm, names);
+  }
+
+  it('installs the package', async () => {
+    const [block = ''] = blocksOf('Install, run and test');
+    expect(block).toContain('\nsudo apt install');
+    await onAll(block.slice(block.indexOf('sudo apt install')));
+    expect(lb.succeed('command -v reeve node || true')).toBe('/usr/bin/reeve\n');
+  });
+
+  it('forms an encrypted cluster with one command per host, and adds the recipes', async () => {
+    const [form = '', members = '', hostsRecipe = '', haproxyRecipe = '', ...unused] =
+      blocksOf('Form a cluster');
+    const [init = '', joinCluster = '', ...unusedLines] = form.trim().split('\n');
+    expect([...unused, ...unusedLines]).toEqual([]);
+    const timed = (host: Host, line: string): string => {
+      const began = performance.now();
+      const text = host.admin.succeed(line);
+      console.info(
+        `${line.split(' ', 3).join(' ')} on ${host.name}: ${((performance.now() - began) / 1_000).toFixed(1)} s`,
+      );
+      return text;
+    };
+    const [token = ''] = /reeve1-[\w-]+/.exec(timed(lb, init)) ?? [];
+    for (const host of webs) timed(host, joinCluster.replace(TOKEN_PLACEHOLDER, token));
+    expect(captures(lb.admin.succeed(members), /^(\S+) .* alive/gm)).toEqual(['lb', 'web1', 'web2']);
+    expect(lb.succeed('reeve info')).toMatch(/encrypted = true/);
+    await onAll(hostsRecipe);
+    lb.admin.succeed(haproxyRecipe);
+    await everythingIsCorrect();
+  });
+
+  it('serves the instances of a service through DNS', async () => {
+    const block = blocksOf('Services and DNS').join('');
+    for (const text of await onAll(block)) expect(text).toMatch(/\sSRV\s+\d+ \d+ 9000 /);
+    const dig = /^dig .*/m.exec(block)?.[0] ?? '';
+    await shows(lb, dig, /\sSRV\s+\d+ \d+ 9000 (\w+)\./g, ['lb', 'web1', 'web2']);
+  });
+
+  it('recovers after every host has rebooted', async () => {
+    await Promise.all(all.map((host) => host.reboot()));
+    await everythingIsCorrect();
+  });
+
+  it('recovers from a power cut when the network returns late, and never lists a container bridge', async () => {
+    for (const host of all) host.succeed(SHORT_NETWORK_WAIT);
+    lab.hosts.web1.succeed(CONTAINER_BRIDGE);
+    for (const host of all) host.link('down');
+    await Promise.all(all.map((host) => host.cutPower()));
+    await Promise.all(all.map((host) => host.powerOn()));
+    for (const host of all) {
+      const hasStarted = (): boolean => host.succeed('journalctl -b -q _SYSTEMD_UNIT=reeve.service') !== '';
+      await host.until('systemd starts the agent without a network', hasStarted);
+    }
+    expect(lab.hosts.web1.succeed('hostname -I').trim()).toBe(BRIDGE_ADDRESS);
+    for (const host of all) host.link('up');
+    await everythingIsCorrect();
+    expect(lb.succeed('journalctl -b -u reeve')).not.toContain(BRIDGE_ADDRESS);
+  });
+
+  it('follows a host whose address changes', async () => {
+    await lab.hosts.web2.changeAddress('10.0.0.33');
+    await everythingIsCorrect();
+  });
+
+  it('keeps /etc/hosts in sync after the file has been replaced', async () => {
+    await onAll("sudo sed -i -e '/^10[.]/d' -e '1i 192.0.2.1 mine' /etc/hosts");
+    await everythingIsCorrect();
+    await lab.hosts.web2.changeAddress('10.0.0.34');
+    await everythingIsCorrect();
+    for (const host of all) expect(host.succeed('head -n 1 /etc/hosts')).toBe('192.0.2.1 mine\n');
+  });
+});
