@@ -10,12 +10,14 @@ const ROOT = join(import.meta.dirname, '../../..');
 /** Where `installBuild` puts the npm package. */
 export const NPM_PACKAGE = '/usr/lib/node_modules/reeve';
 
-/** Installs Node.js, dist/ and the unit, as npm and packaging/README.md do. This needs no release, and does not start the agent. */
+/** Installs Node.js, dist/ and the units, as npm and packaging/README.md do. This needs no release, and does not start the agent. */
 export function installBuild(host: Host): void {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   host.copy(process.execPath, '/usr/bin');
   for (const name of ['dist', 'handlers-examples', 'package.json']) host.copy(join(ROOT, name), NPM_PACKAGE);
-  host.copy(join(ROOT, 'packaging/reeve.service'), '/etc/systemd/system');
+  for (const unit of ['reeve.service', 'reeve-backoff.service']) {
+    host.copy(join(ROOT, 'packaging', unit), '/etc/systemd/system');
+  }
   host.succeed(
     `ln -s ${NPM_PACKAGE}/dist/bin/agent.js /usr/bin/reeve; mkdir /etc/reeve; systemctl daemon-reload`,
   );
