@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ENVIRONMENT, Shell } from './shell.ts';
+import { type CommandOutput, ENVIRONMENT, Shell } from './shell.ts';
 
 const MAX_WAIT_MS = 90_000;
 const MAX_CONSOLE_CHARACTERS = 4_000;
@@ -17,11 +17,12 @@ export interface Rack {
   readonly image: string;
 }
 
-/** A host whose PID 1 is systemd. The methods of `Shell` run as root, and work while the network is down. */
-export class Host extends Shell {
+/** A host whose PID 1 is systemd. Scripts run as root, also while the network is down. */
+export class Host {
   readonly name: string;
   /** A user who may use sudo without a password. Scripts start in /home/admin. */
   readonly admin: Shell;
+  readonly #root: Shell;
   readonly #rack: Rack;
   readonly #mac: string;
   #address = '';
@@ -30,7 +31,7 @@ export class Host extends Shell {
   #console = '';
 
   constructor(rack: Rack, name: string, number: number) {
-    super(name, () => [...enterHost(rack, name), 'env', 'HOME=/root']);
+    this.#root = new Shell(name, () => [...enterHost(rack, name), 'env', 'HOME=/root']);
     this.name = name;
     this.#rack = rack;
     this.#mac = `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`;
@@ -46,6 +47,18 @@ export class Host extends Shell {
   /** The address that DHCP assigns to eth0. */
   get address(): string {
     return this.#address;
+  }
+
+  run(script: string): CommandOutput {
+    return this.#root.run(script);
+  }
+
+  succeed(script: string): string {
+    return this.#root.succeed(script);
+  }
+
+  succeedAsync(script: string): Promise<string> {
+    return this.#root.succeedAsync(script);
   }
 
   /** Runs scripts as an existing user of the host. */
