@@ -172,4 +172,13 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     await everythingIsCorrect();
     for (const host of all) expect(host.succeed('head -n 1 /etc/hosts')).toBe('192.0.2.1 mine\n');
   });
+
+  it('keeps a host out after reeve leave, until it joins again', async () => {
+    const { web2 } = lab.hosts;
+    web2.succeed('reeve leave; while systemctl --quiet is-active reeve; do sleep 0.1; done');
+    web2.succeed('systemctl start reeve; sleep 3');
+    expect(web2.succeed('reeve members').trim().split('\n')).toHaveLength(1);
+    web2.succeed(`reeve join ${lb.succeed('reeve token -q')}`);
+    await everythingIsCorrect();
+  });
 });

@@ -56,7 +56,9 @@ export async function planSetup(host: Host, agent: AgentState | undefined, wish:
   const after = { ...before };
   if (usesKeyring && configured === '') after['keyring_file'] = keyringPath;
   if (token !== undefined && token.label !== config.label) after['label'] = token.label;
-  const seeds = token?.addresses.map(hostPort) ?? [];
+  // The command itself joins the service, which then remembers its peers. Seeds would undo a later `reeve leave`.
+  const remembersPeers = launch.isService && config.values.state_dir !== '';
+  const seeds = remembersPeers ? [] : (token?.addresses.map(hostPort) ?? []);
   // A member keeps its seeds, because new seeds would need a restart, and the agent remembers its peers anyway.
   if (!isEncrypted && seeds.some((seed) => !config.values.retry_join.includes(seed))) {
     after['retry_join'] = [...new Set([...seeds, ...((before['retry_join'] as string[] | null) ?? [])])];
