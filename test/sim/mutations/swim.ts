@@ -47,7 +47,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a name may always move to another address',
     file: 'src/swim/members/evaluate-claims.ts',
-    from: "if (moved && !mayMove(known, local, now)) return { type: 'conflict' };",
+    from: "if (moved && !claim.bootstrap && !mayMove(known, local, now)) return { type: 'conflict' };",
     to: '',
   },
   {

@@ -51,7 +51,7 @@ describe('a single file in ReadWritePaths', () => {
     bind.mockRejectedValueOnce(new Error('Unknown command verb bind'));
     file.version = 'a';
     await vi.advanceTimersByTimeAsync(5_000);
-    expect(files.problems()[0]?.next).toContain('systemctl restart reeve');
+    expect(files.problems()[0]?.next).toContain('reeve restart -service');
     expect(log).toHaveBeenCalledExactlyOnceWith('WARN', expect.stringContaining('Unknown command verb'));
     await vi.advanceTimersByTimeAsync(10_000);
     expect(files.problems()).toEqual([]);
