@@ -6,6 +6,7 @@ import {
   discard,
   giveTo,
   type InputEnds,
+  nameOf,
   type OutputEnds,
   openInput,
   openOutput,
@@ -22,6 +23,8 @@ export interface StartedProgram {
   readonly group: number | undefined;
   /** The program's output streams: either stdout and stderr, or one stream that carries both. */
   readonly outputs: readonly Readable[];
+  /** The names of the output pipes in `/proc/PID/fd`. Empty if the outputs are sockets. */
+  readonly pipes: readonly string[];
   /** The program's standard input. Undefined unless the input stays open during the run. */
   readonly input: Writable | undefined;
 }
@@ -97,8 +100,9 @@ function pipeChannels(
       try {
         for (const pipe of outputPipes) outputs.push(openOutput(pipe));
         const [stdout, stderr = stdout] = outputs.map(({ writer }) => writer);
+        const pipes = outputPipes.map(nameOf);
         const child = spawnDetached(launch, [input.reader, stdout, stderr]);
-        return { ...watch(child, launch), outputs: outputs.map(outputStream), input: input.writer };
+        return { ...watch(child, launch), outputs: outputs.map(outputStream), pipes, input: input.writer };
       } catch (error) {
         for (const { reader } of outputs) closeSync(reader);
         throw error;
@@ -138,6 +142,7 @@ function socketChannels(input: Uint8Array | undefined): Channels {
       return {
         ...watch(child, launch),
         outputs: [stdout, stderr].filter((stream) => stream !== null),
+        pipes: [],
         input: input === undefined ? (stdin ?? undefined) : undefined,
       };
     },

@@ -1,5 +1,7 @@
+import { userInfo } from 'node:os';
 import type { ClusterEvent } from '../events/event.ts';
 import { exactTimeOf } from '../events/event.ts';
+import { seen } from '../system/open-files.ts';
 import type { Environment } from '../system/programs.ts';
 import type { EnvironmentRule, ProgramUser } from './spec.ts';
 
@@ -65,6 +67,27 @@ export function supervisedEnvironment(
   for (const [name, value] of [...rule.set, ...selfVariables(self), ...about])
     variables[name] = passable(value);
   return variables;
+}
+
+/**
+ * Builds the environment of a job, which always has HOME, USER and LOGNAME. If no other source sets one of these
+ * variables, it describes the agent's user.
+ */
+export function jobEnvironment(
+  source: EnvironmentSource,
+  variables: SupervisedVariables,
+): ProgramEnvironment {
+  const environment = { ...supervisedEnvironment(source, variables) };
+  const missing = (['HOME', 'USER', 'LOGNAME'] as const).filter(
+    (name) => !environment[name] && !variables.rule.set.has(name),
+  );
+  if (missing.length === 0) return environment;
+  // A container may run with a user ID that has no account.
+  const account = seen(() => userInfo(), undefined);
+  const user = variables.user?.name ?? account?.username ?? String(process.getuid?.());
+  const home = (variables.user?.home ?? account?.homedir) || '/';
+  for (const name of missing) environment[name] = name === 'HOME' ? home : user;
+  return environment;
 }
 
 /** The variables that Serf sets to describe this node. */

@@ -2,6 +2,7 @@ import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../base/bytes.ts';
 import { type GroupTermination, terminateGroup } from '../system/groups.ts';
 import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
+import { terminateTree } from '../system/process-tree.ts';
 import { MAX_EXIT_DELAY_MS, startProgramTimeout } from '../system/program-timeout.ts';
 import type { ProgramExit } from '../system/programs.ts';
 import { yieldToEventLoop } from '../system/time-slices.ts';
@@ -28,6 +29,8 @@ export interface ScriptResult {
   /** True if the script exited, but one of its background processes still holds the script's output open. */
   readonly outputHeld: boolean;
   readonly tookMs: number;
+  /** The processes that were still running after KILL. Only set for a script with `marks`. */
+  readonly survivors?: readonly number[];
 }
 
 export interface ScriptOptions {
@@ -36,6 +39,11 @@ export interface ScriptOptions {
   /** Milliseconds; 0 means no timeout. */
   readonly timeoutMs: number;
   readonly termGraceMs: number;
+  /**
+   * Entries of the environment, as `NAME=value`, that together identify the processes of this run. With marks, termination
+   * also reaches other process groups and sessions.
+   */
+  readonly marks?: readonly string[];
   /** Called once if the run takes longer than one second. */
   readonly onSlow?: (() => void) | undefined;
   /** Receives stdout as it arrives. The bytes are valid only during the call. */
@@ -65,6 +73,7 @@ export class ScriptProcess {
   #why: ScriptResult['why'] = 'finished';
   #settled = false;
   #ending: GroupTermination | undefined;
+  #survivors: readonly number[] = [];
 
   constructor(options: ScriptOptions) {
     this.#options = options;
@@ -158,8 +167,18 @@ export class ScriptProcess {
       return;
     }
     this.#why = why;
-    this.#ending = terminateGroup(group, graceMs);
+    this.#ending = this.#terminate(group, program.pipes, graceMs);
     void this.#ending.gone.then(() => within(MAX_EXIT_DELAY_MS, program.exited)).then(() => this.#finish());
+  }
+
+  #terminate(group: number, pipes: readonly string[], graceMs: number): GroupTermination {
+    const { marks } = this.#options;
+    if (marks === undefined) return terminateGroup(group, graceMs);
+    const ending = terminateTree(group, graceMs, { variables: marks, pipes });
+    void ending.gone.then((isGone) => {
+      if (!isGone) this.#survivors = ending.survivors();
+    });
+    return ending;
   }
 
   #finish(): void {
@@ -180,6 +199,7 @@ export class ScriptProcess {
       outputBytes: out?.total ?? 0,
       errors: errors?.bytes() ?? NO_BYTES,
       outputHeld,
+      ...(this.#survivors.length > 0 && { survivors: this.#survivors }),
       tookMs: performance.now() - this.#startedAt,
     });
   }

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { codeOf } from './errors.ts';
-import { MAX_PROCESSES, processIds, seen } from './open-files.ts';
+import { MAX_PROCESSES, processIds } from './open-files.ts';
+import { statusOf } from './processes.ts';
 import { startTimer } from './timers.ts';
 
 /**
@@ -37,11 +37,9 @@ export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
 
 /** Reads a process's state from `/proc`. Returns undefined if the process does not exist or is in another group. */
 function stateInGroup(pid: number, group: number): 'running' | 'zombie' | undefined {
-  const stat = seen(() => readFileSync(`/proc/${pid}/stat`, 'latin1'), '');
-  // The fields follow the program's name, which is in parentheses and may contain spaces. See proc(5).
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  if (Number(fields[2]) !== group) return undefined;
-  return fields[0] === 'Z' && fields[17] === '1' ? 'zombie' : 'running';
+  const status = statusOf(pid);
+  if (status?.group !== group) return undefined;
+  return status.hasExited ? 'zombie' : 'running';
 }
 
 /**
@@ -75,19 +73,31 @@ export interface GroupTermination {
 
 /** Sends TERM to every process in a group, then KILL to the processes that remain after the grace period. */
 export function terminateGroup(pid: number, graceMs: number): GroupTermination {
+  return terminate(
+    { signal: (signal) => void signalGroup(pid, signal), isRunning: runningTest(pid) },
+    graceMs,
+  );
+}
+
+export interface ProcessSet {
+  signal(signal: NodeJS.Signals): void;
+  isRunning(): boolean;
+}
+
+/** Sends TERM to the processes. After the grace period, repeats KILL until the processes have exited. */
+export function terminate(processes: ProcessSet, graceMs: number): GroupTermination {
   let killAt = performance.now() + graceMs;
   let giveUpAt = Number.POSITIVE_INFINITY;
-  signalGroup(pid, 'SIGTERM');
-  const isRunning = runningTest(pid);
+  processes.signal('SIGTERM');
   const gone = new Promise<boolean>((resolve) => {
     const poll = (): void => {
       const now = performance.now();
-      if (!isRunning()) resolve(true);
+      if (!processes.isRunning()) resolve(true);
       else if (now >= giveUpAt) resolve(false);
       else {
-        if (now >= killAt && giveUpAt === Number.POSITIVE_INFINITY) {
-          signalGroup(pid, 'SIGKILL');
-          giveUpAt = now + KILL_WAIT_MS;
+        if (now >= killAt) {
+          processes.signal('SIGKILL');
+          giveUpAt = Math.min(giveUpAt, now + KILL_WAIT_MS);
         }
         startTimer(poll, POLL_INTERVAL_MS);
       }

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { chownSync, closeSync, constants, openSync, writeSync } from 'node:fs';
+import { chownSync, closeSync, constants, openSync, readlinkSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { codeOf } from './errors.ts';
@@ -154,6 +154,11 @@ export async function openOutputPair(): Promise<readonly OutputEnds[] | undefine
     for (const { reader, writer } of outputs) for (const fd of [reader, writer]) closeSync(fd);
     return undefined;
   }
+}
+
+/** Returns the name that `/proc/PID/fd` shows for the pipe, such as `pipe:[4711]`. */
+export function nameOf(pipe: Pipe): string {
+  return readlinkSync(pathOf(pipe));
 }
 
 function pathOf(pipe: Pipe): string {

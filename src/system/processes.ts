@@ -22,18 +22,31 @@ export function commandOf(pid: number): string | undefined {
   return script === undefined ? name : `${name} ${basename(script)}`;
 }
 
-/**
- * Reads a process's entry in `/proc`. Returns undefined if the process is not visible. `startTicks` is the time at
- * which the process started, counted from boot.
- */
-export function statusOf(
-  pid: number,
-): { readonly isZombie: boolean; readonly parent: number; readonly startTicks: string } | undefined {
+export interface ProcessStatus {
+  readonly isZombie: boolean;
+  /** True if all threads have exited. A zombie can have running threads. */
+  readonly hasExited: boolean;
+  readonly parent: number;
+  readonly group: number;
+  readonly session: number;
+  /** The time at which the process started, counted from boot. */
+  readonly startTicks: string;
+}
+
+/** Reads a process's entry in `/proc`. Returns undefined if the process is not visible. */
+export function statusOf(pid: number): ProcessStatus | undefined {
   const stat = readOrEmpty(`/proc/${pid}/stat`);
   if (stat === '') return undefined;
   // The fields follow the program's name, which is in parentheses and may contain spaces. See proc(5).
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return { isZombie: fields[0] === 'Z', parent: Number(fields[1]), startTicks: fields[19] ?? '' };
+  return {
+    isZombie: fields[0] === 'Z',
+    hasExited: fields[0] === 'Z' && fields[17] === '1',
+    parent: Number(fields[1]),
+    group: Number(fields[2]),
+    session: Number(fields[3]),
+    startTicks: fields[19] ?? '',
+  };
 }
 
 /** Length of a clock tick in `/proc`, which is the same on every Linux system. */

@@ -4,18 +4,18 @@ import { JOB_ID_VARIABLE, type JobRequest } from '../../api/jobs.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { ChannelPool } from '../../process/channels.ts';
-import { supervisedEnvironment } from '../../process/environment.ts';
+import { jobEnvironment } from '../../process/environment.ts';
 import type { RunHistory } from '../../process/history.ts';
 import { plainOutcome } from '../../process/outcome.ts';
 import { failureText, outcomeOf } from '../../process/program.ts';
 import { withSandboxAdvice } from '../../process/sandbox.ts';
 import { ScriptProcess, type ScriptResult } from '../../process/script.ts';
 import { type SpawnSpec, supervisedLaunch } from '../../process/spawn-spec.ts';
-import { terminateGroup } from '../../system/groups.ts';
 import { seen } from '../../system/open-files.ts';
 import type { JobSpec } from '../config.ts';
 import type { RunningScript, ScriptEnd } from '../core/target/parts.ts';
 import { identityOfProcess, readBootId } from './host-identity.ts';
+import { marksOf, terminateOrphan } from './marks.ts';
 import { JobOutput } from './output.ts';
 import { runFileName } from './store.ts';
 import type { JobSystem } from './system.ts';
@@ -90,7 +90,11 @@ export class JobScripts implements JobSystem {
     const run = async (): Promise<ScriptEnd> => {
       const launch = this.#launchOf(spec, request);
       const channels = await this.#pool.acquire(input, launch);
-      const limits = { timeoutMs: spec.timeoutMs, termGraceMs: spec.stopGraceMs };
+      const limits = {
+        timeoutMs: spec.timeoutMs,
+        termGraceMs: spec.stopGraceMs,
+        marks: marksOf(launch.environment),
+      };
       script = new ScriptProcess({ channels, launch, ...limits, onOutput: (bytes) => output.push(bytes) });
       this.#rememberProcess(request.id, script.group);
       if (isStopped) stop();
@@ -121,7 +125,7 @@ export class JobScripts implements JobSystem {
     const identity = seen(() => readFileSync(this.#pidFileOf(id), 'utf8'), '');
     const pid = Number.parseInt(identity, 10);
     if (!(pid > 1) || identityOfProcess(pid) !== identity) return undefined;
-    return { pid, stop: () => void terminateGroup(pid, ORPHAN_GRACE_MS) };
+    return { pid, stop: () => terminateOrphan(pid, ORPHAN_GRACE_MS) };
   }
 
   beginShutdown(): void {
@@ -139,7 +143,7 @@ export class JobScripts implements JobSystem {
       REEVE_JOB_ROUND: String(round),
     });
     const source = { inherited: this.#host.env, self: this.#host.cluster.localMember() };
-    const environment = supervisedEnvironment(source, {
+    const environment = jobEnvironment(source, {
       rule: spec.environment,
       user: spec.user,
       about,
@@ -167,7 +171,8 @@ export class JobScripts implements JobSystem {
   }
 }
 
-function endOf({ why, exit }: ScriptResult): Pick<ScriptEnd, 'how' | 'exitCode'> {
-  if (why !== 'finished') return { how: why === 'timeout' ? 'timed-out' : 'stopped' };
+function endOf({ why, exit, survivors }: ScriptResult): Pick<ScriptEnd, 'how' | 'exitCode' | 'survivors'> {
+  if (why !== 'finished')
+    return { how: why === 'timeout' ? 'timed-out' : 'stopped', ...(survivors && { survivors }) };
   return exit.type === 'code' ? { how: 'exited', exitCode: exit.code } : { how: 'signalled' };
 }

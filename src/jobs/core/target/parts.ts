@@ -32,6 +32,8 @@ export interface ScriptEnd extends ScriptOutput {
   /** `stopped` follows a call of `RunningScript.stop`. `signalled` means that another process killed the script. */
   readonly how: 'exited' | 'signalled' | 'timed-out' | 'stopped';
   readonly exitCode?: number;
+  /** The processes of the job that are still running, although the agent has tried to terminate the job. */
+  readonly survivors?: readonly number[];
   /**
    * Explains a failure, or adds a note to a success. The text is public, so it must not contain the script's output.
    */

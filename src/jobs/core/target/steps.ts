@@ -25,6 +25,9 @@ export const CANCELLED = 'the run was cancelled before the job started';
 
 /** The exit codes of a shell whose command was killed by HUP, KILL or TERM, as happens when the host shuts down. */
 const SHUTDOWN_EXIT_CODES: readonly number[] = [129, 137, 143];
+/** With this exit code, a reboot job reports that the host does not need a reboot. */
+const NO_REBOOT_EXIT_CODE = 99;
+const MAX_LISTED_PROCESSES = 10;
 
 export function applyStep(before: Attempt, step: Step, clocks: HostClocks, isDrained: boolean): Attempt {
   const wallTime = clocks.wallClock();
@@ -95,25 +98,35 @@ export function afterScript(attempt: Attempt, end: ScriptEnd, stoppedBy: StopCau
 
 function stateAfterScript(
   { rules }: Attempt,
-  { how, exitCode = -1, reason }: ScriptEnd,
+  { how, exitCode = -1, reason, survivors = [] }: ScriptEnd,
   stoppedBy: StopCause | undefined,
 ): Step {
-  if (how === 'timed-out') {
-    return {
-      state: 'timed-out',
-      reason: `terminated after its timeout of ${formatDuration(rules.timeoutMs)}`,
-    };
-  }
+  const ended = (cause: string): string => terminationText(cause, survivors);
+  if (how === 'timed-out')
+    return { state: 'timed-out', reason: ended(`after its timeout of ${formatDuration(rules.timeoutMs)}`) };
   if (how === 'stopped' && stoppedBy === 'cancel') {
-    return { state: 'failed', reason: 'terminated because the run was cancelled' };
+    return { state: 'failed', reason: ended('because the run was cancelled') };
   }
   if (rules.reboot && (how !== 'exited' || SHUTDOWN_EXIT_CODES.includes(exitCode)))
     return { state: 'rebooting' };
-  if (how === 'stopped') return { state: 'failed', reason: 'terminated because the agent stopped' };
+  if (how === 'stopped') return { state: 'failed', reason: ended('because the agent stopped') };
+  if (rules.reboot && exitCode === NO_REBOOT_EXIT_CODE)
+    return {
+      state: 'checking',
+      attempt: { outcome: { state: 'succeeded', reason: 'no reboot was needed' } },
+    };
   if (exitCode !== 0) return { state: 'failed', reason };
   if (!rules.reboot && !rules.drain) return { state: 'succeeded', reason };
   const outcome: Outcome = { state: 'succeeded', ...(reason !== undefined && { reason }) };
   return { state: rules.reboot ? 'rebooting' : 'checking', attempt: { outcome } };
+}
+
+/** Says "terminated" only if no process of the job is left. */
+function terminationText(cause: string, survivors: readonly number[]): string {
+  if (survivors.length === 0) return `terminated ${cause}`;
+  const more = survivors.length > MAX_LISTED_PROCESSES ? ' and others' : '';
+  const pids = `${survivors.slice(0, MAX_LISTED_PROCESSES).join(', ')}${more}`;
+  return `signalled ${cause}, but the job is still running (PID ${pids}); kill its processes on the host before you run the job again`;
 }
 
 /** Appends a note for the operator to the reason of a result. */
