@@ -50,7 +50,7 @@ export function statusOf(pid: number): ProcessStatus | undefined {
 }
 
 /** Length of a clock tick in `/proc`, which is the same on every Linux system. */
-const TICK_MS = 10;
+export const TICK_MS = 10;
 
 /** Returns the wall-clock time at which a process started. Undefined if the process is not visible. */
 export function startedAt(pid: number): number | undefined {

@@ -44,7 +44,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a restart of the agent counts as the reboot of a job',
     jobInvariant: 'true-results',
     file: `${TARGET}/steps.ts`,
-    from: 'currentBootId !== bootId',
+    from: 'hasRebooted(before, currentBootId)',
     to: 'true',
   },
   {

@@ -5,6 +5,7 @@ import type { Millis } from '../../../base/machine.ts';
 import type { Settled } from '../link.ts';
 import { EMPTY_INPUT_DIGEST, requestProblem } from './admission.ts';
 import { AttemptWriter, REVISION_STEP } from './attempt-writer.ts';
+import { storedBoot } from './boot.ts';
 import type { Cancel, DrainWait, RunningScript, ScriptOutput, TargetParts } from './parts.ts';
 import type { RunTable } from './run-table.ts';
 import {
@@ -186,8 +187,7 @@ export class Execution {
     if (now >= this.#deadline) {
       this.#advance(now, givingUp('not-started', 'the host could not start the job in time; resume the run'));
     } else if (this.#input !== undefined) {
-      const bootId = parts.bootId();
-      this.#advance(now, { state: 'running', attempt: bootId === undefined ? {} : { bootId } });
+      this.#advance(now, { state: 'running', attempt: storedBoot(parts.bootId()) });
     } else {
       const read: Settled<Uint8Array> = (at, input) => {
         const problem = input instanceof CodedError ? input.message : requestProblem(this.request, input);

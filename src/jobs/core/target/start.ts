@@ -4,6 +4,7 @@ import type { Millis } from '../../../base/machine.ts';
 import { isBefore, type JobMessage, type MemberState } from '../messages.ts';
 import { conflictOf, isDecided, isDue, laterRun, requestProblem, reuseProblem } from './admission.ts';
 import { REVISION_STEP } from './attempt-writer.ts';
+import { storedBoot } from './boot.ts';
 import { lastFailure } from './earlier-round.ts';
 import { Execution, type ExecutionContext } from './execution.ts';
 import {
@@ -175,7 +176,7 @@ class StartRequest {
       wasDrained: rules.drain && parts.drain.isDrained(),
       acceptedAt,
       deadline: acceptedAt + limitOf(state, limits),
-      ...(bootId !== undefined && { bootId }),
+      ...storedBoot(bootId),
       ...(earlier !== undefined && { earlier }),
     };
   }

@@ -3,6 +3,7 @@ import { encodeBase64 } from '../../../base/base64.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
 import { MAX_INLINE_OUTPUT_BYTES } from '../messages.ts';
+import { hasRebooted } from './boot.ts';
 import type { ScriptEnd } from './parts.ts';
 import type { Attempt, JobRules, Outcome, RunFiles } from './stored.ts';
 import { type HostClocks, limitOf } from './time-limits.ts';
@@ -26,7 +27,7 @@ export const CANCELLED = 'the run was cancelled before the job started';
 /** The exit codes of a shell whose command was killed by HUP, KILL or TERM, as happens when the host shuts down. */
 const SHUTDOWN_EXIT_CODES: readonly number[] = [129, 137, 143];
 /** With this exit code, a reboot job reports that the host does not need a reboot. */
-const NO_REBOOT_EXIT_CODE = 99;
+export const NO_REBOOT_EXIT_CODE = 99;
 const MAX_LISTED_PROCESSES = 10;
 
 export function applyStep(before: Attempt, step: Step, clocks: HostClocks, isDrained: boolean): Attempt {
@@ -152,12 +153,14 @@ export function missedReboot({ rules, isInterrupted }: Attempt): Step {
 
 /** Returns the step to take after the agent has started, or undefined if the run continues in its stored state. */
 export function afterAgentStart(
-  { record: { state }, rules, bootId }: Attempt,
+  before: Attempt,
   currentBootId: string | undefined,
   orphanPid: number | undefined,
 ): Step | undefined {
+  const { rules } = before;
+  const { state } = before.record;
   if (state !== 'running' && state !== 'rebooting') return undefined;
-  if (rules.reboot && currentBootId !== undefined && currentBootId !== bootId) return { state: 'checking' };
+  if (rules.reboot && hasRebooted(before, currentBootId)) return { state: 'checking' };
   if (state === 'rebooting') return undefined;
   const attempt = { isInterrupted: true };
   // During a shutdown, a service manager may start the agent once more before the host goes down.

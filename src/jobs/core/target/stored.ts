@@ -37,6 +37,8 @@ const ATTEMPT = s.object({
   rebootByUptime: s.optional(s.number),
   /** The host's boot ID at the time when the script started. A reboot job waits for this ID to change. */
   bootId: s.optional(s.text),
+  /** The uptime at which PID 1 had started. In a container, a reboot may change only this value. */
+  initStartMs: s.optional(s.number),
   /** True if the agent exited while the script was running. The script may have survived the agent. */
   isInterrupted: s.optional(s.flag),
   /** The result that the target reports when the state `returning` ends. */
