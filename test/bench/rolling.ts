@@ -1,5 +1,6 @@
+import { blocksUnder } from '../support/guides.ts';
 import { HAPROXY_BIN } from '../support/interop.ts';
-import { BROKEN_RELEASE, guideBlocks, RollingSite } from '../support/load-balancer/rolling-site.ts';
+import { BROKEN_RELEASE, RollingSite } from '../support/load-balancer/rolling-site.ts';
 
 /**
  * Runs the rolling deploy of docs/rolling-deploy.md behind HAProxy, and counts the lost requests. Then deploys a broken
@@ -12,7 +13,7 @@ const RATE = Number(process.env['RATE'] ?? 100);
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 const webs = Array.from({ length: HOSTS }, (_, index) => `web${index + 1}`);
-const deploy = guideBlocks('rolling-deploy', 'sh')[1]?.trim().split('\n').at(-1) ?? '';
+const deploy = blocksUnder('docs/rolling-deploy.md', '## 2. Deploy', 'sh')[0].trim().split('\n').at(-1) ?? '';
 const RUNS = [
   { name: 'Working', command: deploy, release: 'v42', status: 0, updated: HOSTS },
   {

@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { NO_MOUNTS } from '../host/mounts.ts';
-import { BALANCER, Site, type SiteOptions } from './site.ts';
+import { blocksUnder } from '../guides.ts';
+import { BALANCER, Site, type SiteOptions, WEB_PORT } from './site.ts';
 
-/** A site that follows the guides for a rolling deploy and a rolling reboot, with a client that counts lost requests. */
+/** The benchmark's site, which follows the guide for a rolling deploy. Its hosts are processes, so it can have more hosts than a lab. */
 
 const ROOT = join(import.meta.dirname, '../../..');
 /** The web servers of this release respond with the status 500. */
@@ -20,44 +19,22 @@ const HAPROXY_DEFAULTS = ['retries 0', 'timeout connect 9s', 'timeout server 9s'
 /** The failure detection of this profile tolerates a busy machine. */
 const PROFILE = { profile: 'lan' };
 
-/** Returns the words that start a program in its own mount namespace, in which the boot ID comes from a file. */
-function withBootId(file: string): readonly string[] {
-  const script = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"';
-  return ['unshare', '--mount', 'sh', '-c', script, file];
-}
+const declared = (language: string): string =>
+  blocksUnder('docs/rolling-deploy.md', '## 1. Declare the job', language)[0];
 
-/** The code blocks of a guide that are in the given language. */
-export function guideBlocks(guide: 'rolling-deploy' | 'rolling-reboot', language: string): string[] {
-  const page = readFileSync(join(ROOT, `docs/${guide}.md`), 'utf8');
-  return [...page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].flatMap(([, found, block = '']) =>
-    found === language ? [block] : [],
-  );
-}
-
-interface HostConfig {
-  readonly checks?: object;
-  readonly jobs: Readonly<Record<string, object>>;
-}
-
-export interface RollingOptions
-  extends Pick<SiteOptions, 'webs' | 'haproxy' | 'loopback' | 'rate' | 'usesSocket' | 'waitsForReload'> {
-  /** Fields that replace those of the guides in each job. */
-  readonly jobFields?: object;
-}
+export type RollingOptions = Pick<SiteOptions, 'webs' | 'haproxy' | 'loopback' | 'rate' | 'usesSocket'>;
 
 export class RollingSite {
   readonly site: Site;
   readonly #options: RollingOptions;
-  /** The pending restarts of web servers and agents. */
+  /** The pending restarts of web servers. */
   readonly #restarts: Promise<void>[] = [];
   #isClosed = false;
 
   /** Starts the site, and resolves when the client has received answers. */
   static async open(options: RollingOptions): Promise<RollingSite> {
-    const agentPrefix = (host: string): readonly string[] =>
-      host === BALANCER || NO_MOUNTS !== undefined ? [] : withBootId(rolling.#path(host, 'boot_id'));
-    const site = await Site.open({ ...options, server: 'check', defaults: HAPROXY_DEFAULTS, agentPrefix });
-    const rolling: RollingSite = new RollingSite(site, options);
+    const site = await Site.open({ ...options, server: 'check', defaults: HAPROXY_DEFAULTS });
+    const rolling = new RollingSite(site, options);
     try {
       await rolling.#start();
       return rolling;
@@ -72,10 +49,10 @@ export class RollingSite {
     this.#options = options;
   }
 
-  /** Runs shell commands against the agent of a host, and stops at the first command that fails. */
-  async run(commands: string, host = BALANCER): Promise<{ status: number; output: string }> {
+  /** Runs shell commands against the balancer's agent, and stops at the first command that fails. */
+  async run(commands: string): Promise<{ status: number; output: string }> {
     const reeve = `reeve() { '${process.execPath}' '${join(ROOT, 'dist/bin/agent.js')}' "$@"; }`;
-    const env = { ...process.env, REEVE_RPC_ADDR: `unix:${this.site.socket(host)}` };
+    const env = { ...process.env, REEVE_RPC_ADDR: `unix:${this.site.socket(BALANCER)}` };
     const shell = spawn('sh', ['-ec', `exec 2>&1\n${reeve}\n${commands}`], {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -96,7 +73,7 @@ export class RollingSite {
   }
 
   /** Waits until each of these hosts has answered a new request with this release. */
-  untilServing(hosts: readonly string[], release: string): Promise<number> {
+  #untilServing(hosts: readonly string[], release: string): Promise<number> {
     const known = this.site.asked.length;
     return this.site.until(`${hosts.join(', ')} serve ${release}`, () => {
       const answers = new Set(this.site.asked.slice(known).map(({ by }) => by));
@@ -117,7 +94,7 @@ export class RollingSite {
     for (const host of webs) this.#install(host);
     await Promise.all(webs.map((host) => this.#startWeb(host)));
     await site.untilAlive(BALANCER, 1);
-    for (const host of webs) this.#boot(host);
+    for (const host of webs) this.#startAgent(host);
     for (const host of webs) await site.untilAlive(host, webs.length + 1);
     await site.until('the file lists all hosts, and all checks pass', async () => {
       const [renderer] = await site.rpc(BALANCER, (client) => client.renderers());
@@ -128,7 +105,7 @@ export class RollingSite {
     });
     await site.startBalancer();
     site.startLoad();
-    await this.untilServing(webs, FIRST_RELEASE);
+    await this.#untilServing(webs, FIRST_RELEASE);
   }
 
   #path(host: string, name: string): string {
@@ -140,7 +117,7 @@ export class RollingSite {
     return block
       .replaceAll('/etc/reeve/', `${this.#path(host, '')}/`)
       .replaceAll('/srv/app', this.#path(host, 'app'))
-      .replaceAll('127.0.0.1', this.site.net.address(host))
+      .replaceAll('127.0.0.1', `${this.site.net.address(host)}:${WEB_PORT}`)
       .replaceAll('systemctl', this.#path(host, 'service-manager'));
   }
 
@@ -148,18 +125,10 @@ export class RollingSite {
     for (const release of RELEASES)
       mkdirSync(this.#path(host, `app/releases/${release}`), { recursive: true });
     symlinkSync(`releases/${FIRST_RELEASE}`, this.#path(host, 'app/current'));
-    const [script = ''] = guideBlocks('rolling-deploy', 'sh');
-    writeFileSync(this.#path(host, 'deploy.sh'), this.#adapted(host, script), { mode: 0o755 });
-    // The stand-in only kills processes, and this class starts them again. As with a systemd service of the type
+    writeFileSync(this.#path(host, 'deploy.sh'), this.#adapted(host, declared('sh')), { mode: 0o755 });
+    // The stand-in only kills the web server, and this class starts it again. As with a systemd service of the type
     // `simple`, a restart therefore returns before the web server listens.
-    const standIn = `#!/bin/sh
-cd '${this.#path(host, '')}'
-case $* in
-  'restart app') kill -KILL $(cat web.pid) ;;
-  reboot) kill -KILL $(cat web.pid agent.pid) ;;
-  *) exit 1 ;;
-esac
-`;
+    const standIn = `#!/bin/sh\nkill -KILL $(cat '${this.#path(host, 'web.pid')}')\n`;
     writeFileSync(this.#path(host, 'service-manager'), standIn, { mode: 0o755 });
   }
 
@@ -172,24 +141,10 @@ esac
     });
   }
 
-  /** Starts the agent with a new boot ID, and does so again whenever the agent is killed. */
-  #boot(host: string): void {
-    const configOf = (guide: Parameters<typeof guideBlocks>[0]): HostConfig =>
-      JSON.parse(this.#adapted(host, guideBlocks(guide, 'json')[0] ?? ''));
-    const { checks, jobs } = configOf('rolling-deploy');
-    const declared = Object.entries({
-      ...jobs,
-      ...configOf('rolling-reboot').jobs,
-      // A test uses this job to see a broken release fail quickly.
-      'quick-deploy': { ...jobs['deploy'], checks_timeout: '2s' },
-    }).map(([name, job]) => [name, { ...job, ...this.#options.jobFields }]);
-    const config = { checks, jobs: Object.fromEntries(declared), state_dir: this.#path(host, 'state') };
-    writeFileSync(this.#path(host, 'boot_id'), `${randomUUID()}\n`);
-    this.site.startAgent(host, 'web', { ...config, ...PROFILE });
-    const agent = this.site.agent(host);
-    writeFileSync(this.#path(host, 'agent.pid'), `${agent?.pid}\n`);
-    agent?.once('exit', (_code, signal) => {
-      if (!this.#isClosed && signal === 'SIGKILL') this.#boot(host);
-    });
+  #startAgent(host: string): void {
+    const { checks, jobs } = JSON.parse(this.#adapted(host, declared('json')));
+    // With this job, a broken release fails quickly.
+    jobs['quick-deploy'] = { ...jobs.deploy, checks_timeout: '2s' };
+    this.site.startAgent(host, 'web', { checks, jobs, state_dir: this.#path(host, 'state'), ...PROFILE });
   }
 }

@@ -17,7 +17,7 @@ import { type HostNetwork, loopbackNetwork, NO_NAMESPACES, namespaceNetwork } fr
 /** A small site: web servers, a load balancer before them, a client, and an agent on each host but the client's. */
 
 const AGENT = join(import.meta.dirname, '../../../dist/bin/agent.js');
-const WEB_PORT = 8080;
+export const WEB_PORT = 8080;
 const FRONT_PORT = 8000;
 export const BALANCER = 'lb';
 const CLIENT = 'client';
@@ -37,10 +37,6 @@ export interface SiteOptions {
   readonly usesSocket?: boolean;
   /** Lines to append to the `defaults` section of HAProxy's configuration. */
   readonly defaults?: readonly string[];
-  /** True if the reload command waits until HAProxy has loaded the file and its old workers have exited. */
-  readonly waitsForReload?: boolean;
-  /** Returns the words that go before the command line of a host's agent. */
-  readonly agentPrefix?: (host: string) => readonly string[];
 }
 
 /** One request as the client measured it; times in milliseconds since the epoch. */
@@ -96,7 +92,7 @@ export class Site {
       baseConfig(this.folder) + (options.defaults ?? []).map((line) => `    ${line}\n`).join(''),
     );
     const reload = join(this.folder, 'reload.sh');
-    writeFileSync(reload, reloadScript(this.folder, options.waitsForReload === true));
+    writeFileSync(reload, reloadScript(this.folder));
     const settings = {
       bind: `${net.address(BALANCER)}:${FRONT_PORT}`,
       server: options.server,
@@ -132,7 +128,6 @@ export class Site {
     writeFileSync(file, JSON.stringify(config));
     const words = [`-node=${host}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-log-level=INFO'];
     const child = this.#spawn(host, [
-      ...(this.#options.agentPrefix?.(host) ?? []),
       process.execPath,
       program,
       'run',
@@ -196,7 +191,6 @@ export class Site {
       output = (output + chunk.toString()).slice(-10_000);
       if (!chunk.includes('Loading success')) return;
       this.#loadedAt = Date.now();
-      if (existsSync(this.folder)) writeFileSync(join(this.folder, 'loaded'), '');
     });
     child.once('exit', (code, signal) => {
       if (signal !== 'SIGKILL') console.warn(`haproxy ended (${code ?? signal}): ${output}`);
@@ -364,15 +358,12 @@ defaults
  * Saves the version that is reloaded under the current time, and signals the master if it runs. The master ignores
  * SIGUSR2 while it loads and for a moment afterwards, so the script first waits for that signal's bit (0x800) in `SigCgt`.
  */
-function reloadScript(folder: string, waits: boolean): string {
-  const wait = `until [ -e "${folder}/loaded" ] && [ "$(pgrep --count --parent "$master")" = 1 ]; do sleep 0.05; done`;
+function reloadScript(folder: string): string {
   return `set -e
 master=$(cat "${folder}/master" 2> /dev/null) || master=
 while [ -n "$master" ] && grep -qs '^SigCgt:.*[0-7]..$' "/proc/$master/status"; do sleep 0.02; done
 cp "$REEVE_TARGET" "${folder}/versions/$(date +%s%3N).cfg"
 [ -n "$master" ] || exit 0
-rm -f "${folder}/loaded"
 kill -USR2 "$master"
-${waits ? wait : ''}
 `;
 }
