@@ -41,7 +41,7 @@ const JOB_FIELDS = {
   reboot: {
     type: 'bool',
     default: false,
-    doc: 'The job reboots the host. The job succeeds when the host is back with a new boot ID and the checks pass.',
+    doc: 'The job reboots the host. The job succeeds when the host is back and the checks pass. Exit code 99 reports that no reboot was needed.',
   },
   reboot_timeout: {
     type: 'duration',
@@ -62,8 +62,8 @@ const JOB_FIELDS = {
   },
   writable: {
     type: 'strings',
-    defaultText: 'inferred from the script',
-    doc: 'The absolute paths that the job writes to. `reeve config check` uses these paths when it generates the systemd drop-in. Setting `writable` neither grants nor restricts access.',
+    defaultText: 'none',
+    doc: 'Has no effect. The key is accepted so that older configurations stay valid.',
   },
 } as const satisfies BlockFields;
 
@@ -76,8 +76,6 @@ export interface JobSpec extends ProgramSpec {
   readonly reboot: boolean;
   /** The path of the `allowed_signers` file. Undefined if the job does not require a signature. */
   readonly signers: string | undefined;
-  /** The paths that the job writes to. Undefined if the configuration does not list them. */
-  readonly writable: readonly string[] | undefined;
   readonly drainWaitMs: number;
   readonly checksTimeoutMs: number;
   readonly rebootTimeoutMs: number;
@@ -151,7 +149,6 @@ function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
     drain: job.drain,
     reboot: job.reboot,
     signers: job.signers,
-    writable: job.writable,
     drainWaitMs: job.drain_wait,
     checksTimeoutMs: job.checks_timeout,
     rebootTimeoutMs: job.reboot_timeout,
@@ -162,8 +159,6 @@ function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
 function checkJob(block: Block): string | undefined {
   const job = stated(JOB_FIELDS, block);
   if (job.signers?.trim() === '') return "'signers' is empty: give the path of an allowed_signers file";
-  if (job.writable?.some((path) => !/^\/\P{Cc}*$/u.test(path)))
-    return "'writable' must list absolute paths without control characters";
   if (block.has('drain_wait') && !job.drain) return `'drain_wait' has no effect without "drain": true`;
   if (block.has('reboot_timeout') && !job.reboot)
     return `'reboot_timeout' has no effect without "reboot": true`;

@@ -39,5 +39,5 @@ const BLOCKED = /Read-only file system|setpriv: .*not permitted|EPERM.*chown|"no
  */
 export function withSandboxAdvice(env: Environment, reason: string, printed = ''): string {
   if (env['INVOCATION_ID'] === undefined || !BLOCKED.test(`${reason}\n${printed}`)) return reason;
-  return `${reason}; the systemd sandbox has probably blocked the job: run 'reeve config check' on the host, which prints a drop-in for the job's 'user' and 'writable' keys`;
+  return `${reason}; the systemd sandbox has probably blocked the job: remove "sandbox": true from the job, or grant the access with a drop-in for reeve.service`;
 }

@@ -183,29 +183,35 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     await until(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
-  it('runs jobs with the drop-in that config check prints', async () => {
+  it('runs sandboxed jobs with a drop-in', async () => {
     succeed(`useradd --create-home shop; install -d -o shop -m 750 /srv/shop; echo v1 >/home/shop/version
       mkdir -p /etc/sudoers.d; echo 'shop ALL=NOPASSWD: /usr/bin/systemctl restart shop' >/etc/sudoers.d/shop
       printf '[Service]\\nExecStart=/bin/sleep infinity\\n' >/etc/systemd/system/shop.service`);
     const jobs = {
-      restart: { run: 'systemctl restart shop' },
+      restart: { run: 'systemctl restart shop', sandbox: true },
       deploy: {
         run: 'cp ~/version . && sudo systemctl restart shop',
         user: 'shop',
         directory: '/srv/shop',
+        sandbox: true,
       },
-      stamp: { run: 'touch /srv/shop/stamp' },
-      // This job is never run. Its part of the drop-in must not keep the service from starting.
-      reboot: { run: 'false', reboot: true },
+      stamp: { run: 'touch /srv/shop/stamp', sandbox: true },
     };
     const dropIn = '/etc/systemd/system/reeve.service.d/jobs.conf';
     const restart = 'systemctl daemon-reload && systemctl restart reeve';
     succeed(`echo '${JSON.stringify({ jobs })}' >/etc/reeve/jobs.json; ${restart}`);
     succeed('reeve job run restart && systemctl is-active shop && systemctl stop shop');
     for (const job of ['stamp', 'deploy'])
-      expect(host.run(`reeve job run ${job}`).text).toContain("run 'reeve config check' on the host");
-    const printed = succeed('reeve config check').match(/^ {4}.*$/gm) ?? [];
-    succeed(`mkdir -p $(dirname ${dropIn}); cat >${dropIn} <<'EOF'\n${printed.join('\n')}\nEOF\n${restart}`);
+      expect(host.run(`reeve job run ${job}`).text).toContain('sandbox has probably blocked the job');
+    const lines = [
+      '[Service]',
+      'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_CHOWN CAP_AUDIT_WRITE',
+      'CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_FOWNER CAP_DAC_READ_SEARCH',
+      'NoNewPrivileges=no',
+      'ProtectHome=read-only',
+      'ReadWritePaths=-/srv/shop',
+    ];
+    succeed(`mkdir -p $(dirname ${dropIn}); cat >${dropIn} <<'EOF'\n${lines.join('\n')}\nEOF\n${restart}`);
     expect(succeed('reeve config check')).not.toContain('warning');
     succeed('reeve job run deploy && reeve job run stamp');
     succeed('systemctl is-active shop');

@@ -7,22 +7,15 @@ import { filesRun } from '../../system/scripts/script-files.ts';
 import type { JobSpec } from '../config.ts';
 import { restrictionOf } from '../signing/allowed-signers.ts';
 import { readSignersFile } from '../signing/signers-file.ts';
-import { accessOf } from './access.ts';
 
 /** Only this many ignored lines of one signers file are reported. */
 const MAX_REPORTED_LINES = 10;
 
 /** Returns the reasons why a job would fail or be refused on this host. None of the reasons stops the agent from starting. */
 export function jobWarnings(job: JobSpec, now: Date): string[] {
-  const missing = (job.writable ?? []).filter(isMissing);
   return [
     ...programProblems(job).map((problem) => `${problem}. The job fails until this is fixed`),
-    ...missing.map(
-      (path) =>
-        `'${path}' in 'writable' does not exist, so systemd cannot make the path writable; create the path, or list its parent directory`,
-    ),
     ...(job.signers === undefined ? [] : signersProblems(job.signers, now)),
-    ...accessOf(job).advice,
   ].map((text) => `job '${job.name}': ${text}`);
 }
 

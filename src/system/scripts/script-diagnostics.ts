@@ -98,9 +98,9 @@ function missingInterpreter(path: string): string | undefined {
  * Reading from a pipe or device would consume another reader's data, and opening some devices has side
  * effects.
  */
-export function headOf(path: string, maxBytes = HEAD_BYTES): string {
+function headOf(path: string): string {
   if (statsOf(path)?.isFile() !== true) return '';
-  const head = Buffer.alloc(maxBytes);
+  const head = Buffer.alloc(HEAD_BYTES);
   let descriptor: number | undefined;
   try {
     descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);

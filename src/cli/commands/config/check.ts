@@ -2,15 +2,8 @@ import type { ConfigValues } from '../../../agent/config/table/table.ts';
 import { type Inspection, UNIT_STATE_DIR_NOTE } from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
 import type { MergedConfig } from '../../../config/read/merge.ts';
-import { type JobsDropIn, jobsDropIn } from '../../../jobs/inspect/drop-in.ts';
-import {
-  APPLY_DROP_INS,
-  describePendingDropIn,
-  observeDropIns,
-  pendingDropIns,
-} from '../../../system/drop-ins.ts';
+import { describePendingDropIn, observeDropIns, pendingDropIns } from '../../../system/drop-ins.ts';
 import { readServiceRecord } from '../../../system/service-record.ts';
-import { installedDirectives } from '../../../system/unit-sandbox.ts';
 import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
@@ -34,18 +27,16 @@ export const command = defineCommand({
   ],
   describe: [
     'Validates the configuration that the run command would read, and reports every error with its file, line and column. The command opens no sockets and changes nothing, so it is safe to use while an agent is running.',
-    'The command also warns about jobs that cannot run. If jobs need more access than the packaged systemd unit allows, the command prints a systemd drop-in that grants the access. It also warns about drop-ins that the running service has not applied.',
+    'The command also warns about jobs that cannot run, and about systemd drop-ins that the running service has not applied.',
     "Accepts every option of the run command. With no options and no files, the command reads the installed service's configuration. Exits 0 if an agent would start and 1 otherwise.",
   ].join('\n\n'),
   builder: configFlags(JSON_FLAG),
   flagsAnywhere: true,
   handler: async ({ _: paths, json }, context, given) => {
     const inspection = await inspectArguments(configArguments(given, paths, JSON_FLAG, context), context);
-    const dropIn = jobsDropIn(inspection.config?.jobs ?? [], installedDirectives());
     const notes = inspection.notes.filter((note) => note !== UNIT_STATE_DIR_NOTE || !hasServiceUnit());
-    if (dropIn !== undefined) notes.push(dropInNote(dropIn));
     notes.push(...(await pendingDropInNotes()));
-    if (json === true) showRecord({ ...inspection, notes }, dropIn, context);
+    if (json === true) showRecord({ ...inspection, notes }, context);
     else show({ ...inspection, notes }, context);
     return inspection.faults.length === 0 ? EXIT.ok : EXIT.error;
   },
@@ -59,25 +50,12 @@ async function pendingDropInNotes(): Promise<readonly string[]> {
   return pending.map(describePendingDropIn).map(({ text, next }) => `${text}; ${next}`);
 }
 
-function dropInNote({ path, text }: JobsDropIn): string {
-  return [
-    `under the packaged systemd unit, the jobs need more access than the sandbox allows. Save these lines as ${path}, then run '${APPLY_DROP_INS}':`,
-    text.trimEnd().replace(/^/gm, '    '),
-    "If a job writes to other paths, list all of its paths in the job's 'writable' key, and run this check again.",
-  ].join('\n\n');
-}
-
-function showRecord(
-  { faults: diagnostics, notes, files }: Inspection,
-  dropIn: JobsDropIn | undefined,
-  { out }: CommandContext,
-): void {
+function showRecord({ faults: diagnostics, notes, files }: Inspection, { out }: CommandContext): void {
   const record = {
     ok: diagnostics.length === 0,
     files: files.map(({ path }) => path),
     mistakes: diagnostics.map(diagnosticRecord),
     warnings: notes,
-    dropIn,
   };
   out.line(JSON.stringify(record, null, 2));
 }
