@@ -71,6 +71,7 @@ export async function startFeatures(
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,
     checks: services,
+    duties,
     balancers: () => [...renderers.balancers(), ...runner.balancers()],
   });
   const target = add(targetFeature(host, jobSystem, drain.service));

@@ -91,8 +91,8 @@ export const ROLLOUT = s.object({
   /** Absent if the number of failures is unlimited. */
   maxFailures: s.optional(s.count),
   /**
-   * The minimum number of healthy instances per service. If absent, the minimum is 1 for a service that has more than
-   * one instance, and 0 for other services.
+   * The minimum number of healthy instances per service. If absent, the minimum is 1 for a service that several hosts
+   * provide or provided when the run began, and 0 for other services.
    */
   minHealthy: s.optional(s.count),
   drainTimeoutMs: s.duration,
@@ -106,6 +106,8 @@ export const JOB_PLAN = s.object({
   rollout: ROLLOUT,
   /** The name of the user who started the run, for display only. The name is not authenticated. */
   by: s.text,
+  /** The services that `-service` has named. Absent if the run has no such filter. */
+  services: s.optional(s.texts),
 });
 export type JobPlan = s.Infer<typeof JOB_PLAN>;
 

@@ -15,6 +15,7 @@ import type { DutySpec } from './config.ts';
 import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
 import { decodeRankMessage, RANK_TOPIC } from './core/rank-messages.ts';
+import { handoverObstacle } from './handover.ts';
 import { LeaseDriver } from './lease-driver.ts';
 import { rawMessages } from './messages.ts';
 import { DutyPrograms, type DutyRunner } from './programs.ts';
@@ -175,6 +176,24 @@ export class DutyManager implements Feature<DutiesConfig> {
     if (duty === undefined || node === undefined) return [];
     const others = this.#duties.leases.get(name)?.holders.reports(this.#host.clock.now()) ?? [];
     return [...others, { node, epoch: duty.epoch, isOwning: duty.phase === 'owning' }];
+  }
+
+  /** Returns the names of the duties that this node owns, claims or is releasing. */
+  held(): readonly string[] {
+    return this.#duties.all.flatMap(({ rule, phase }) => (phase === 'free' ? [] : [rule.name]));
+  }
+
+  /** Returns what a drain must still wait for; see `handoverObstacle`. */
+  async handovers(held: ReadonlySet<string>, isSettled: boolean): Promise<readonly string[]> {
+    const [reporter, { all }] = [this.#reporter, this.#duties];
+    if (all.length === 0) return [];
+    if (this.#running === undefined || reporter === undefined) return ['the duties of this agent to start'];
+    const others = this.#running.host.cluster.members().filter(({ name }) => name !== this.#host.nodeName);
+    const parts = { others, isSettled, ask: reporter.ask.bind(reporter) };
+    const obstacles = await Promise.all(
+      all.map((duty) => handoverObstacle(duty, held.has(duty.rule.name), parts)),
+    );
+    return obstacles.filter((obstacle) => obstacle !== undefined);
   }
 
   counters(): ReadonlyMap<string, number> {

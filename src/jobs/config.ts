@@ -1,6 +1,7 @@
 import { type DeclaredJob, JOBS_TAG } from '../api/jobs.ts';
 import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
+import { nearest } from '../base/suggest.ts';
 import { PROGRAM_FIELDS, programProblem, programSpec, type SpecSources } from '../process/config.ts';
 import type { ProgramSpec } from '../process/spec.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
@@ -49,6 +50,11 @@ const JOB_FIELDS = {
     default: '15m',
     doc: 'For `reboot`: the maximum time from the end of the script until the host is back.',
   },
+  checks: {
+    type: 'strings',
+    defaultText: 'all checks',
+    doc: 'For `drain` and `reboot`: the names of the checks that must pass after the job. Omit a check that passes only on the primary. See [draining.md](draining.md#checks-after-the-job).',
+  },
   checks_timeout: {
     type: 'duration',
     min: 1_000,
@@ -76,6 +82,8 @@ export interface JobSpec extends ProgramSpec {
   readonly reboot: boolean;
   /** The path of the `allowed_signers` file. Undefined if the job does not require a signature. */
   readonly signers: string | undefined;
+  /** The checks that must pass after the job. Undefined if the configuration does not list them. */
+  readonly checks: readonly string[] | undefined;
   readonly drainWaitMs: number;
   readonly checksTimeoutMs: number;
   readonly rebootTimeoutMs: number;
@@ -95,6 +103,20 @@ export function jobSpecs(blocks: ReadonlyMap<string, Block>, sources: SpecSource
       throw invalid(`Invalid job '${name}': ${messageOf(error)}`);
     }
   });
+}
+
+/** @throws CodedError `ERR_JOB_CONFIG` if a job lists a check that is not in `known` */
+export function checkJobChecks(jobs: readonly JobSpec[], known: readonly string[]): void {
+  for (const { name, checks } of jobs) {
+    const unknown = checks?.find((check) => !known.includes(check));
+    if (unknown === undefined) continue;
+    const guess = nearest(unknown, known);
+    const fix =
+      guess === undefined ? "Define it under the top-level key 'checks'" : `Did you mean '${guess}'?`;
+    throw invalid(
+      `Invalid job '${name}': there is no check named '${unknown}', so the job cannot wait for it. ${fix}`,
+    );
+  }
 }
 
 /** @throws CodedError `ERR_JOB_STATE_DIR` if there are jobs but no state directory */
@@ -149,6 +171,7 @@ function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
     drain: job.drain,
     reboot: job.reboot,
     signers: job.signers,
+    checks: job.checks,
     drainWaitMs: job.drain_wait,
     checksTimeoutMs: job.checks_timeout,
     rebootTimeoutMs: job.reboot_timeout,
@@ -162,8 +185,9 @@ function checkJob(block: Block): string | undefined {
   if (block.has('drain_wait') && !job.drain) return `'drain_wait' has no effect without "drain": true`;
   if (block.has('reboot_timeout') && !job.reboot)
     return `'reboot_timeout' has no effect without "reboot": true`;
-  if (block.has('checks_timeout') && !job.drain && !job.reboot)
-    return `'checks_timeout' has no effect without "drain": true or "reboot": true`;
+  const idle =
+    job.drain || job.reboot ? undefined : ['checks', 'checks_timeout'].find((key) => block.has(key));
+  if (idle !== undefined) return `'${idle}' has no effect without "drain": true or "reboot": true`;
   return programProblem(job);
 }
 

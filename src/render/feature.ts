@@ -10,7 +10,7 @@ import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
-import { type Balancer, filtersMaintenance, mayList } from '../policy/balancer.ts';
+import { type Balancer, mayList } from '../policy/balancer.ts';
 import type { RunHistory } from '../process/history.ts';
 import { commandEnvironment } from '../system/command-environment.ts';
 import { repeat } from '../system/timers.ts';
@@ -141,10 +141,9 @@ export class Renderers implements Feature<RenderConfig> {
 
   /**
    * Returns the balancer for a renderer that is not running. Such a renderer cannot remove a member from the file that
-   * an earlier agent process wrote.
+   * an earlier agent process wrote. Without a valid template, it is unknown whether the file depends on maintenance mode.
    */
-  #unstartedBalancer({ name, policy: { filter } }: RendererSpec): Balancer | undefined {
-    if (!filtersMaintenance(filter)) return undefined;
+  #unstartedBalancer({ name, policy: { filter } }: RendererSpec): Balancer {
     const { self, facts } = this.#context;
     const reason = this.#waiting.get(name)?.reason
       ? 'has a missing or invalid template'

@@ -18,7 +18,7 @@ export function loadCoordinator(): Promise<typeof import('./service.ts')> {
 }
 
 export interface CoordinatorSources {
-  readonly drain: Pick<DrainService, 'survey'>;
+  readonly drain: Pick<DrainService, 'survey' | 'unlistedServices'>;
   /** The jobs that this member declares, and the runs in which it is a target. */
   readonly target: { declared(): readonly DeclaredJob[]; runs(): readonly RunSummary[] };
 }
@@ -110,6 +110,7 @@ function coordinatorHost(
     requests,
     services,
     survey: (signal) => drain.survey(signal),
+    unlistedServices: (members, job) => drain.unlistedServices(members, job),
     members: () => cluster.members(),
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),
     record: ({ id, job, by, state, reason }, change) => {

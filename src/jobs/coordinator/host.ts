@@ -21,6 +21,7 @@ export interface CoordinatorHost {
   readonly requests: Pick<Requests<typeof JOB_MESSAGES>, 'ask'>;
   readonly services: ServiceCatalog;
   readonly survey: DrainService['survey'];
+  readonly unlistedServices: DrainService['unlistedServices'];
   members(): readonly MemberInfo[];
   warn(text: string): void;
   /** Records a new state of a run, or the result of one of the run's targets, in the history and in the log. */

@@ -15,19 +15,20 @@ import { dateOf, sleep } from '../../platform/clock.ts';
 import { chooseWitnesses } from '../core/coordinator/order.ts';
 import { type ResumeRequest, resumedRun } from '../core/coordinator/resume.ts';
 import { newRun, type SavedRun, statusOf } from '../core/coordinator/saved-run.ts';
-import { isSupersededBy, type JobMessage, type JobReply } from '../core/messages.ts';
+import { isSupersededBy, type JobMessage, type JobReply, type Run } from '../core/messages.ts';
 import { requestProblem } from '../core/target/admission.ts';
 import type { CoordinatorHost } from './host.ts';
 import { type Located, Locator } from './locator.ts';
 import { OwnRuns } from './own-runs.ts';
 import { Peers } from './peers.ts';
 import { newRunId, selectTargets } from './selection.ts';
+import { sharedServicesOf } from './shared-services.ts';
 
 /** The longest time for which `job-status` waits for a change. */
 const MAX_STATUS_WAIT_MS = 60_000;
 /** How often a waiting `job-status` request polls the coordinator, if the coordinator is another member. */
 const REMOTE_POLL_MS = 250;
-/** How long `-service` waits for service definitions that are still being fetched. */
+/** How long `-service` and `-min-healthy` wait for service definitions that are still being fetched. */
 const MAX_CATALOG_WAIT_MS = 3_000;
 const CATALOG_POLL_MS = 50;
 /** HTTP clients share one lookup of a run for this time, so that they cannot make the agent flood the cluster. */
@@ -54,9 +55,7 @@ export class CoordinatorService {
 
   async targets(filters: RequestOf<'job-targets'>): Promise<JobTargets> {
     const { services } = this.#host;
-    const giveUpAt = this.#host.clock.now() + MAX_CATALOG_WAIT_MS;
-    while (filters.services.length > 0 && services.pending().length > 0 && this.#host.clock.now() < giveUpAt)
-      await sleep(this.#host.clock, CATALOG_POLL_MS);
+    if (filters.services.length > 0) await this.#awaitCatalog();
     const source = { ...this.#peers.clusterFor(filters.job), members: this.#peers.members, services };
     const now = dateOf(this.#host.clock);
     return {
@@ -69,6 +68,7 @@ export class CoordinatorService {
   async start(request: RequestOf<'job-start'>): Promise<RunStatus> {
     const input = Buffer.from(request.input, 'base64');
     const plan = readPlan(request.plan, input);
+    const shared = await this.#sharedServices(plan);
     const known = this.own.find(plan.request.id);
     // A client that has lost the reply may repeat its request.
     if (known !== undefined && JSON.stringify(known.run.plan) === JSON.stringify(plan))
@@ -76,7 +76,7 @@ export class CoordinatorService {
     if (known !== undefined) throw invalidPlan(`run ${plan.request.id} already exists`);
     const witnesses = chooseWitnesses(plan, this.#peers.clusterFor(plan.request.job));
     const saved = newRun(plan, this.#host.self, witnesses, dateOf(this.#host.clock).toISOString());
-    return statusOf(await this.own.begin(saved, input));
+    return statusOf(await this.own.begin({ ...saved, run: { ...saved.run, ...shared } }, input));
   }
 
   async resume({ plan: text, force }: RequestOf<'job-resume'>): Promise<RunStatus> {
@@ -179,6 +179,19 @@ export class CoordinatorService {
     return input === undefined ? {} : { input: input.toString('base64') };
   }
 
+  async #awaitCatalog(): Promise<void> {
+    const { clock, services } = this.#host;
+    const giveUpAt = clock.now() + MAX_CATALOG_WAIT_MS;
+    while (services.pending().length > 0 && clock.now() < giveUpAt) await sleep(clock, CATALOG_POLL_MS);
+  }
+
+  async #sharedServices(plan: JobPlan): Promise<Pick<Run, 'sharedServices'>> {
+    const { member } = this.#peers.clusterFor(plan.request.job);
+    if (!plan.request.targets.some((node) => member(node)?.job?.drain)) return {};
+    await this.#awaitCatalog();
+    return { sharedServices: await sharedServicesOf(plan, { ...this.#host, members: this.#peers.members }) };
+  }
+
   async #statusOf(saved: SavedRun): Promise<RunStatus> {
     return statusOf(await this.own.withSaveNote(saved));
   }
@@ -204,7 +217,9 @@ export class CoordinatorService {
       );
     this.#resuming.add(id);
     try {
-      const findings = located.findings ?? (await this.#locator.inspect(last));
+      const found = located.findings ?? (await this.#locator.inspect(last));
+      const shared = found.run.sharedServices ? {} : await this.#sharedServices(found.run.plan);
+      const findings = { ...found, run: { ...found.run, ...shared } };
       const own = this.own.find(id);
       const known = { previous: isFromCoordinator ? last : own, ownTerm: own?.term };
       const saved = resumedRun(findings, { ...request, ...known }, this.#peers.clusterFor(job));

@@ -26,6 +26,16 @@ export const isSupersededBy = (a: Term, b: Term): boolean =>
 export const isBefore = (a: Term, b: Term): boolean =>
   isSupersededBy(a, b) || (!isSupersededBy(b, a) && (a.fence ?? 0) < (b.fence ?? 0));
 
+/** A service that a target and at least one other host provided when the run began. */
+const SHARED_SERVICE = s.object({
+  name: s.text,
+  /** The targets that had an instance, as indexes into `request.targets`. */
+  targets: s.list(s.count),
+  /** True if the service is healthy only on the owner of a duty, and the job does not wait for all of its checks. */
+  followsDuty: s.optional(s.flag),
+});
+export type SharedService = s.Infer<typeof SHARED_SERVICE>;
+
 /** Everything that a member needs to resume a run, except the input. */
 export const RUN = s.object({
   plan: JOB_PLAN,
@@ -34,8 +44,18 @@ export const RUN = s.object({
   witnesses: s.texts,
   /** The term in which `job resume -force` has replaced the witnesses. Absent if the run has its original witnesses. */
   witnessTerm: s.optional(TERM),
+  /** Absent if the run drains no target, or if an older release has stored this copy of the run. */
+  sharedServices: s.optional(s.list(SHARED_SERVICE)),
 });
 export type Run = s.Infer<typeof RUN>;
+
+/** Restores the facts about services from another copy of the run. Older releases drop these fields from their copies. */
+export function withServicesOf(run: Run, other: Run): Run {
+  const services = other.plan.services ?? run.plan.services;
+  const sharedServices = other.sharedServices ?? run.sharedServices;
+  const plan = { ...run.plan, ...(services && { services }) };
+  return { ...run, plan, ...(sharedServices && { sharedServices }) };
+}
 
 /**
  * A coordinator's record of every target, in the order of `request.targets`. The coordinator contacts a target only

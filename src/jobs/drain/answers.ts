@@ -11,6 +11,22 @@ export interface LocalBalancers {
   readonly dnsTtlMs: number | undefined;
 }
 
+export interface CheckState {
+  readonly name: string;
+  /** The names of the check's services, in lower case. Empty for a check of the whole host. */
+  readonly services: readonly string[];
+  readonly isFailing: boolean;
+}
+
+/** @param listed the checks that the job lists */
+export function unlistedReply(
+  checks: readonly CheckState[],
+  listed: readonly string[] | undefined,
+): DrainReply<'drain-unlisted'> {
+  const omitted = checks.filter(({ name }) => listed?.includes(name) === false);
+  return { services: [...new Set(omitted.flatMap(({ services }) => services))] };
+}
+
 export function surveyReply({ balancers, dnsTtlMs }: LocalBalancers): DrainReply<'drain-survey'> {
   // A renderer or handler that selects only its own host does not affect the drains of other hosts. The renderer or
   // handler still delays the drain of its own host, because each target always asks the local agent.

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../base/duration.ts';
 import { CodedError } from '../../base/errors.ts';
+import type { Millis } from '../../base/machine.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Unsaved } from '../../platform/writer.ts';
@@ -7,16 +8,27 @@ import { isInMaintenance } from '../../policy/balancer.ts';
 import { awaitSave } from '../await-save.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import type { DrainPeers } from '../core/messages.ts';
-import type { SendDrainRequest } from './ask.ts';
+import type { CheckSelection } from '../core/target/parts.ts';
+import type { Baseline } from '../core/target/stored.ts';
+import type { CheckState } from './answers.ts';
+import { askEach, type SendDrainRequest } from './ask.ts';
 import { type Confirmations, collectConfirmations } from './confirmations.ts';
+import { pollUntilClear } from './poll.ts';
 import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
 import { Survey } from './survey.ts';
-import { startPollTimeout } from './timeout.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
 const CHECKS_POLL_MS = 50;
+const DUTIES_POLL_MS = 200;
+/**
+ * How long a drain waits before it concludes that no other candidate can take a duty. In a rolling run, the successor may
+ * have left maintenance mode only a moment ago.
+ */
+const SUCCESSOR_GOSSIP_MS = 2_000;
 
 const NO_CHECKS = 'the host has no health checks, so its services were not verified';
+const NO_WANTED_CHECKS =
+  'the job waits for none of the checks of the host, so its services were not verified';
 const KEPT_BY_OPERATOR =
   'the host stays in maintenance mode, because an operator has started the maintenance';
 
@@ -33,12 +45,19 @@ export interface DrainerParts {
     beginForJob(reason: string): Promise<Unsaved>;
     endForJob(): Promise<Unsaved>;
   };
-  /**
-   * Probes the checks frequently until `until` aborts. The returned function describes each check that has not passed
-   * since `recheck` was called.
-   */
-  readonly recheck: (until: AbortSignal) => () => readonly string[];
-  readonly hasChecks: () => boolean;
+  readonly checks: {
+    /**
+     * Probes the checks frequently until `until` aborts. The returned function describes each wanted check that has not
+     * passed since `recheck` was called.
+     */
+    recheck(until: AbortSignal, isWanted: (check: string) => boolean): () => readonly string[];
+    checkStates(): readonly CheckState[];
+  };
+  readonly duties: {
+    held(): readonly string[];
+    /** Describes each duty that this host has not released, and each duty in `held` that a successor has yet to acquire. */
+    handovers(held: ReadonlySet<string>, isSettled: boolean): Promise<readonly string[]>;
+  };
 }
 
 /** Drains this host for a job, and finds the balancers of the cluster for a coordinator. */
@@ -58,6 +77,29 @@ export class Drainer implements DrainService {
     const survey = this.#surveys.get(signal) ?? new Survey(this.#parts.send, signal);
     this.#surveys.set(signal, survey);
     return survey.update(this.#parts.members());
+  }
+
+  async unlistedServices(
+    members: readonly string[],
+    job: string,
+  ): Promise<ReadonlyMap<string, readonly string[]>> {
+    const found = new Map<string, readonly string[]>();
+    await askEach(this.#parts.send, members, {
+      topic: 'drain-unlisted',
+      message: { job },
+      signal: AbortSignal.any([]),
+      onAnswer: (member, answer) => answer.kind === 'reply' && found.set(member, answer.reply.services),
+    });
+    return found;
+  }
+
+  baseline(services: readonly string[]): Baseline {
+    const { checks, duties } = this.#parts;
+    const selected = new Set(services.map((name) => name.toLowerCase()));
+    const isOfOthers = ({ services: own }: CheckState): boolean =>
+      selected.size > 0 && own.length > 0 && !own.some((name) => selected.has(name));
+    const excused = checks.checkStates().filter((check) => check.isFailing && isOfOthers(check));
+    return { duties: duties.held(), excusedChecks: excused.map(({ name }) => name) };
   }
 
   isDrainedFor(runId: string, job: string): boolean {
@@ -83,6 +125,7 @@ export class Drainer implements DrainService {
     const { timeoutMs, extraWaitMs, signal, onWaiting } = options;
     const { clock } = this.#parts;
     const beganAt = clock.now();
+    const duties = [...(options.duties ?? []), ...this.#parts.duties.held()];
     const { missing, hasLegacy, dnsTtlMs } = await this.#confirm(
       peers,
       () => this.#requireMaintenance(),
@@ -94,6 +137,7 @@ export class Drainer implements DrainService {
         `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}`,
       );
     }
+    await this.#awaitHandovers(beganAt, { ...options, duties });
     const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;
     const waits = [
       [legacyMs, 'members that cannot confirm a drain'],
@@ -120,32 +164,45 @@ export class Drainer implements DrainService {
     );
   }
 
-  async awaitChecks({ timeoutMs, signal, onWaiting }: WaitOptions): Promise<string | undefined> {
-    if (!this.#parts.hasChecks()) return NO_CHECKS;
-    const { clock } = this.#parts;
+  async awaitChecks({
+    listed,
+    excused = [],
+    ...options
+  }: WaitOptions & CheckSelection): Promise<string | undefined> {
+    const { clock, checks } = this.#parts;
+    const isWanted = (name: string): boolean => listed?.includes(name) ?? !excused.includes(name);
+    const states = checks.checkStates();
+    if (!states.some(({ name }) => isWanted(name))) return states.length === 0 ? NO_CHECKS : NO_WANTED_CHECKS;
     const ended = new AbortController();
-    const unpassed = this.#parts.recheck(ended.signal);
-    const cancelTimeout = startPollTimeout(clock, timeoutMs, () => ended.abort());
-    let reported = '';
-    try {
-      for (let problems = unpassed(); problems.length > 0; problems = unpassed()) {
-        const text = problems.join('; ');
-        if (ended.signal.aborted) {
-          throw new CodedError(
-            'ERR_JOB_CHECKS',
-            `the checks did not pass within ${formatDuration(timeoutMs)}: ${text}`,
-          );
-        }
-        if (text !== reported) onWaiting?.(text);
-        reported = text;
-        await sleep(clock, CHECKS_POLL_MS, signal);
-        signal.throwIfAborted();
-      }
-      return undefined;
-    } finally {
-      cancelTimeout();
-      ended.abort();
-    }
+    const unpassed = checks.recheck(ended.signal, isWanted);
+    const problems = await pollUntilClear(clock, unpassed, CHECKS_POLL_MS, options).finally(() =>
+      ended.abort(),
+    );
+    if (problems === undefined) return undefined;
+    throw new CodedError(
+      'ERR_JOB_CHECKS',
+      `the checks did not pass within ${formatDuration(options.timeoutMs)}: ${problems}`,
+    );
+  }
+
+  /** Shares the timeout with the wait for the balancers, which began at `beganAt`. */
+  async #awaitHandovers(beganAt: Millis, options: DrainOptions): Promise<void> {
+    const { clock, duties } = this.#parts;
+    const { timeoutMs } = options;
+    const held = new Set(options.duties);
+    const read = async (): Promise<readonly string[]> => {
+      this.#requireMaintenance();
+      for (const name of duties.held()) held.add(name);
+      const isSettled = clock.now() - beganAt >= Math.min(SUCCESSOR_GOSSIP_MS, timeoutMs / 2);
+      return (await duties.handovers(held, isSettled)).map((obstacle) => `waiting for ${obstacle}`);
+    };
+    const leftMs = Math.max(0, beganAt + timeoutMs - clock.now());
+    const problems = await pollUntilClear(clock, read, DUTIES_POLL_MS, { ...options, timeoutMs: leftMs });
+    if (problems === undefined) return;
+    throw new CodedError(
+      'ERR_DRAIN',
+      `the duties were not handed over within ${formatDuration(timeoutMs)} (${problems}), so the job was not started; see 'reeve duty list', or raise -drain-timeout`,
+    );
   }
 
   #confirm(peers: DrainPeers, maintenanceTag: () => string, options: WaitOptions): Promise<Confirmations> {

@@ -2,7 +2,8 @@ import { MAINT_TAG } from '../../api/service.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import type { Balancer } from '../../policy/balancer.ts';
-import { confirmReply, type LocalBalancers, surveyReply } from './answers.ts';
+import type { JobSpec } from '../config.ts';
+import { confirmReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
 import { Drainer, type DrainerParts } from './drainer.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
 import type { DrainService } from './service.ts';
@@ -12,10 +13,10 @@ const REQUEST_TIMEOUT_MS = 5_000;
 
 interface DrainConfig {
   readonly dns: { readonly ttlSeconds: number } | undefined;
+  readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
 }
 
-export interface DrainSources extends Pick<DrainerParts, 'maintenance'> {
-  readonly checks: Pick<DrainerParts, 'recheck' | 'hasChecks'>;
+export interface DrainSources extends Pick<DrainerParts, 'maintenance' | 'checks' | 'duties'> {
   /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
   readonly balancers: () => readonly Balancer[];
 }
@@ -23,7 +24,7 @@ export interface DrainSources extends Pick<DrainerParts, 'maintenance'> {
 /** Answers the drain requests of other members, and provides the `DrainService` for the jobs of this member. */
 export function drainFeature(
   host: FeatureHost<DrainConfig>,
-  { balancers, maintenance, checks }: DrainSources,
+  { balancers, maintenance, checks, duties }: DrainSources,
 ) {
   const { cluster, clock, topics, config, tags } = host;
   const local = (): LocalBalancers => {
@@ -36,10 +37,13 @@ export function drainFeature(
     const target = cluster.members().find(({ name }) => name === from);
     return confirmReply(local(), target, maint);
   });
+  requests.serve('drain-unlisted', (_from, { job }) =>
+    unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),
+  );
   const service: DrainService = new Drainer({
     maintenance,
-    recheck: (until) => checks.recheck(until),
-    hasChecks: () => checks.hasChecks(),
+    checks,
+    duties,
     clock,
     self: host.nodeName,
     send: (member, topic, message, signal) =>

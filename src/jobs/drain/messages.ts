@@ -16,6 +16,11 @@ export const DRAIN_MESSAGES = {
     request: s.object({ maint: s.text }),
     reply: s.object({ obstacle: s.optional(s.text), dnsTtlMs: s.duration }),
   },
+  /**
+   * A coordinator asks the owner of a duty which of its services have a check that the job's `checks` key omits. The reply
+   * is empty if the job has no such key.
+   */
+  'drain-unlisted': { request: s.object({ job: s.text }), reply: s.object({ services: s.texts }) },
 } as const;
 
 export type DrainTopic = keyof typeof DRAIN_MESSAGES;

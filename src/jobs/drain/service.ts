@@ -1,4 +1,6 @@
 import type { DrainPeers } from '../core/messages.ts';
+import type { CheckSelection } from '../core/target/parts.ts';
+import type { Baseline } from '../core/target/stored.ts';
 
 /** What a coordinator has learned about the members that may send traffic to the run's targets. */
 export interface DrainSurvey {
@@ -18,6 +20,8 @@ export interface WaitOptions {
 export interface DrainOptions extends WaitOptions {
   /** The time that open connections get to finish after every balancer has confirmed the drain (`drain_wait`). */
   readonly extraWaitMs: number;
+  /** The duties that the host held before the drain, possibly under an earlier agent process. */
+  readonly duties?: readonly string[] | undefined;
 }
 
 /** Takes this host out of service for a job, and returns the host to service afterwards. */
@@ -27,6 +31,10 @@ export interface DrainService {
    * is asked only once. Rejects only if the signal is aborted.
    */
   survey(signal: AbortSignal): Promise<DrainSurvey>;
+  /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
+  unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
+  /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */
+  baseline(services: readonly string[]): Baseline;
   /**
    * Turns maintenance mode on, and waits until that is on disk. Rejects with `ERR_JOB_STORE` if the write fails. The call
    * is idempotent, and does not change maintenance that an operator has started.
@@ -39,8 +47,9 @@ export interface DrainService {
   /** True if this run is the last one that has drained this host, and the host is still drained. */
   isDrainedFor(runId: string, job: string): boolean;
   /**
-   * Resolves when no balancer sends new requests to this host, and the DNS TTL and `extraWaitMs` have passed. `timeoutMs`
-   * limits only the wait for the balancers. Rejects with `ERR_DRAIN`, whose message names the balancer and the reason.
+   * Resolves when no balancer sends new requests to this host, its duties have moved, and the DNS TTL and `extraWaitMs`
+   * have passed. `timeoutMs` limits only the wait for the balancers and the duties. Rejects with `ERR_DRAIN`, whose message
+   * names the balancer or the duty.
    */
   awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<void>;
   /**
@@ -49,8 +58,8 @@ export interface DrainService {
    */
   awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined>;
   /**
-   * Probes all checks now, and resolves when they pass. Earlier results do not count. Resolves with a note for the operator
+   * Probes the checks, and resolves when the selected ones pass. Earlier results do not count. Resolves with a note for the operator
    * if the host has no checks. Rejects with `ERR_JOB_CHECKS`.
    */
-  awaitChecks(options: WaitOptions): Promise<string | undefined>;
+  awaitChecks(options: WaitOptions & CheckSelection): Promise<string | undefined>;
 }

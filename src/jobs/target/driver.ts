@@ -122,6 +122,7 @@ export class TargetDriver {
     return {
       isDrained: () => drain.isDrained,
       isDrainedFor: (runId, job) => drain.isDrainedFor(runId, job),
+      baseline: (services) => drain.baseline(services),
       enter: (runId, job, settled) => this.#finish(drain.enter(runId, job), settled),
       leave: (settled) => this.#finish(drain.leave(), settled),
       awaitDrained: (peers, options, settled) =>
@@ -137,5 +138,15 @@ function rulesOf(spec: JobSpec): JobRules {
   const { drain, reboot, signers, timeoutMs, stopGraceMs, drainWaitMs, checksTimeoutMs, rebootTimeoutMs } =
     spec;
   const signed = signers !== undefined;
-  return { drain, reboot, signed, timeoutMs, stopGraceMs, drainWaitMs, checksTimeoutMs, rebootTimeoutMs };
+  return {
+    drain,
+    reboot,
+    signed,
+    timeoutMs,
+    stopGraceMs,
+    drainWaitMs,
+    checksTimeoutMs,
+    rebootTimeoutMs,
+    ...(spec.checks && { checks: spec.checks }),
+  };
 }

@@ -102,13 +102,23 @@ export class HostServices implements Feature<ServicesConfig> {
    * Runs the checks again after a job; see `Checks.recheck`. A check is ignored if all of the check's services are in
    * maintenance mode, because an operator may have stopped those services.
    */
-  recheck(until: AbortSignal): () => readonly string[] {
+  recheck(until: AbortSignal, isWanted: (check: string) => boolean): () => readonly string[] {
     const isInService = (id: string): boolean => this.#registry.maintenanceOf(id) === undefined;
-    return this.checks.recheck(until, ({ services }) => services?.some(isInService) ?? true);
+    return this.checks.recheck(
+      until,
+      ({ name, services }) => isWanted(name) && (services?.some(isInService) ?? true),
+    );
   }
 
-  hasChecks(): boolean {
-    return this.checks.verdicts().size > 0;
+  /** Returns each check with the names of its services in lower case. A check of the whole host has no services. */
+  checkStates(): readonly { name: string; services: readonly string[]; isFailing: boolean }[] {
+    return [...this.checks.verdicts()].map(([name, verdict]) => ({
+      name,
+      services: this.#registry.all.flatMap(({ checks, definition }) =>
+        checks.includes(name) ? [definition.name.toLowerCase()] : [],
+      ),
+      isFailing: verdict === 'failing',
+    }));
   }
 
   problems(): readonly HealthProblem[] {

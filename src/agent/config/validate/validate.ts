@@ -9,7 +9,7 @@ import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../../duties/co
 import { virtualIpsOf } from '../../../duties/virtual-ips.ts';
 import { supervisedSpecs } from '../../../handlers/config.ts';
 import { parseHandlerSpec } from '../../../handlers/spec.ts';
-import { jobSpecs, withJobsTag } from '../../../jobs/config.ts';
+import { checkJobChecks, jobSpecs, withJobsTag } from '../../../jobs/config.ts';
 import type { SpecSources } from '../../../process/config.ts';
 import { rendererSpecSteps } from '../../../render/config.ts';
 import { serviceSpecs, withServicesTag } from '../../../services/config.ts';
@@ -71,6 +71,7 @@ export async function checkConfig(
   const sources = { host: cachedUsers(host), timeoutMs: values.handler_timeout };
   const { services, ownChecks, otherTags } = checkedServices(checks, values, tags, sources);
   const jobs = checks.run(['jobs'], [], () => jobSpecs(values.jobs, sources));
+  checks.run(['jobs'], undefined, () => checkJobChecks(jobs, [...values.checks.keys()]));
   const withJobs = checks.run(['jobs'], otherTags, () => withJobsTag(jobs, otherTags, values.protocol));
   const duties = checks.run(['duties', 'recipe_duties'], [], () => checkedDuties(values, withJobs, sources));
   const config: AgentConfig = {

@@ -32,12 +32,12 @@ export const ROLLOUT_FLAGS = {
   'min-healthy': rolloutFlag(
     'min-healthy',
     'n',
-    'Do not drain a host if draining would leave one of its services with fewer than this many healthy instances. Default: 1 for a service that has more than one instance.',
+    'Do not drain a host if draining would leave one of its services with fewer than this many healthy instances. Default: 1 for a service that has more than one instance, or had when the run began.',
   ),
   'drain-timeout': rolloutFlag(
     'drain-timeout',
     'duration',
-    'How long to wait for the load balancers to confirm that a target is drained. Without confirmation, the target fails. Default: 2m.',
+    'How long to wait for the load balancers to confirm that a target is drained, and for its duties to move. After this time, the target fails. Default: 2m.',
   ),
 } as const satisfies FlagTable;
 

@@ -88,7 +88,12 @@ export const command = defineCommand({
         expires: new Date(Date.parse(now) + validityMs).toISOString(),
       };
       const rollout = rolloutFor(DEFAULT_ROLLOUT, targets.length);
-      const plan: JobPlan = { request, rollout, by: operatorName(context.env) };
+      const plan: JobPlan = {
+        request,
+        rollout,
+        by: operatorName(context.env),
+        ...(flags.service.length > 0 && { services: flags.service }),
+      };
       if (flags['dry-run']) {
         const json = { dryRun: true, job, args, inputBytes: input.length, rollout, targets };
         const paint = palette(context.screen.colours);

@@ -31,7 +31,7 @@ export interface CatalogParts {
    * fetched.
    */
   servicesOf(member: string): readonly string[] | undefined;
-  instances(service: string): readonly Pick<ServiceInstance, 'node' | 'healthy'>[];
+  instances(service: string): readonly Pick<ServiceInstance, 'node' | 'healthy' | 'status'>[];
 }
 
 /** The I/O of a `RunCoordinator`. No method may call back into the coordinator synchronously. */

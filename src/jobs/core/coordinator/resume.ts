@@ -7,7 +7,7 @@ import {
   type TargetState,
 } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { isSupersededBy, type Ledger, type Term } from '../messages.ts';
+import { isSupersededBy, type Ledger, type Term, withServicesOf } from '../messages.ts';
 import type { Findings } from './inspection.ts';
 import { chooseWitnesses, majorityOf } from './order.ts';
 import type { ClusterParts } from './parts.ts';
@@ -116,7 +116,7 @@ export function resumedRun(
       : [];
   const next = { epoch: term.epoch + 1, coordinator: cluster.self };
   return {
-    run: { ...run, plan, witnesses, ...(!keepsWitnesses && { witnessTerm: next }) },
+    run: withServicesOf({ ...run, plan, witnesses, ...(!keepsWitnesses && { witnessTerm: next }) }, run),
     term: next,
     state: 'running',
     ...(cancel !== undefined && { cancel }),

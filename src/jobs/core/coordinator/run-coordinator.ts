@@ -62,7 +62,7 @@ export class RunCoordinator {
     this.#saved = saved;
     const limit = Math.min(MAX_OPEN_REQUESTS, Math.ceil(MAX_INPUT_IN_FLIGHT_BYTES / (input?.length || 1)));
     this.#requests = new RequestQueue(parts.send, limit, (now) => this.#advance(now));
-    this.#scheduler = new Scheduler(saved.run.plan, parts, saved.isForced === true);
+    this.#scheduler = new Scheduler(saved.run, parts, saved.isForced === true);
     const context: SessionContext & LaunchContext = {
       parts,
       run: saved.run,

@@ -1,7 +1,8 @@
 import { isFailure, type JobPlan } from '../../../api/jobs.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { drainObstacle } from './min-healthy.ts';
+import type { Run } from '../messages.ts';
+import { MinHealthy } from './min-healthy.ts';
 import { executionOrder } from './order.ts';
 import { type CoordinatorParts, obstacleOf } from './parts.ts';
 import type { TargetSession } from './target-session.ts';
@@ -39,6 +40,7 @@ export class Scheduler {
   readonly #plan: JobPlan;
   readonly #parts: CoordinatorParts;
   readonly #isForced: boolean;
+  readonly #minHealthy: MinHealthy;
   /** The targets that have not started yet. `#sortedWaiting` puts these targets in the order of execution. */
   #waiting = new Set<TargetSession>();
   readonly #recovering = new Set<TargetSession>();
@@ -56,8 +58,9 @@ export class Scheduler {
   /** The time at which `-min-healthy` began to block the run. The time is reset while any target is active. */
   #blockedSince: Millis | undefined;
 
-  constructor(plan: JobPlan, parts: CoordinatorParts, isForced: boolean) {
-    this.#plan = plan;
+  constructor(run: Run, parts: CoordinatorParts, isForced: boolean) {
+    this.#plan = run.plan;
+    this.#minHealthy = new MinHealthy(run, parts, (node) => this.#outOfService.has(node));
     this.#parts = parts;
     this.#isForced = isForced;
   }
@@ -143,9 +146,7 @@ export class Scheduler {
       const isDisruptive = rollout.batch > 0 || member?.job?.drain || member?.job?.reboot;
       if (session.node === this.#parts.self && isDisruptive && this.active.size + this.#waiting.size > 1)
         continue;
-      const reason = member?.job?.drain
-        ? drainObstacle(session.node, rollout.minHealthy, this.#parts, (node) => this.#outOfService.has(node))
-        : undefined;
+      const reason = member?.job?.drain ? this.#minHealthy.obstacle(session.node) : undefined;
       if (reason === undefined) {
         session.reserve();
         reserved.push(session);

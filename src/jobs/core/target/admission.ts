@@ -10,7 +10,7 @@ import {
 } from '../../../api/jobs.ts';
 import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
-import { isBefore, type Run, type Term } from '../messages.ts';
+import { isBefore, type Run, type Term, withServicesOf } from '../messages.ts';
 import type { JobRules, StoredRun } from './stored.ts';
 
 /** The rules that decide whether a member stores a run, and whether the member starts the run's job. */
@@ -49,7 +49,7 @@ export function laterRun(stored: Run | undefined, offered: Run): Run {
   if (stored === undefined) return offered;
   const isOlder = offered.plan.request.round < stored.plan.request.round;
   const losesSignature = stored.plan.signature !== undefined && offered.plan.signature === undefined;
-  return isOlder || losesSignature ? stored : offered;
+  return isOlder || losesSignature ? stored : withServicesOf(offered, stored);
 }
 
 /** True if the target has already answered a start request with this term and round. */

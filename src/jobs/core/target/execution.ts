@@ -165,7 +165,7 @@ export class Execution {
 
   #drain(now: Millis): void {
     const { drain } = this.#context.parts;
-    const { peers, drainTimeoutMs, rules } = this.#attempt;
+    const { peers, drainTimeoutMs, rules, baseline } = this.#attempt;
     if (peers === undefined || now >= this.#deadline) {
       this.#prepareLaunch(now);
       return;
@@ -173,7 +173,11 @@ export class Execution {
     const drained: Settled<undefined> = (at, error) =>
       error === undefined ? this.#prepareLaunch(at) : this.#advance(at, givingUp('failed', error.message));
     const entered: Settled<undefined> = (at, error) => {
-      const wait = { ...this.#wait(at, drainTimeoutMs), extraWaitMs: rules.drainWaitMs };
+      const wait = {
+        ...this.#wait(at, drainTimeoutMs),
+        extraWaitMs: rules.drainWaitMs,
+        duties: baseline?.duties,
+      };
       if (error === undefined) this.#cancelWait = drain.awaitDrained(peers, wait, this.#current(drained));
       else
         this.#advance(at, givingUp(error.code === 'ERR_JOB_STORE' ? 'not-started' : 'failed', error.message));
@@ -228,7 +232,12 @@ export class Execution {
           ? { state: 'failed', reason: note.message }
           : afterChecks(this.#attempt, note),
       );
-    const wait = this.#wait(now, this.#attempt.rules.checksTimeoutMs);
+    const { rules, baseline } = this.#attempt;
+    const wait = {
+      ...this.#wait(now, rules.checksTimeoutMs),
+      listed: rules.checks,
+      excused: baseline?.excusedChecks,
+    };
     this.#cancelWait = this.#context.parts.drain.awaitChecks(wait, this.#current(checked));
   }
 

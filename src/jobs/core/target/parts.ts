@@ -1,7 +1,7 @@
 import type { JobPlan, JobRequest, TargetRecord } from '../../../api/jobs.ts';
 import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
-import type { EvictedRuns, JobRules, RunFiles, StoredRun } from './stored.ts';
+import type { Baseline, EvictedRuns, JobRules, RunFiles, StoredRun } from './stored.ts';
 
 /** The I/O that a `JobTarget` needs. */
 
@@ -60,19 +60,26 @@ export interface DrainWait {
   readonly onWaiting: (text: string) => void;
 }
 
+/** The checks that must pass after a job: those in `listed`, or without such a list, all except those in `excused`. */
+export interface CheckSelection {
+  readonly listed?: readonly string[] | undefined;
+  readonly excused?: readonly string[] | undefined;
+}
+
 /** The operations of `DrainService`, with callbacks. */
 export interface TargetDrain {
   isDrained(): boolean;
   isDrainedFor(runId: string, job: string): boolean;
+  baseline(services: readonly string[]): Baseline;
   enter(runId: string, job: string, settled: Settled<undefined>): void;
   leave(settled: Settled<undefined>): void;
   awaitDrained(
     peers: DrainPeers,
-    wait: DrainWait & { readonly extraWaitMs: number },
+    wait: DrainWait & { readonly extraWaitMs: number; readonly duties?: readonly string[] | undefined },
     settled: Settled<undefined>,
   ): Cancel;
   awaitReturned(peers: DrainPeers, wait: DrainWait, settled: Settled<string | undefined>): Cancel;
-  awaitChecks(wait: DrainWait, settled: Settled<string | undefined>): Cancel;
+  awaitChecks(wait: DrainWait & CheckSelection, settled: Settled<string | undefined>): Cancel;
 }
 
 export type SignatureVerdict = { readonly signer: string } | { readonly refusal: string };

@@ -157,6 +157,9 @@ class StartRequest {
     const acceptedAt = parts.wallClock();
     const bootId = rules.reboot ? parts.bootId() : undefined;
     const earlier = lastFailure(this.#stored.attempt);
+    const wasDrained = rules.drain && parts.drain.isDrained();
+    // If an earlier round has left the host drained, a check that this round finds failing may be that round's damage.
+    const inherited = wasDrained ? this.#stored.attempt?.baseline : undefined;
     const limits = {
       rules,
       drainTimeoutMs: run.plan.rollout.drainTimeoutMs,
@@ -173,7 +176,10 @@ class StartRequest {
         startedAt: parts.formatTime(acceptedAt),
         ...(signer !== undefined && { signer }),
       },
-      wasDrained: rules.drain && parts.drain.isDrained(),
+      wasDrained,
+      ...((rules.drain || rules.reboot) && {
+        baseline: inherited ?? parts.drain.baseline(run.plan.services ?? []),
+      }),
       acceptedAt,
       deadline: acceptedAt + limitOf(state, limits),
       ...storedBoot(bootId),

@@ -14,8 +14,19 @@ const JOB_RULES = s.object({
   drainWaitMs: s.duration,
   checksTimeoutMs: s.duration,
   rebootTimeoutMs: s.duration,
+  /** The checks that must pass after the job. Absent if the job does not list them. */
+  checks: s.optional(s.texts),
 });
 export type JobRules = s.Infer<typeof JOB_RULES>;
+
+/** The state of the host before its drain. */
+const BASELINE = s.object({
+  /** The duties that the host owned or claimed. */
+  duties: s.texts,
+  /** The failing checks that belonged only to services that `-service` did not name. */
+  excusedChecks: s.texts,
+});
+export type Baseline = s.Infer<typeof BASELINE>;
 
 const OUTCOME = s.object({ state: s.oneOf(RESULTS), reason: s.optional(s.text) });
 export type Outcome = s.Infer<typeof OUTCOME>;
@@ -30,6 +41,8 @@ const ATTEMPT = s.object({
   drainTimeoutMs: s.duration,
   /** True if an earlier run had left the host drained. Only a job that succeeds ends that maintenance. */
   wasDrained: s.flag,
+  /** Set if the job drains or reboots the host. */
+  baseline: s.optional(BASELINE),
   acceptedAt: s.number,
   /** The time by which the current state must end. */
   deadline: s.number,

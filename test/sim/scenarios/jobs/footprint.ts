@@ -160,6 +160,7 @@ function startTarget(self: string, link: Link, output: () => Uint8Array): void {
     drain: {
       isDrained: () => false,
       isDrainedFor: unused,
+      baseline: unused,
       enter: unused,
       leave: unused,
       awaitDrained: unused,

@@ -3,7 +3,13 @@ import { CodedError, messageOf } from '../../../../src/base/errors.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../../../../src/jobs/core/drain-wait.ts';
 import type { DrainPeers } from '../../../../src/jobs/core/messages.ts';
-import { confirmReply, type LocalBalancers, surveyReply } from '../../../../src/jobs/drain/answers.ts';
+import {
+  type CheckState,
+  confirmReply,
+  type LocalBalancers,
+  surveyReply,
+  unlistedReply,
+} from '../../../../src/jobs/drain/answers.ts';
 import type { SendDrainRequest } from '../../../../src/jobs/drain/ask.ts';
 import { Drainer } from '../../../../src/jobs/drain/drainer.ts';
 import { viewFilter } from '../../../../src/policy/view.ts';
@@ -39,7 +45,8 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     gone: [] as MemberInfo[],
     unpassed: [] as string[],
     saved: Promise.resolve<string | undefined>(undefined),
-    hasChecks: true,
+    checks: [{ name: 'up', services: ['db'], isFailing: false }] as CheckState[],
+    handovers: [] as string[],
     isRechecking: false,
     inFlight: 0,
     mostInFlight: 0,
@@ -75,11 +82,17 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
       beginForJob: () => state.saved,
       endForJob: () => state.saved,
     },
-    hasChecks: () => state.hasChecks,
-    recheck(until) {
-      state.isRechecking = true;
-      until.addEventListener('abort', () => Object.assign(state, { isRechecking: false }));
-      return () => state.unpassed;
+    duties: { held: () => [], handovers: async (held) => (held.has('vip') ? state.handovers : []) },
+    checks: {
+      checkStates: () => state.checks,
+      recheck(until, isWanted) {
+        state.isRechecking = true;
+        until.addEventListener('abort', () => Object.assign(state, { isRechecking: false }));
+        return () => [
+          ...state.unpassed,
+          ...state.checks.flatMap(({ name, isFailing }) => (isFailing && isWanted(name) ? [name] : [])),
+        ];
+      },
     },
   });
   const ended = new AbortController();
@@ -265,7 +278,7 @@ describe('the wait for checks', () => {
   it('returns a note only if the host has no checks', async () => {
     const { drainer, state, options } = rig({});
     expect(await drainer.awaitChecks(options)).toBeUndefined();
-    state.hasChecks = false;
+    state.checks = [];
     expect(await drainer.awaitChecks(options)).toContain('no health checks');
   });
 
@@ -275,5 +288,61 @@ describe('the wait for checks', () => {
     expect(await watch(drainer.awaitChecks(options))(10_000)).toBe(
       "the checks did not pass within 10s: check 'web' fails: HTTP 500",
     );
+  });
+});
+
+describe('the duties of a drained host', () => {
+  it('delay the drain until they have moved, and drain_wait begins afterwards', async () => {
+    const { drainer, state, waits, options } = rig({});
+    state.handovers = ["db2 to acquire the duty 'vip'"];
+    const outcomeIn = watch(
+      drainer.awaitDrained(peers([]), { ...options, duties: ['vip'], extraWaitMs: 1_000 }),
+    );
+    expect([await outcomeIn(5_000), waits]).toEqual([
+      'pending',
+      ["waiting for db2 to acquire the duty 'vip'"],
+    ]);
+    state.handovers = [];
+    expect([await outcomeIn(900), await outcomeIn(400)]).toEqual(['pending', 'done']);
+  });
+
+  it('share the drain timeout with the balancers', async () => {
+    const { drainer, state, options } = rig({ lb: balancer() });
+    Object.assign(state, { gossiped: '', handovers: ["this host to release the duty 'vip'"] });
+    const outcomeIn = watch(drainer.awaitDrained(peers(['lb']), { ...options, duties: ['vip'] }));
+    await outcomeIn(5_000);
+    state.gossiped = state.tag;
+    expect(await outcomeIn(5_400)).toContain('not handed over within 10s (waiting for this host to release');
+  });
+});
+
+describe('the selection of checks', () => {
+  const CHECKS: CheckState[] = [
+    { name: 'is-primary', services: ['db-primary'], isFailing: true },
+    { name: 'up', services: ['db', 'db-primary'], isFailing: true },
+    { name: 'disk', services: [], isFailing: true },
+    { name: 'cache', services: ['cache'], isFailing: false },
+  ];
+
+  it('excuses only a failing check of other services, and only with -service', () => {
+    const { drainer, state } = rig({});
+    state.checks = CHECKS;
+    expect(drainer.baseline(['DB']).excusedChecks).toEqual(['is-primary']);
+    expect(drainer.baseline([]).excusedChecks).toEqual([]);
+  });
+
+  it.each([
+    [{ excused: ['is-primary'] }, '10s: up; disk'],
+    [{ listed: ['is-primary'], excused: ['is-primary'] }, '10s: is-primary'],
+    [{ listed: ['cache'] }, 'done'],
+  ])('with %j ends with %s', async (selection, expected) => {
+    const { drainer, state, options } = rig({});
+    state.checks = CHECKS;
+    expect(await watch(drainer.awaitChecks({ ...options, ...selection }))(10_100)).toContain(expected);
+  });
+
+  it('reports the services that have a check which the job does not list', () => {
+    expect(unlistedReply(CHECKS, ['up', 'cache']).services).toEqual(['db-primary']);
+    expect(unlistedReply(CHECKS, undefined).services).toEqual([]);
   });
 });

@@ -223,7 +223,11 @@ export class Rig {
       },
       servicesOf: () => ['web'],
       instances: () =>
-        this.plan.request.targets.map((node) => ({ node, healthy: this.host(node).isHealthy })),
+        this.plan.request.targets.map((node) => ({
+          node,
+          healthy: this.host(node).isHealthy,
+          status: this.host(node).isHealthy ? 'passing' : 'failing',
+        })),
       date: () => '',
       survey: (settled) => void this.#pending.push(() => settled(this.now, { peers, notes: [] })),
       save: (saved, settled) => {

@@ -80,6 +80,7 @@ export class Host {
   evicted = EMPTY_STORE.evicted;
   isDiskFull = false;
   isDrained = false;
+  baseline = { duties: [] as string[], excusedChecks: [] as string[] };
   bootId = 'boot 1';
   orphanPid: number | undefined;
   now = 0;
@@ -226,6 +227,7 @@ export class Host {
       drain: {
         isDrained: () => this.isDrained,
         isDrainedFor: (id) => this.isDrained && id === ID,
+        baseline: () => this.baseline,
         enter: (_id, _job, settled) => setDrained(true, settled),
         leave: (settled) => setDrained(false, settled),
         awaitDrained: (_peers, _wait, settled) => wait('drained', settled as Settled<unknown>),
