@@ -61,6 +61,11 @@ const JOB_FIELDS = {
     default: '2m',
     doc: 'For `drain` and `reboot`: the maximum time to wait for passing checks after the job.',
   },
+  sandbox: {
+    type: 'bool',
+    default: false,
+    doc: "Run the job as a child of the agent, inside the agent's systemd sandbox. By default, an agent that is a systemd service runs each job in a transient unit without that sandbox.",
+  },
   signers: {
     type: 'string',
     defaultText: 'none',
@@ -80,6 +85,8 @@ export interface JobSpec extends ProgramSpec {
   readonly usesArguments: boolean;
   readonly drain: boolean;
   readonly reboot: boolean;
+  /** True if the job must run as a child of the agent, and never in a unit of its own. */
+  readonly sandbox: boolean;
   /** The path of the `allowed_signers` file. Undefined if the job does not require a signature. */
   readonly signers: string | undefined;
   /** The checks that must pass after the job. Undefined if the configuration does not list them. */
@@ -170,6 +177,7 @@ function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
     name,
     drain: job.drain,
     reboot: job.reboot,
+    sandbox: job.sandbox,
     signers: job.signers,
     checks: job.checks,
     drainWaitMs: job.drain_wait,

@@ -91,7 +91,7 @@ export function outcomeOf({ output, errors }: ScriptResult, failure: string | un
  * message. Adds a diagnosis of any script that `command` names.
  */
 export function failureText(
-  { why, exit }: ScriptResult,
+  { why, exit }: Pick<ScriptResult, 'why' | 'exit'>,
   timeoutMs: number,
   command: string,
   stopReason = AGENT_STOPPING,

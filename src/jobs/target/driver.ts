@@ -84,6 +84,12 @@ export class TargetDriver {
           this.#settle(script.done, settled);
           return script;
         },
+        adopt: (request, settled) => {
+          const script = system.adopt?.(request);
+          if (script !== undefined) this.#settle(script.done, settled);
+          return script;
+        },
+        discard: (id) => system.discard?.(id),
         orphanOf: (id) => system.orphanOf(id),
       },
       drain: this.#drain(),

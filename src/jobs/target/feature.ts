@@ -85,10 +85,11 @@ export function targetFeature(host: FeatureHost<TargetConfig>, system: JobSystem
       for (const { text, next } of feature.problems()) log.write('ERR', 'agent', `Jobs: ${text}; ${next}`);
       prepare();
       driver.call((now) => target.recover(now));
+      if (content.problem === undefined) system.sweep?.();
     },
     declared: (): DeclaredJob[] => config().jobs.map(declaredJob),
     runs: (): RunSummary[] => target.runs(),
-    /** True while the script of this run is running on this host. */
+    /** True while the script of this run is running as a child of the agent. */
     isRunning: (id: string): boolean => target.runningScripts().some((run) => run.id === id),
   };
 }

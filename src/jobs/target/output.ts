@@ -18,14 +18,20 @@ export class JobOutput {
     for (let at = 0; at < bytes.length; at += HEAD_BYTES) this.#append(bytes.subarray(at, at + HEAD_BYTES));
   }
 
+  /** Counts bytes that were written but are no longer available. */
+  skip(length: number): void {
+    this.#total += length;
+  }
+
   /** Returns a copy of the output. If the output exceeds the limit, a marker line replaces the middle of the output. */
   snapshot(): ScriptOutput {
     const kept = this.#buffer.subarray(0, this.#length);
     if (this.#total <= MAX_JOB_OUTPUT_BYTES) return { output: Buffer.from(kept), cutBytes: 0 };
-    const tail = kept.subarray(-(MAX_JOB_OUTPUT_BYTES - HEAD_BYTES - CUT_MARKER.length));
+    const head = kept.subarray(0, HEAD_BYTES);
+    const tail = kept.subarray(HEAD_BYTES).subarray(-(MAX_JOB_OUTPUT_BYTES - HEAD_BYTES - CUT_MARKER.length));
     return {
-      output: Buffer.concat([kept.subarray(0, HEAD_BYTES), CUT_MARKER, tail]),
-      cutBytes: this.#total - HEAD_BYTES - tail.length,
+      output: Buffer.concat([head, CUT_MARKER, tail]),
+      cutBytes: this.#total - head.length - tail.length,
     };
   }
 

@@ -1,24 +1,28 @@
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { JOB_ID_VARIABLE, type JobRequest } from '../../api/jobs.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { FeatureHost } from '../../feature/host.ts';
+import { oneLine } from '../../log/log-rate-limit.ts';
 import { ChannelPool } from '../../process/channels.ts';
 import { jobEnvironment } from '../../process/environment.ts';
 import type { RunHistory } from '../../process/history.ts';
 import { plainOutcome } from '../../process/outcome.ts';
-import { failureText, outcomeOf } from '../../process/program.ts';
 import { withSandboxAdvice } from '../../process/sandbox.ts';
-import { ScriptProcess, type ScriptResult } from '../../process/script.ts';
+import { ScriptProcess } from '../../process/script.ts';
 import { type SpawnSpec, supervisedLaunch } from '../../process/spawn-spec.ts';
 import { seen } from '../../system/open-files.ts';
 import type { JobSpec } from '../config.ts';
-import type { RunningScript, ScriptEnd } from '../core/target/parts.ts';
+import type { RunningScript, ScriptEnd, StopCause } from '../core/target/parts.ts';
 import { identityOfProcess, readBootId } from './host-identity.ts';
 import { marksOf, terminateOrphan } from './marks.ts';
 import { JobOutput } from './output.ts';
+import { type Finished, factsOf, finishedScript } from './script-end.ts';
 import { runFileName } from './store.ts';
-import type { JobSystem } from './system.ts';
+import type { JobSystem, StartedScript } from './system.ts';
+import { isSystemService } from './unit/systemd.ts';
+import { JobUnits } from './unit/units.ts';
 
 /** The maximum time between TERM and KILL while the agent stops. The service manager does not wait much longer. */
 const MAX_SHUTDOWN_GRACE_MS = 2_000;
@@ -26,7 +30,7 @@ const ORPHAN_GRACE_MS = 5_000;
 /** When a job fails, this many bytes at the end of its output are searched for errors caused by the systemd sandbox. */
 const MAX_INSPECTED_BYTES = 4_096;
 
-const UNUSED_ARGUMENTS = `the arguments were not used; to pass them on, add "$@" to the job's 'run' command`;
+const UNITS_DIRECTORY = 'job-units';
 
 const PID_REPORT = {
   what: 'job',
@@ -36,17 +40,21 @@ const PID_REPORT = {
 
 type ScriptsHost = Pick<FeatureHost<unknown>, 'cluster' | 'env' | 'log' | 'stores'>;
 
-/** Runs the scripts of jobs in the same way as handlers, and records the runs in the run history. */
+/** Runs the script of a job in a transient unit or as a child of the agent, and records the run in the run history. */
 export class JobScripts implements JobSystem {
   readonly bootId = readBootId;
   readonly #host: ScriptsHost;
   readonly #history: RunHistory;
   readonly #pool: ChannelPool;
+  readonly #units: JobUnits;
+  readonly #isService: boolean;
   #isShuttingDown = false;
 
   constructor(host: ScriptsHost, history: RunHistory) {
     this.#host = host;
     this.#history = history;
+    this.#units = new JobUnits(host.stores.files.pathOf(UNITS_DIRECTORY));
+    this.#isService = isSystemService(host.env);
     this.#pool = new ChannelPool((reason) =>
       host.log.write(
         'WARN',
@@ -65,56 +73,52 @@ export class JobScripts implements JobSystem {
   readonly verify: JobSystem['verify'] = async (...request) =>
     (await import('../signing/verify.ts')).verifyRequest(...request);
 
-  start(
-    spec: JobSpec,
-    request: JobRequest,
-    input: Uint8Array,
-  ): RunningScript & { readonly done: Promise<ScriptEnd> } {
-    const history = this.#history;
-    const { env } = this.#host;
-    const output = new JobOutput();
-    const about = `run ${request.id}`;
-    const recorded = history.begin({
-      handler: spec.name,
-      kind: 'job',
-      cause: 'event',
-      attempt: request.round,
-      about,
-    });
-    let script: ScriptProcess | undefined;
-    let isStopped = false;
-    const stop = (): void => {
-      isStopped = true;
-      script?.stop(Math.min(spec.stopGraceMs, this.#isShuttingDown ? MAX_SHUTDOWN_GRACE_MS : Infinity));
-    };
-    const run = async (): Promise<ScriptEnd> => {
+  start(spec: JobSpec, request: JobRequest, input: Uint8Array): StartedScript {
+    let current: RunningScript | undefined;
+    let stoppedBy: StopCause | undefined;
+    const run = async (): Promise<Finished> => {
       const launch = this.#launchOf(spec, request);
-      const channels = await this.#pool.acquire(input, launch);
-      const limits = {
-        timeoutMs: spec.timeoutMs,
-        termGraceMs: spec.stopGraceMs,
-        marks: marksOf(launch.environment),
-      };
-      script = new ScriptProcess({ channels, launch, ...limits, onOutput: (bytes) => output.push(bytes) });
-      this.#rememberProcess(request.id, script.group);
-      if (isStopped) stop();
-      const result = await script.done;
-      if (result.why === 'finished' && result.exit.type === 'error') throw new Error(result.exit.message);
-      const failure =
-        result.why === 'stopped' ? 'terminated' : failureText(result, spec.timeoutMs, spec.shown);
-      history.end(spec.name, recorded.id, outcomeOf(result, failure), 'job');
-      const snapshot = output.snapshot();
-      const note = request.args.length > 0 && !spec.usesArguments ? UNUSED_ARGUMENTS : undefined;
-      const tail = Buffer.from(snapshot.output.subarray(-MAX_INSPECTED_BYTES)).toString();
-      const reason = failure === undefined ? note : withSandboxAdvice(env, failure, tail);
-      return { ...endOf(result), ...snapshot, ...(reason !== undefined && { reason }) };
+      if (this.#isService && !spec.sandbox) {
+        const unit = this.#units.start(spec, request, launch, input);
+        current = unit;
+        const end = await unit.done;
+        if (!('refusal' in end)) return end;
+        const text = `Job '${spec.name}' in run ${request.id} cannot get its own systemd unit, so it runs as a child of the agent, inside the agent's sandbox: ${end.refusal}`;
+        this.#host.log.write('WARN', 'agent', oneLine(text));
+        void this.#units.discard(request.id);
+      }
+      const child = this.#startChild(spec, request, launch, input);
+      current = child;
+      if (stoppedBy !== undefined) child.stop(stoppedBy);
+      return child.done;
     };
-    const done = run().catch((error: unknown) => {
-      history.end(spec.name, recorded.id, plainOutcome(false, messageOf(error)), 'job');
-      const reason = `the job could not be started: ${messageOf(error)}`;
-      throw new CodedError('ERR_JOB_START', withSandboxAdvice(env, reason));
-    });
-    return { done, stop, output: () => output.snapshot() };
+    return {
+      done: this.#record(request, this.#beginRecord(request), run()),
+      stop: (cause) => {
+        stoppedBy = cause;
+        current?.stop(cause);
+      },
+      output: () => current?.output() ?? { output: NO_BYTES, cutBytes: 0 },
+      isDetached: () => current?.isDetached?.() === true,
+    };
+  }
+
+  adopt(request: JobRequest): StartedScript | undefined {
+    const unit = this.#units.adopt(request);
+    if (unit === undefined) return undefined;
+    const begun = this.#history
+      .of(request.job, 'job')
+      .find(({ event, attempt }) => event === `run ${request.id}` && attempt === request.round);
+    return { ...unit, done: this.#record(request, begun?.id ?? this.#beginRecord(request), unit.done) };
+  }
+
+  discard(id: string): void {
+    // A stopping agent cannot be sure that the next agent process sees the result.
+    if (!this.#isShuttingDown) void this.#units.discard(id);
+  }
+
+  sweep(): void {
+    this.#units.sweep();
   }
 
   /**
@@ -134,6 +138,56 @@ export class JobScripts implements JobSystem {
 
   close(): void {
     this.#pool.close();
+    this.#units.close();
+  }
+
+  #beginRecord({ id, job, round }: JobRequest): number {
+    return this.#history.begin({
+      handler: job,
+      kind: 'job',
+      cause: 'event',
+      attempt: round,
+      about: `run ${id}`,
+    }).id;
+  }
+
+  async #record({ job }: JobRequest, recordId: number, finished: Promise<Finished>): Promise<ScriptEnd> {
+    try {
+      const { end, outcome } = await finished;
+      this.#history.end(job, recordId, outcome, 'job');
+      return end;
+    } catch (error) {
+      this.#history.end(job, recordId, plainOutcome(false, messageOf(error)), 'job');
+      const reason = `the job could not be started: ${messageOf(error)}`;
+      throw new CodedError('ERR_JOB_START', withSandboxAdvice(this.#host.env, reason));
+    }
+  }
+
+  #startChild(spec: JobSpec, request: JobRequest, launch: SpawnSpec, input: Uint8Array) {
+    const output = new JobOutput();
+    let script: ScriptProcess | undefined;
+    let isStopped = false;
+    const stop = (_cause?: StopCause): void => {
+      isStopped = true;
+      script?.stop(Math.min(spec.stopGraceMs, this.#isShuttingDown ? MAX_SHUTDOWN_GRACE_MS : Infinity));
+    };
+    const run = async (): Promise<Finished> => {
+      const channels = await this.#pool.acquire(input, launch);
+      const limits = {
+        timeoutMs: spec.timeoutMs,
+        termGraceMs: spec.stopGraceMs,
+        marks: marksOf(launch.environment),
+      };
+      script = new ScriptProcess({ channels, launch, ...limits, onOutput: (bytes) => output.push(bytes) });
+      this.#rememberProcess(request.id, script.group);
+      if (isStopped) stop();
+      const result = await script.done;
+      const snapshot = output.snapshot();
+      const tail = Buffer.from(snapshot.output.subarray(-MAX_INSPECTED_BYTES)).toString();
+      const explain = (failure: string): string => withSandboxAdvice(this.#host.env, failure, tail);
+      return finishedScript(result, snapshot, factsOf(spec, request), explain);
+    };
+    return { done: run(), stop, output: () => output.snapshot() };
   }
 
   #launchOf(spec: JobSpec, { id, args, round }: JobRequest): SpawnSpec {
@@ -169,10 +223,4 @@ export class JobScripts implements JobSystem {
         await writeFile(path, identity, { mode: 0o600 });
     });
   }
-}
-
-function endOf({ why, exit, survivors }: ScriptResult): Pick<ScriptEnd, 'how' | 'exitCode' | 'survivors'> {
-  if (why !== 'finished')
-    return { how: why === 'timeout' ? 'timed-out' : 'stopped', ...(survivors && { survivors }) };
-  return exit.type === 'code' ? { how: 'exited', exitCode: exit.code } : { how: 'signalled' };
 }

@@ -6,9 +6,18 @@ import type { Settled } from '../link.ts';
 import { EMPTY_INPUT_DIGEST, requestProblem } from './admission.ts';
 import { AttemptWriter, REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
-import type { Cancel, DrainWait, RunningScript, ScriptOutput, TargetParts } from './parts.ts';
+import type {
+  Cancel,
+  DrainWait,
+  RunningScript,
+  ScriptEnd,
+  ScriptOutput,
+  StopCause,
+  TargetParts,
+} from './parts.ts';
 import type { RunTable } from './run-table.ts';
 import {
+  afterAdoptedScript,
   afterAgentStart,
   afterChecks,
   afterScript,
@@ -19,7 +28,6 @@ import {
   launchObstacle,
   missedReboot,
   type Step,
-  type StopCause,
   withNote,
 } from './steps.ts';
 import type { Attempt } from './stored.ts';
@@ -84,6 +92,11 @@ export class Execution {
     return this.#script !== undefined;
   }
 
+  /** True if the script is running or about to start, and cannot outlive the agent. */
+  get needsAgent(): boolean {
+    return this.#attempt.record.state === 'running' && this.#script?.isDetached?.() !== true;
+  }
+
   output(): ScriptOutput | undefined {
     return this.#script?.output();
   }
@@ -106,7 +119,10 @@ export class Execution {
   recover(now: Millis): void {
     const { parts } = this.#context;
     const { state } = this.#attempt.record;
-    const step = afterAgentStart(this.#attempt, parts.bootId(), parts.scripts.orphanOf(this.request.id)?.pid);
+    const ended = this.#onScriptEnd((end) => afterAdoptedScript(this.#attempt, end, parts.bootId()));
+    if (state === 'running') this.#script = parts.scripts.adopt?.(this.request, ended);
+    const orphanPid = parts.scripts.orphanOf(this.request.id)?.pid;
+    const step = this.hasScript ? undefined : afterAgentStart(this.#attempt, parts.bootId(), orphanPid);
     this.#isBlocked = false;
     // Save the state even if it is unchanged, so that the revision exceeds any that the previous process reported.
     this.#advance(now, step ?? { state });
@@ -121,8 +137,8 @@ export class Execution {
 
   terminate(why: StopCause): void {
     if (this.#attempt.record.state !== 'running') return;
-    this.#stoppedBy ??= why;
-    this.#script?.stop();
+    if (why === 'cancel' || this.needsAgent) this.#stoppedBy ??= why;
+    this.#script?.stop(why);
   }
 
   /** Abandons the current wait. `perform` starts the wait again. */
@@ -212,16 +228,17 @@ export class Execution {
       return;
     }
     this.#deadline = now + limitOf('running', this.#attempt);
-    this.#script = scripts.start(this.request, this.#input ?? NO_BYTES, (at, end) => {
-      const isError = end instanceof CodedError;
-      this.#advance(
-        at,
-        isError
-          ? failedLaunch(this.#attempt, 'failed', end.message)
-          : afterScript(this.#attempt, end, this.#stoppedBy),
-      );
-    });
+    const ended = this.#onScriptEnd((end) => afterScript(this.#attempt, end, this.#stoppedBy));
+    this.#script = scripts.start(this.request, this.#input ?? NO_BYTES, ended);
     this.#input = undefined;
+  }
+
+  #onScriptEnd(next: (end: ScriptEnd) => Step): Settled<ScriptEnd> {
+    return (now, end) =>
+      this.#advance(
+        now,
+        end instanceof CodedError ? failedLaunch(this.#attempt, 'failed', end.message) : next(end),
+      );
   }
 
   #check(now: Millis): void {
@@ -315,7 +332,7 @@ export class Execution {
       this.#deadline = before.deadline;
       this.#advance(at, givingUp('not-started', error.message));
     };
-    if (step.state === 'running') this.#writer.require(now, this.#attempt, failed);
+    if (step.state === 'running' && wasBeforeStart) this.#writer.require(now, this.#attempt, failed);
     else if (step.state === 'returning' && wasBeforeStart)
       this.#writer.requireUntil(now, this.#attempt, before.deadline);
     else this.#writer.record(now, this.#attempt, step.files);
@@ -323,7 +340,11 @@ export class Execution {
 
   #published(now: Millis, { record }: Attempt, before: Attempt | undefined): void {
     this.waiting = undefined;
-    if (record.state !== 'running') this.#script = undefined;
+    if (record.state !== 'running') {
+      const { scripts, store } = this.#context.parts;
+      this.#script = undefined;
+      if (store.isSaved(this.request.id)) scripts.discard?.(this.request.id);
+    }
     this.#context.onChange(now, this.request.id, record.state !== before?.record.state);
     this.perform(now);
   }

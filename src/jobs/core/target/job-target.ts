@@ -157,15 +157,15 @@ export class JobTarget {
       .sort((a, b) => (a.id < b.id ? 1 : -1));
   }
 
-  /** Returns the runs whose scripts are running or about to start. */
+  /** Returns the runs whose scripts are running or about to start, except for scripts that outlive the agent. */
   runningScripts(): readonly { readonly id: string; readonly job: string }[] {
     return [...this.#executions.values()]
-      .filter(({ attempt }) => attempt.record.state === 'running')
+      .filter(({ needsAgent }) => needsAgent)
       .map(({ request: { id, job } }) => ({ id, job }));
   }
 
   /**
-   * Waits until no script is running, pauses all runs, and then calls `done`. The next agent process continues the runs.
+   * Waits until no script needs the agent, pauses all runs, and then calls `done`. The next agent process continues the runs.
    * `cancelRestart` continues the runs in this process.
    */
   prepareRestart(now: Millis, done: () => void): void {
@@ -181,7 +181,7 @@ export class JobTarget {
     for (const execution of [...this.#executions.values()]) execution.perform(now);
   }
 
-  /** Terminates the running scripts, pauses all runs, and calls `done` when the results are saved or the disk is slow. */
+  /** Terminates the scripts that need the agent, pauses all runs, and calls `done` when the results are saved or the disk is slow. */
   stop(now: Millis, done: () => void): void {
     this.#isStopping = true;
     this.#pause();
@@ -199,8 +199,7 @@ export class JobTarget {
     if (quiescing === undefined) return;
     quiescing.checkAt = now + QUIESCING_POLL_MS;
     // While the agent stops, a run that is waiting for the disk no longer starts its script.
-    const isBusy = (one: Execution): boolean =>
-      one.attempt.record.state === 'running' && (one.hasScript || !this.#isStopping);
+    const isBusy = (one: Execution): boolean => one.needsAgent && (one.hasScript || !this.#isStopping);
     if ([...this.#executions.values()].some(isBusy)) {
       quiescing.busyAt = now;
       return;

@@ -29,8 +29,11 @@ export interface ScriptOutput {
 }
 
 export interface ScriptEnd extends ScriptOutput {
-  /** `stopped` follows a call of `RunningScript.stop`. `signalled` means that another process killed the script. */
-  readonly how: 'exited' | 'signalled' | 'timed-out' | 'stopped';
+  /**
+   * `stopped` follows a call of `RunningScript.stop`. `signalled` means that another process killed the script. `lost`
+   * means that the script's unit has ended without an exit status.
+   */
+  readonly how: 'exited' | 'signalled' | 'timed-out' | 'stopped' | 'lost';
   readonly exitCode?: number;
   /** The processes of the job that are still running, although the agent has tried to terminate the job. */
   readonly survivors?: readonly number[];
@@ -40,16 +43,25 @@ export interface ScriptEnd extends ScriptOutput {
   readonly reason?: string;
 }
 
+/** Why the agent terminates a script. */
+export type StopCause = 'cancel' | 'shutdown';
+
 export interface RunningScript {
   /** Returns the output so far. */
   output(): ScriptOutput;
-  /** Terminates the script. */
-  stop(): void;
+  /** Terminates the script. A script that has its own unit ignores the cause `shutdown`. */
+  stop(cause: StopCause): void;
+  /** True if the script runs in its own unit, and therefore outlives the agent. */
+  isDetached?(): boolean;
 }
 
 export interface TargetScripts {
   /** Starts the job's script and enforces its timeout. An error means that the script could not be started. */
   start(request: JobRequest, input: Uint8Array, settled: Settled<ScriptEnd>): RunningScript;
+  /** Follows the detached script that a previous agent process started for this round, even if the script has ended. */
+  adopt?(request: JobRequest, settled: Settled<ScriptEnd>): RunningScript | undefined;
+  /** Deletes what `adopt` needs. Called when the end of the run's script is on disk. */
+  discard?(id: string): void;
   /** Returns the script that a previous agent process started for the run, if that script is still running. */
   orphanOf(id: string): { readonly pid: number; stop(): void } | undefined;
 }

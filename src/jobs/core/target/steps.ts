@@ -4,7 +4,7 @@ import { formatDuration } from '../../../base/duration.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
 import { MAX_INLINE_OUTPUT_BYTES } from '../messages.ts';
 import { hasRebooted } from './boot.ts';
-import type { ScriptEnd } from './parts.ts';
+import type { ScriptEnd, StopCause } from './parts.ts';
 import type { Attempt, JobRules, Outcome, RunFiles } from './stored.ts';
 import { type HostClocks, limitOf } from './time-limits.ts';
 
@@ -18,9 +18,6 @@ export interface Step {
   readonly attempt?: Partial<Attempt>;
   readonly files?: RunFiles;
 }
-
-/** Why the agent terminates a script. */
-export type StopCause = 'cancel' | 'shutdown';
 
 export const CANCELLED = 'the run was cancelled before the job started';
 
@@ -97,6 +94,17 @@ export function afterScript(attempt: Attempt, end: ScriptEnd, stoppedBy: StopCau
   };
 }
 
+/** Like `afterScript`, for a script that a previous agent process started. The host may have rebooted since then. */
+export function afterAdoptedScript(
+  attempt: Attempt,
+  end: ScriptEnd,
+  currentBootId: string | undefined,
+): Step {
+  const step = afterScript(attempt, end, 'cancel');
+  const isBack = step.state === 'rebooting' && hasRebooted(attempt, currentBootId);
+  return isBack ? { ...step, state: 'checking' } : step;
+}
+
 function stateAfterScript(
   { rules }: Attempt,
   { how, exitCode = -1, reason, survivors = [] }: ScriptEnd,
@@ -110,6 +118,7 @@ function stateAfterScript(
   }
   if (rules.reboot && (how !== 'exited' || SHUTDOWN_EXIT_CODES.includes(exitCode)))
     return { state: 'rebooting' };
+  if (how === 'lost') return { state: 'unknown', reason };
   if (how === 'stopped') return { state: 'failed', reason: ended('because the agent stopped') };
   if (rules.reboot && exitCode === NO_REBOOT_EXIT_CODE)
     return {

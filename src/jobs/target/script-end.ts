@@ -1,0 +1,55 @@
+import type { JobRequest } from '../../api/jobs.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
+import { type RunOutcome, SUCCESS } from '../../process/outcome.ts';
+import { failureText } from '../../process/program.ts';
+import type { ScriptResult } from '../../process/script.ts';
+import type { JobSpec } from '../config.ts';
+import type { ScriptEnd, ScriptOutput } from '../core/target/parts.ts';
+
+/** Describes the end of a script in the same way for a child of the agent and for a transient unit. */
+
+const UNUSED_ARGUMENTS = `the arguments were not used; to pass them on, add "$@" to the job's 'run' command`;
+
+/** The end of a script, as the run and the run history record it. */
+export interface Finished {
+  readonly end: ScriptEnd;
+  readonly outcome: RunOutcome;
+}
+
+interface ScriptFacts extends Pick<JobSpec, 'shown' | 'timeoutMs'> {
+  readonly ignoresArguments: boolean;
+}
+
+type Result = Pick<ScriptResult, 'why' | 'exit' | 'survivors'>;
+
+export function factsOf({ shown, timeoutMs, usesArguments }: JobSpec, { args }: JobRequest): ScriptFacts {
+  return { shown, timeoutMs, ignoresArguments: args.length > 0 && !usesArguments };
+}
+
+/** @throws Error if the script could not be started */
+export function finishedScript(
+  result: Result,
+  snapshot: ScriptOutput,
+  { shown, timeoutMs, ignoresArguments }: ScriptFacts,
+  explain = (failure: string): string => failure,
+): Finished {
+  if (result.why === 'finished' && result.exit.type === 'error') throw new Error(result.exit.message);
+  const failure = result.why === 'stopped' ? 'terminated' : failureText(result, timeoutMs, shown);
+  const note = ignoresArguments ? UNUSED_ARGUMENTS : undefined;
+  const reason = failure === undefined ? note : explain(failure);
+  return {
+    end: { ...endOf(result), ...snapshot, ...(reason !== undefined && { reason }) },
+    outcome: {
+      ok: failure === undefined,
+      exit: failure ?? SUCCESS,
+      output: snapshot.output,
+      errors: NO_BYTES,
+    },
+  };
+}
+
+function endOf({ why, exit, survivors }: Result): Pick<ScriptEnd, 'how' | 'exitCode' | 'survivors'> {
+  if (why !== 'finished')
+    return { how: why === 'timeout' ? 'timed-out' : 'stopped', ...(survivors && { survivors }) };
+  return exit.type === 'code' ? { how: 'exited', exitCode: exit.code } : { how: 'signalled' };
+}

@@ -1,0 +1,74 @@
+import { resolve } from 'node:path';
+import { MAX_JOB_OUTPUT_BYTES } from '../../../api/jobs.ts';
+import type { SpawnSpec } from '../../../process/spawn-spec.ts';
+
+/**
+ * The shell code that runs a script inside its unit. It does not use reeve or Node.js, because the job may replace them.
+ * `UnitDirectory` describes the files. Results are symlinks, which appear atomically and need no free disk block.
+ */
+
+/** The output is stored in numbered files of this size. The first file and the last two files are kept. */
+export const SEGMENT_BYTES = MAX_JOB_OUTPUT_BYTES;
+/** `split` pads smaller numbers with zeros, which the shell would read as octal. */
+export const FIRST_SEGMENT = 1_000_000_000;
+
+const STORE_SEGMENT = `[ "$FILE" -lt ${FIRST_SEGMENT + 3} ] || rm -f "output.$((FILE - 2))"; cat >"output.$FILE" || cat >/dev/null`;
+
+/**
+ * - The reader of the output outlives TERM and write errors, so that neither the script nor its daemon gets SIGPIPE.
+ * - `$?` is the same after `exit 137` and after KILL, but the shell prints a message only for the signal. It prints none
+ *   for INT and PIPE.
+ * - After TERM, the wrapper stays until it is the last process. Otherwise, systemd would send TERM a second time and
+ *   restart the grace period.
+ */
+export const WRAPPER = `. ./launch
+setsid=$(command -v setsid) && mkfifo pipe || exit
+(
+  trap '' TERM HUP
+  SHELL=/bin/sh split -b ${SEGMENT_BYTES} -a 10 --numeric-suffixes=${FIRST_SEGMENT} --filter='${STORE_SEGMENT}' - '' || cat >/dev/null
+  ln -s closed eof
+) <pipe &
+exec <input 3>pipe 4>notice
+[ -z "$owner" ] || chown "$owner" input pipe || exit
+stopping=
+trap 'stopping=1' TERM
+rm launch input pipe || exit
+if (cd "$directory"); then
+  { (start >&3 2>&3 3>&- 4>&-); code=$?; } 2>&4
+  if [ "$code" -gt 128 ] && [ -s notice ]; then status="signal $((code - 128))"; else status="code $code"; fi
+else
+  status=directory
+fi
+exec 3>&-
+[ -n "$stopping" ] || exec ln -s "$status" status
+group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
+while { read -r _ && read -r _; } <"$group/cgroup.procs"; do sleep 0.05; done
+`;
+
+/** Runs when the unit stops. */
+export const EPILOGUE = `read -r uptime _ </proc/uptime
+ln -s "$SERVICE_RESULT $uptime" ended
+`;
+
+const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+/**
+ * Returns the shell code that defines how the wrapper starts the script. `env -S` builds the exact environment, including
+ * names that a shell would drop. It reads the values from its own environment, because all users can read a command line.
+ */
+export function launchCode({ file, args, directory, environment, owner }: SpawnSpec, umask: string): string {
+  const variables = Object.entries(environment);
+  const names = variables.map(([name], i) => `'${name.replace(/['\\]/g, '\\$&')}'=\${V${i}}`);
+  const command = [file, ...args].map(quoted).join(' ');
+  const code = [
+    `owner=${owner === undefined ? '' : `${owner.uid}:${owner.gid}`}`,
+    `directory=${quoted(resolve(directory ?? '.'))}`,
+    'start() {',
+    `cd "$directory" && umask ${umask} || exit`,
+    ...variables.map(([, value], i) => `export V${i}=${quoted(value)}`),
+    `exec env -S ${quoted(['-i', '--', ...names].join(' '))} "$setsid" -- ${command}`,
+    '}\n',
+  ].join('\n');
+  if (code.includes('\0')) throw new Error('an argument or an environment variable contains a NUL byte');
+  return code;
+}

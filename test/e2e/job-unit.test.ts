@@ -1,0 +1,112 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Host } from '../support/lab/host.ts';
+import { installBuild } from '../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+
+const SECRET = `s3cret $HOME %n 'é'\n`;
+const ESCAPING = 'timeout 900 sleep 901 & setsid sleep 902 & sudo -u admin sleep 903 &';
+const JOBS = {
+  show: {
+    run: 'printf "[%s]" "$@" "$TOKEN" "$(id -un)" "$PWD" "$(umask)" "$(cat /dev/stdin)" >/dev/stdout',
+    user: 'admin',
+    directory: '/home/admin',
+    environment: { set: { TOKEN: SECRET } },
+  },
+  gated: { run: 'echo before; until rm /srv/gate 2>/dev/null; do sleep 0.1; done; echo after; exit 3' },
+  restart: { run: 'reeve restart && reeve restart -service', drain: true, drain_wait: '0s' },
+  slow: { run: `${ESCAPING} trap '' TERM; sleep 904`, timeout: '2s', stop_grace: '1s' },
+  endless: { run: `${ESCAPING} trap 'echo bye; exit' TERM; echo before; wait` },
+  daemon: { run: 'while echo tick; do date +%N >/srv/tick; sleep 0.1; done & exit 1', timeout: '1s' },
+  sandboxed: { run: 'touch /srv/file', sandbox: true },
+};
+
+describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd service', () => {
+  let lab: Lab<'web'>;
+  let web: Host;
+  const start = (job: string): string => web.succeed(`reeve job run -detach ${job} 2>/dev/null`).trim();
+  const resultOf = (id: string): unknown =>
+    JSON.parse(
+      web.run(`reeve job status -follow ${id} &>/dev/null; reeve job status -json ${id} 2>/dev/null`).text,
+    ).targets[0];
+  const untilOutput = (id: string): Promise<void> =>
+    web.until('the output', () => web.run(`reeve job logs ${id} web`).text.includes('before'));
+  const sleepers = (): string => web.run('pgrep -a -x sleep | grep " 90[0-9]"').text;
+  const units = (): string => web.succeed('systemctl list-units --all --plain --no-legend "reeve-job-*"');
+
+  beforeAll(async () => {
+    lab = await startLab(['web']);
+    ({ web } = lab.hosts);
+    installBuild(web);
+    const config = Buffer.from(JSON.stringify({ jobs: JOBS })).toString('base64');
+    web.succeed(`echo ${config} | base64 -d >/etc/reeve/site.json; systemctl enable --now reeve`);
+  }, MAX_LAB_START_MS);
+  afterAll(() => lab?.close());
+
+  it('gets its arguments, environment, user, directory and input, which systemd never sees', () => {
+    const id = web
+      .succeed(`echo in | reeve job run -detach show '$HOME' '%n' '' $'a\\nb' 2>/dev/null`)
+      .trim();
+    expect(resultOf(id)).toMatchObject({ state: 'succeeded' });
+    expect(web.succeed(`reeve job logs ${id} web`)).toBe(
+      `[$HOME][%n][][a\nb][${SECRET}][admin][/home/admin][0022][in]`,
+    );
+    expect(web.succeed('journalctl -o verbose')).not.toContain('s3cret');
+    expect(web.succeed('ls /var/lib/reeve/job-units') + units()).toBe('');
+  });
+
+  it('stays in the sandbox on request', () => {
+    expect(web.run('reeve job run sandboxed').text).toContain('Read-only file system');
+  });
+
+  it('outlives the agent, and the next agent collects its output and exit code', async () => {
+    const id = start('gated');
+    await untilOutput(id);
+    web.succeed(`reeve restart; kill -9 $(systemctl show -P MainPID reeve); systemctl restart reeve
+      systemctl stop reeve; touch /srv/gate`);
+    await web.until('the end of the unit', () => units() === '');
+    web.succeed('systemctl start reeve');
+    expect(resultOf(id)).toMatchObject({ state: 'failed', reason: 'exit status 3' });
+    expect(web.succeed(`reeve job logs ${id} web`)).toBe('before\nafter\n');
+  });
+
+  it('restarts the agent, which then ends the drain', () => {
+    const id = start('restart');
+    const isOver = (): boolean => web.run('journalctl -u reeve').text.includes(`${id}: succeeded`);
+    return web.until('the result', isOver).then(() => {
+      expect(web.succeed(`reeve job logs ${id} web`)).toContain('Restart complete');
+    });
+  });
+
+  it('loses every process at its timeout, even while no agent runs', async () => {
+    const id = start('slow');
+    await web.until('the script', () => sleepers().includes('904'));
+    web.succeed('systemctl stop reeve');
+    await web.until('the end of the unit', () => units() === '');
+    expect(sleepers()).toBe('');
+    web.succeed('systemctl start reeve');
+    expect(resultOf(id)).toMatchObject({ state: 'timed-out', reason: 'terminated after its timeout of 2s' });
+  });
+
+  it('loses every process when the run is cancelled', async () => {
+    const id = start('endless');
+    await untilOutput(id);
+    web.run(`reeve job cancel -kill ${id}`);
+    expect(resultOf(id)).toMatchObject({ reason: 'terminated because the run was cancelled' });
+    expect(sleepers()).toBe('');
+    expect(web.succeed(`reeve job logs ${id} web`)).toContain('bye');
+  });
+
+  it('leaves its daemon running', () => {
+    expect(resultOf(start('daemon'))).toMatchObject({ reason: 'exit status 1' });
+    web.succeed('systemctl restart reeve; sleep 1; rm /srv/tick');
+    return web.until('the daemon', () => web.run('test -e /srv/tick').code === 0);
+  });
+
+  it('has an unknown result after a power cut', async () => {
+    const id = start('gated');
+    await untilOutput(id);
+    await web.cutPower();
+    await web.powerOn();
+    expect(resultOf(id)).toMatchObject({ state: 'unknown' });
+  });
+});
