@@ -1,7 +1,7 @@
 import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../base/bytes.ts';
 import { type GroupTermination, terminateGroup } from '../system/groups.ts';
-import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
+import { detachOutputs, leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
 import { terminateTree } from '../system/process-tree.ts';
 import { MAX_EXIT_DELAY_MS, startProgramTimeout } from '../system/program-timeout.ts';
 import type { ProgramExit } from '../system/programs.ts';
@@ -41,7 +41,7 @@ export interface ScriptOptions {
   readonly termGraceMs: number;
   /**
    * Entries of the environment, as `NAME=value`, that together identify the processes of this run. With marks, termination
-   * also reaches other process groups and sessions.
+   * also reaches other process groups and sessions, and a daemon can keep writing to the output after the agent exits.
    */
   readonly marks?: readonly string[];
   /** Called once if the run takes longer than one second. */
@@ -188,7 +188,8 @@ export class ScriptProcess {
     for (const timer of this.#timers) clearTimeout(timer);
     const outputHeld = this.#why === 'finished' && this.#unclosed > 0;
     const outputs = this.#program?.outputs ?? [];
-    if (outputHeld) leaveOutputs(outputs);
+    const leave = this.#options.marks === undefined ? leaveOutputs : detachOutputs;
+    if (outputHeld) leave(outputs);
     else for (const output of outputs) output.destroy();
     const [out, errors] = this.#tails;
     this.#options.channels.release(this.#isWhole && this.#unclosed === 0);

@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 
 /** Collects the output of child processes. */
@@ -32,6 +33,30 @@ export function leaveOutputs(outputs: readonly (Readable | null)[]): void {
     left.add(output);
     const [oldest] = left;
     if (left.size > MAX_LEFT) oldest?.destroy();
+  }
+}
+
+/**
+ * Like `leaveOutputs`, but a separate `cat` process reads each output, so that the background process also survives the
+ * exit of the agent. `cat` exits when the last writer closes the output.
+ */
+export function detachOutputs(outputs: readonly Readable[]): void {
+  for (const output of outputs) {
+    if (output.destroyed) continue;
+    if (startReader(output)) output.destroy();
+    else leaveOutputs([output]);
+  }
+}
+
+function startReader(output: Readable): boolean {
+  try {
+    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/usr/local/bin'}` };
+    const reader = spawn('cat', { stdio: [output, 'ignore', 'ignore'], cwd: '/', env, detached: true });
+    reader.on('error', () => {});
+    reader.unref();
+    return reader.pid !== undefined;
+  } catch {
+    return false;
   }
 }
 

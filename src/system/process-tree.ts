@@ -21,6 +21,9 @@ export interface TreeTermination extends GroupTermination {
   survivors(): readonly number[];
 }
 
+/** A scan reads the status of every process, so it is not repeated at every poll. */
+const SCAN_INTERVAL_MS = 250;
+
 type ProcessTable = ReadonlyMap<number, ProcessStatus>;
 
 /**
@@ -47,30 +50,34 @@ class ProcessTree {
   readonly #marks: TreeMarks;
   /** The processes that were found by the latest scan. The start time reveals that a PID has been reused. */
   #members: ProcessTable;
+  /** The sessions that members have created. The kernel does not reuse the ID of a session that has processes. */
+  #sessions: ReadonlySet<number>;
+  #scannedAt = 0;
 
   constructor(root: number, status: ProcessStatus, marks: TreeMarks) {
     this.#root = root;
     this.#startTicks = Number(status.startTicks);
     this.#marks = marks;
     this.#members = new Map([[root, status]]);
+    this.#sessions = new Set([root]);
   }
 
   signal(signal: NodeJS.Signals): void {
     // Scan first, because the signal breaks the links between parents and children.
     this.#scan();
-    // A signal to a group also reaches a process that was forked after the scan.
-    const groups = new Set(this.running.map((pid) => this.#members.get(pid)?.group ?? pid));
-    const whole = [...groups].filter((group) => group === this.#root || this.#members.has(group));
-    const isCovered = (pid: number): boolean => whole.includes(this.#members.get(pid)?.group ?? 0);
     const own = statusOf(process.pid)?.group;
-    for (const group of whole) if (group !== own) signalGroup(group, signal);
-    for (const pid of this.running) {
-      if (!isCovered(pid) || this.#members.get(pid)?.group === own)
-        seen(() => process.kill(pid, signal), false);
+    const groups = new Set<number>();
+    for (const [pid, { group, session }] of this.#members) {
+      // A signal to a group also reaches a process that was forked after the scan.
+      if (this.#sessions.has(session) && group !== own) groups.add(group);
+      else seen(() => process.kill(pid, signal), false);
     }
+    for (const group of groups) signalGroup(group, signal);
   }
 
   isRunning(): boolean {
+    const isFresh = performance.now() - this.#scannedAt < SCAN_INTERVAL_MS;
+    if (isFresh && this.running.some((pid) => statusOf(pid)?.hasExited === false)) return true;
     // A scan misses a process if its parent forks and exits during the scan, so an empty result is confirmed.
     return this.#scan() || this.#scan();
   }
@@ -80,7 +87,7 @@ class ProcessTree {
     const table = this.#candidates();
     const members = new Map([...table].filter(([pid, status]) => this.#isMarked(pid, status)));
     // Only a descendant of a session's leader can be in that session.
-    const sessions = new Set([...members.keys(), ...this.#ownSessions(table)]);
+    const sessions = new Set([...members.keys(), ...this.#sessions]);
     for (let size = -1; size !== members.size; ) {
       size = members.size;
       for (const [pid, status] of table) {
@@ -90,15 +97,12 @@ class ProcessTree {
       }
     }
     this.#members = members;
+    this.#sessions = new Set(
+      [...members.values()].map(({ session }) => session).filter((id) => sessions.has(id)),
+    );
+    this.#scannedAt = performance.now();
     this.running = [...members].filter(([, { hasExited }]) => !hasExited).map(([pid]) => pid);
     return this.running.length > 0;
-  }
-
-  /** Returns the sessions of earlier members that led a session, unless another process has received the leader's PID. */
-  #ownSessions(table: ProcessTable): number[] {
-    return [...this.#members]
-      .filter(([pid, { session }]) => pid === session && !table.has(pid))
-      .map(([pid]) => pid);
   }
 
   /**

@@ -301,6 +301,12 @@ describe('draining', () => {
   });
 });
 
+it('does not report a job as terminated while one of its processes is left', () => {
+  const host = hostWith({ job: 'plain' });
+  host.endScript({ how: 'timed-out', survivors: [4711] });
+  expect(host.state().record?.reason).toMatch(/^signalled after .* still running \(PID 4711\)/);
+});
+
 describe('reboot jobs', () => {
   it.each<[string, (host: Host) => void]>([
     ['exits with 0', (host) => host.endScript()],
@@ -318,6 +324,35 @@ describe('reboot jobs', () => {
     expect(host.waitsFor).toBe('checks');
     host.endWait();
     expect([host.state().record?.state, host.started.length]).toEqual(['succeeded', 1]);
+  });
+
+  it('succeeds without a reboot if the script exits with 99, which fails any other job', () => {
+    const host = hostWith({ job: 'reboot' });
+    host.endScript({ exitCode: 99, reason: 'exit status 99' });
+    host.endWait();
+    expect(host.state().record).toMatchObject({ state: 'succeeded', reason: 'no reboot was needed' });
+    const other = hostWith({ job: 'plain' });
+    other.endScript({ exitCode: 99 });
+    expect(other.state().record?.state).toBe('failed');
+  });
+
+  it.each([
+    ['kernel init=10', 'kernel init=10', 'rebooting'],
+    ['kernel init=10', 'kernel init=2000', 'checking'],
+    ['kernel init=10', 'other init=10', 'checking'],
+    ['kernel init=10', 'kernel', 'rebooting'],
+    ['kernel', 'kernel init=10', 'rebooting'],
+    ['kernel', 'kernel init=2000', 'checking'],
+  ])('with the boot ID "%s" and then "%s", continues with %s', (before, after, state) => {
+    const host = new Host();
+    host.advance(1_000);
+    host.bootId = before;
+    host.start({ job: 'reboot' });
+    host.endScript();
+    expect(host.disk.get(ID)?.run.attempt?.bootId).toBe('kernel');
+    host.bootId = after;
+    host.crash({ downMs: 5_000 });
+    expect(host.state().record?.state).toBe(state);
   });
 
   it('fails if the script fails, and times out if the host does not reboot', () => {
