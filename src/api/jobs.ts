@@ -217,8 +217,11 @@ export type JobTargets = s.Infer<typeof JOB_TARGETS>;
 /** Starts or resumes a run. `plan` is a `JobPlan` as JSON, and `input` is the standard input in base64. */
 export const JOB_START_REQUEST = s.request({ plan: s.text, input: s.text });
 
-/** With `force`, the run resumes even if the state of the previous coordinator cannot be established. */
-export const JOB_RESUME_REQUEST = s.request({ plan: s.text, force: s.flag });
+/**
+ * With `force`, the run resumes even if the state of the previous coordinator cannot be established. With
+ * `overwrite`, the job also runs on hosts that have executed a later run.
+ */
+export const JOB_RESUME_REQUEST = s.request({ plan: s.text, force: s.flag, overwrite: s.optional(s.flag) });
 
 /** If the run's status still has this `version`, the agent waits up to `waitMs` for a change. */
 export const JOB_STATUS_REQUEST = s.request({ id: s.text, version: s.count, waitMs: s.duration });

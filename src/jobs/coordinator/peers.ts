@@ -5,7 +5,7 @@ import type { ClusterParts, MemberView } from '../core/coordinator/parts.ts';
 import { RequestQueue } from '../core/coordinator/request-queue.ts';
 import { JOB_REQUEST_TIMEOUT_MS, type SendRequest } from '../core/link.ts';
 import type { JobMessage, JobReply, JobTopic } from '../core/messages.ts';
-import { jobFinder } from '../core/tag.ts';
+import { jobFinder, storeIdIn } from '../core/tag.ts';
 import type { CoordinatorHost } from './host.ts';
 
 /**
@@ -14,7 +14,7 @@ import type { CoordinatorHost } from './host.ts';
  */
 export const MAX_SHARED_REQUESTS = 36;
 /** These topics have a short timeout, because a member answers them from memory and an operator is waiting. */
-const QUICK_TOPICS: readonly JobTopic[] = ['job-read', 'job-status', 'job-report'];
+const QUICK_TOPICS: readonly JobTopic[] = ['job-read', 'job-status', 'job-report', 'job-survey'];
 const QUICK_TIMEOUT_MS = 3_000;
 /** The timeout of a request that may carry up to 1 MiB of input or output, possibly over a slow link. */
 const BULK_TIMEOUT_MS = 40_000;
@@ -99,7 +99,12 @@ export class Peers {
       const info = this.members.get(name);
       if (info === undefined) return undefined;
       const { status, agent, tags } = info;
-      return { status, isReeve: agent !== undefined || tags.has(JOBS_TAG), job: flagsIn(tags) };
+      return {
+        status,
+        isReeve: agent !== undefined || tags.has(JOBS_TAG),
+        job: flagsIn(tags),
+        storeId: storeIdIn(tags),
+      };
     };
     return { self: this.#host.self, send: this.send, member };
   }

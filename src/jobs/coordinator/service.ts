@@ -15,10 +15,12 @@ import { dateOf, sleep } from '../../platform/clock.ts';
 import { chooseWitnesses } from '../core/coordinator/order.ts';
 import { type ResumeRequest, resumedRun } from '../core/coordinator/resume.ts';
 import { newRun, type SavedRun, statusOf } from '../core/coordinator/saved-run.ts';
-import { isSupersededBy, type JobMessage, type JobReply, type Run } from '../core/messages.ts';
+import { olderTargetNotes, storeIdsOf } from '../core/coordinator/store-ids.ts';
+import { isGuarded, isSupersededBy, type JobMessage, type JobReply, type Run } from '../core/messages.ts';
 import { requestProblem } from '../core/target/admission.ts';
 import type { CoordinatorHost } from './host.ts';
 import { type Located, Locator } from './locator.ts';
+import { OverlapGuard } from './overlap.ts';
 import { OwnRuns } from './own-runs.ts';
 import { Peers } from './peers.ts';
 import { newRunId, selectTargets } from './selection.ts';
@@ -42,6 +44,7 @@ export class CoordinatorService {
   readonly #host: CoordinatorHost;
   readonly #peers: Peers;
   readonly #locator: Locator;
+  readonly #overlap: OverlapGuard;
   /** The runs that this member is about to take over. */
   readonly #resuming = new Set<string>();
   readonly #lookups = new Map<string, { until: number; readonly located: Promise<Located> }>();
@@ -51,6 +54,7 @@ export class CoordinatorService {
     this.#peers = new Peers(host);
     this.own = new OwnRuns(host, this.#peers, (run) => void this.#locator.follow(run));
     this.#locator = new Locator(host, this.#peers, this.own);
+    this.#overlap = new OverlapGuard(host, this.#peers, this.own);
   }
 
   async targets(filters: RequestOf<'job-targets'>): Promise<JobTargets> {
@@ -69,26 +73,43 @@ export class CoordinatorService {
     const input = Buffer.from(request.input, 'base64');
     const plan = readPlan(request.plan, input);
     const shared = await this.#sharedServices(plan);
-    const known = this.own.find(plan.request.id);
-    // A client that has lost the reply may repeat its request.
-    if (known !== undefined && JSON.stringify(known.run.plan) === JSON.stringify(plan))
-      return this.#statusOf(known);
-    if (known !== undefined) throw invalidPlan(`run ${plan.request.id} already exists`);
-    const witnesses = chooseWitnesses(plan, this.#peers.clusterFor(plan.request.job));
-    const saved = newRun(plan, this.#host.self, witnesses, dateOf(this.#host.clock).toISOString());
-    return statusOf(await this.own.begin({ ...saved, run: { ...saved.run, ...shared } }, input));
+    const { id, job } = plan.request;
+    const cluster = this.#peers.clusterFor(job);
+    const saved = newRun(
+      plan,
+      this.#host.self,
+      chooseWitnesses(plan, cluster),
+      dateOf(this.#host.clock).toISOString(),
+    );
+    const begin = async (earlier?: string[]): Promise<RunStatus> => {
+      const known = this.own.find(id);
+      // A client that has lost the reply may repeat its request.
+      if (known !== undefined && JSON.stringify(known.run.plan) === JSON.stringify(plan))
+        return this.#statusOf(known);
+      if (known !== undefined) throw invalidPlan(`run ${id} already exists`);
+      const run = {
+        ...saved.run,
+        ...shared,
+        storeIds: storeIdsOf(plan, cluster),
+        ...(earlier && { earlier }),
+      };
+      return statusOf(await this.own.begin({ ...saved, run, notes: olderTargetNotes(plan, cluster) }, input));
+    };
+    if (!isGuarded(saved.run) || this.own.find(id) !== undefined) return begin();
+    this.own.requireCapacity();
+    return this.#overlap.admit(plan, begin);
   }
 
-  async resume({ plan: text, force }: RequestOf<'job-resume'>): Promise<RunStatus> {
+  async resume({ plan: text, force, overwrite }: RequestOf<'job-resume'>): Promise<RunStatus> {
     const plan = readPlan(text, undefined);
     const { id } = plan.request;
     const live = this.own.live(id);
     if (live?.coordinator.isRunning !== true) {
       this.own.requireCapacity();
-      return this.#takeOver(await this.#locator.locate(id, false), { plan, force });
+      return this.#takeOver(await this.#locator.locate(id, false), { plan, force }, overwrite);
     }
     const status = live.status();
-    if (JSON.stringify(status.plan) === JSON.stringify(plan) && !force) return status;
+    if (JSON.stringify(status.plan) === JSON.stringify(plan) && !force && !overwrite) return status;
     throw new CodedError(
       'ERR_JOB_RESUME',
       `Run ${id} is still running on this agent, so its options cannot change; wait for the run to end or cancel it, and then resume it`,
@@ -169,8 +190,9 @@ export class CoordinatorService {
       throw new CodedError('ERR_SHUTDOWN', 'the coordinator is stopping');
   }
 
-  answerStatus(message: JobMessage<'job-status'>): Promise<JobReply<'job-status'>> {
-    return this.#locator.answerStatus(message);
+  async answerStatus(message: JobMessage<'job-status'>): Promise<JobReply<'job-status'>> {
+    const startingOn = this.#overlap.startingOn(message.id);
+    return { ...(await this.#locator.answerStatus(message)), ...(startingOn && { startingOn }) };
   }
 
   answerInput({ id }: JobMessage<'job-input'>): JobReply<'job-input'> {
@@ -205,9 +227,9 @@ export class CoordinatorService {
     return found ?? this.#locator.locate(id, false);
   }
 
-  async #takeOver(located: Located, request: ResumeRequest): Promise<RunStatus> {
-    const { saved: last, isFromCoordinator } = located;
-    const { id, job } = last.run.plan.request;
+  async #takeOver(located: Located, request: ResumeRequest, overwrites = false): Promise<RunStatus> {
+    const { saved: last } = located;
+    const { id } = last.run.plan.request;
     if (last.state === 'succeeded') return statusOf(last);
     const isTaken = (): boolean => this.own.live(id)?.coordinator.isRunning === true;
     if (this.#resuming.has(id) || isTaken())
@@ -217,23 +239,39 @@ export class CoordinatorService {
       );
     this.#resuming.add(id);
     try {
-      const found = located.findings ?? (await this.#locator.inspect(last));
-      const shared = found.run.sharedServices ? {} : await this.#sharedServices(found.run.plan);
-      const findings = { ...found, run: { ...found.run, ...shared } };
-      const own = this.own.find(id);
-      const known = { previous: isFromCoordinator ? last : own, ownTerm: own?.term };
-      const saved = resumedRun(findings, { ...request, ...known }, this.#peers.clusterFor(job));
-      if (saved instanceof CodedError) throw saved;
-      const input = await this.#locator.input(findings);
-      if (input !== undefined || request.cancel !== undefined)
-        return statusOf(await this.own.begin(saved, input, findings.term.coordinator));
-      throw new CodedError(
-        'ERR_JOB_RESUME',
-        `Run ${id} cannot be resumed, because no reachable member has its input; try again when ${findings.term.coordinator} is back, or start a new run`,
+      if (request.cancel !== undefined || !(overwrites || isGuarded({ ...last.run, plan: request.plan })))
+        return await this.#beginTerm(located, request);
+      return await this.#overlap.admit(last.run.plan, (others) =>
+        this.#beginTerm(located, request, overwrites ? others : undefined),
       );
     } finally {
       this.#resuming.delete(id);
     }
+  }
+
+  async #beginTerm(located: Located, request: ResumeRequest, overwrite?: string[]): Promise<RunStatus> {
+    const { saved: last, isFromCoordinator } = located;
+    const { id, job } = last.run.plan.request;
+    const cluster = this.#peers.clusterFor(job);
+    const found = located.findings ?? (await this.#locator.inspect(last));
+    const shared = found.run.sharedServices ? {} : await this.#sharedServices(found.run.plan);
+    const findings = { ...found, run: { ...found.run, ...shared } };
+    const own = this.own.find(id);
+    const known = { previous: isFromCoordinator ? last : own, ownTerm: own?.term };
+    const resumed = resumedRun(findings, { ...request, ...known }, cluster);
+    if (resumed instanceof CodedError) throw resumed;
+    const saved = {
+      ...resumed,
+      notes: olderTargetNotes(resumed.run.plan, cluster),
+      ...(overwrite && { overwrite }),
+    };
+    const input = await this.#locator.input(findings);
+    if (input !== undefined || request.cancel !== undefined)
+      return statusOf(await this.own.begin(saved, input, findings.term.coordinator));
+    throw new CodedError(
+      'ERR_JOB_RESUME',
+      `Run ${id} cannot be resumed, because no reachable member has its input; try again when ${findings.term.coordinator} is back, or start a new run`,
+    );
   }
 }
 

@@ -46,15 +46,29 @@ export const RUN = s.object({
   witnessTerm: s.optional(TERM),
   /** Absent if the run drains no target, or if an older release has stored this copy of the run. */
   sharedServices: s.optional(s.list(SHARED_SERVICE)),
+  /** The IDs of the job's runs that existed when this run began. Present only if this run began as a guarded run. */
+  earlier: s.optional(s.texts),
+  /** The ID of each target's store when the run began, in the order of `request.targets`. Empty if unknown. */
+  storeIds: s.optional(s.texts),
 });
 export type Run = s.Infer<typeof RUN>;
 
-/** Restores the facts about services from another copy of the run. Older releases drop these fields from their copies. */
-export function withServicesOf(run: Run, other: Run): Run {
-  const services = other.plan.services ?? run.plan.services;
-  const sharedServices = other.sharedServices ?? run.sharedServices;
+/** True for a run that has a window or drains a host. Such a run neither overlaps with nor overwrites other runs. */
+export const isGuarded = ({ plan, witnesses, earlier }: Run): boolean =>
+  plan.rollout.batch > 0 || witnesses.length > 0 || earlier !== undefined;
+
+/** Returns `run` with the facts from its beginning, which an older release drops from the copies that it stores. */
+export function withOrigin(run: Run, copy: Run | undefined): Run {
+  const { earlier = run.earlier, storeIds = run.storeIds, sharedServices = run.sharedServices } = copy ?? {};
+  const services = copy?.plan.services ?? run.plan.services;
   const plan = { ...run.plan, ...(services && { services }) };
-  return { ...run, plan, ...(sharedServices && { sharedServices }) };
+  return {
+    ...run,
+    plan,
+    ...(sharedServices && { sharedServices }),
+    ...(earlier && { earlier }),
+    ...(storeIds && { storeIds }),
+  };
 }
 
 /**
@@ -87,6 +101,8 @@ const MEMBER_STATE = s.object({
   remainingMs: s.optional(s.duration),
   /** The complete output in base64, if the job has ended and its output is at most `MAX_INLINE_OUTPUT_BYTES`. */
   output: s.optional(s.text),
+  /** Changes when the member loses its stored runs. Absent on an older release. */
+  storeId: s.optional(s.text),
 });
 export type MemberState = s.Infer<typeof MEMBER_STATE>;
 
@@ -109,6 +125,10 @@ export const SAVED_RUN = s.object({
   cancel: s.optional(CANCEL),
   /** True after `job resume -force`, which ignores the targets that an earlier coordinator has left in an unknown state. */
   isForced: s.optional(s.flag),
+  /** True if this term has raised the round, as `job resume -retry-failed` does. */
+  isRetry: s.optional(s.flag),
+  /** After `job resume -overwrite`, the IDs of the later runs that this term may overwrite. */
+  overwrite: s.optional(s.texts),
   /**
    * The other members that have coordinated the run. Those members are notified when this term begins and when it ends.
    */
@@ -126,7 +146,13 @@ const NOTHING = s.object({});
 export const JOB_MESSAGES = {
   /** Stores the run and starts the job, unless the target has already accepted the job. `input` is in base64. */
   'job-start': {
-    request: s.object({ run: RUN, term: TERM, input: s.text, peers: s.optional(DRAIN_PEERS) }),
+    request: s.object({
+      run: RUN,
+      term: TERM,
+      input: s.text,
+      peers: s.optional(DRAIN_PEERS),
+      overwrite: s.optional(s.texts),
+    }),
     reply: MEMBER_STATE,
   },
   /**
@@ -165,6 +191,17 @@ export const JOB_MESSAGES = {
       summary: s.optional(RUN_SUMMARY),
     }),
   },
+  /** Announces that the guarded run `id` is about to begin, and asks for the other runs of its job. */
+  'job-survey': {
+    request: s.object({ id: s.text, job: s.text }),
+    reply: s.object({
+      /** The executed runs that a run must list as earlier in order to execute on this member. */
+      latest: s.texts,
+      stored: s.texts,
+      /** The runs that may still be active. */
+      open: s.list(s.object({ id: s.text, coordinator: s.text })),
+    }),
+  },
   /** Ends the target's drain if the job has not started yet. With `kill`, also terminates a running job. */
   'job-abort': { request: s.object({ id: s.text, term: TERM, kill: s.flag }), reply: MEMBER_STATE },
   /** `output` is in base64, and is absent if the target has no output for the run. */
@@ -177,11 +214,11 @@ export const JOB_MESSAGES = {
   /**
    * Asks a coordinator for the state of a run. `page` contains a limited number of targets, starting at `offset`. `known`
    * identifies the state that the sender already has. `page` is absent if that state is still current, or if the member
-   * has not coordinated the run.
+   * has not coordinated the run. `startingOn` lists the run's targets while the member waits for its `job-survey`.
    */
   'job-status': {
     request: s.object({ id: s.text, offset: s.count, known: s.text }),
-    reply: s.object({ isUnchanged: s.flag, page: s.optional(SAVED_RUN) }),
+    reply: s.object({ isUnchanged: s.flag, page: s.optional(SAVED_RUN), startingOn: s.optional(s.texts) }),
   },
   /**
    * Asks a coordinator for the input of a run, in base64. A successor needs this request if no reachable target has the

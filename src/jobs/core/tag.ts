@@ -11,7 +11,7 @@ import { digestOf } from '../../wire/digest.ts';
 const DIGEST_CHARS = 5;
 const ENTRY_CHARS = DIGEST_CHARS + 1;
 
-/** The maximum number of jobs of one member. With this many jobs, the tag takes 288 of the 512 bytes that all tags share. */
+/** The maximum number of jobs of one member. With this many jobs, the tag takes 294 of the 512 bytes that all tags share. */
 export const MAX_JOBS = 48;
 
 export type JobFlags = Pick<DeclaredJob, 'drain' | 'reboot' | 'signed'>;
@@ -41,3 +41,12 @@ export function jobFinder(job: string): (tags: ReadonlyMap<string, string>) => J
     return undefined;
   };
 }
+
+/** The tag ends with the ID of the member's store of runs. The entry starts with a character that no digest contains. */
+export const STORE_ID_CHARS = ENTRY_CHARS - 1;
+
+export const withStoreId = (tag: string, storeId: string): string => `${tag}.${storeId}`;
+
+/** Returns undefined for a member that runs an older release or declares no jobs. */
+export const storeIdIn = (tags: ReadonlyMap<string, string>): string | undefined =>
+  tags.get(JOBS_TAG)?.split('.')[1];

@@ -71,6 +71,7 @@ export class TargetDriver {
       self,
       onChange,
       store: {
+        id: () => store.id,
         save: (run, files, settled) => this.#finish(store.save(run, files), settled),
         correct: (id, run) => store.correct(id, run),
         isSaved: (id) => store.isSaved(id),

@@ -2,6 +2,7 @@ import type { HealthProblem } from '../../api/health.ts';
 import {
   type DeclaredJob,
   isFailure,
+  JOBS_TAG,
   type JobPlan,
   type RunSummary,
   type TargetRecord,
@@ -12,6 +13,7 @@ import { oneLine } from '../../log/log-rate-limit.ts';
 import { within } from '../../platform/clock.ts';
 import { declaredJob, type JobSpec, requireStateDirectory, tagsOfJobs } from '../config.ts';
 import { JOB_MESSAGES } from '../core/messages.ts';
+import { withStoreId } from '../core/tag.ts';
 import { TARGET_TOPICS } from '../core/target/job-target.ts';
 import { EMPTY_STORE, type StoreContent } from '../core/target/stored.ts';
 import type { DrainService } from '../drain/service.ts';
@@ -29,8 +31,17 @@ export interface TargetConfig {
 }
 
 /** Sets the tag that lists this member's jobs. Call this function before the node starts. */
-export function announceJobs({ tags, config }: StartupHost<TargetConfig>): void {
-  tags.keep(TAG_OWNER, tagsOfJobs(config().jobs), { isUrgent: true });
+export function announceJobs({ tags, config, stores, random }: StartupHost<TargetConfig>): void {
+  const keep = (kept: ReadonlyMap<string, string>): void => tags.keep(TAG_OWNER, kept, { isUrgent: true });
+  const withoutId = tagsOfJobs(config().jobs);
+  const tag = withoutId.get(JOBS_TAG);
+  const storeId = tag && new TargetRunStore(stores.files).ensureId(random);
+  try {
+    keep(tag && storeId ? new Map([[JOBS_TAG, withStoreId(tag, storeId)]]) : withoutId);
+  } catch {
+    // Tags that leave no room for the ID are still valid. Coordinators then treat this member like an older release.
+    keep(withoutId);
+  }
 }
 
 /** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */

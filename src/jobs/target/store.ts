@@ -1,8 +1,11 @@
 import { RUN_ID } from '../../api/jobs.ts';
 import { parse, type Schema } from '../../api/schema.ts';
+import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import type { Random } from '../../base/random.ts';
 import { jsonBytes, type StateFiles } from '../../platform/files.ts';
 import type { Unsaved, WriteReport } from '../../platform/writer.ts';
+import { STORE_ID_CHARS } from '../core/tag.ts';
 import {
   EMPTY_STORE,
   EVICTED_RUNS,
@@ -15,6 +18,7 @@ import {
 
 const DIRECTORY = 'job-runs';
 const INDEX = `${DIRECTORY}/evicted.json`;
+const ID_FILE = 'store-id';
 const STOPPING = 'the agent is stopping';
 
 const REPORT: WriteReport = {
@@ -34,11 +38,34 @@ export const runFileName = (id: string, extension: keyof RunFiles | 'pid' | 'jso
 /** Keeps a target's runs in the state directory, with one JSON file per run. Methods reject with `ERR_JOB_STORE`. */
 export class TargetRunStore {
   readonly #files: StateFiles;
+  #id: string | undefined;
   /** Each function ends one wait for the disk. Undefined after `stopWaiting`. */
   #waits: Set<(reason: Unsaved) => void> | undefined = new Set();
 
   constructor(files: StateFiles) {
     this.#files = files;
+  }
+
+  /** The random ID that shows coordinators whether this store has been lost and created again. */
+  get id(): string | undefined {
+    try {
+      const bytes = this.#id === undefined ? this.#files.read(`${DIRECTORY}/${ID_FILE}`) : undefined;
+      this.#id ??= bytes && Buffer.from(bytes).toString().match(`^[a-z0-9]{${STORE_ID_CHARS}}$`)?.[0];
+    } catch {
+      // `ensureId` replaces an ID that cannot be read.
+    }
+    return this.#id;
+  }
+
+  /** Returns the ID, and creates it if necessary. A new ID is always safe, so nothing waits for the write. */
+  ensureId(random: Random): string {
+    if (this.id !== undefined) return this.id;
+    const id = random
+      .below(36 ** STORE_ID_CHARS)
+      .toString(36)
+      .padStart(STORE_ID_CHARS, '0');
+    void this.#files.write(`${DIRECTORY}/${ID_FILE}`, bytesOfText(id), REPORT);
+    return id;
   }
 
   /** Reads all runs. Never throws: a file that cannot be used is left untouched and is reported as the store's problem. */
@@ -68,7 +95,8 @@ export class TargetRunStore {
     const names = this.#list(() => {
       isReadable = false;
     });
-    if (isReadable && names.length === 0) void this.#files.writeJson(INDEX, EMPTY_STORE.evicted, REPORT);
+    if (isReadable && names.every((name) => name === ID_FILE))
+      void this.#files.writeJson(INDEX, EMPTY_STORE.evicted, REPORT);
   }
 
   isSaved(id: string): boolean {

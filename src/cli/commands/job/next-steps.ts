@@ -26,7 +26,9 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
   if (state === 'running') {
     steps.push(['Follow the run', job('status', '-follow', id)], ['Cancel the run', job('cancel', id)]);
   } else if (state !== 'succeeded') {
-    const hasRemaining = targets.some((target) => target.state !== 'succeeded' && !isFailure(target.state));
+    const remaining = targets.filter((target) => target.state !== 'succeeded' && !isFailure(target.state));
+    const newer = remaining.filter(({ reason }) => reason?.includes('job resume -overwrite'));
+    const hasRemaining = remaining.length > newer.length;
     // A resumed run stops again immediately if the number of failed targets still exceeds `-max-failures`.
     const isOverBudget = failures.length > (status.plan.rollout.maxFailures ?? Infinity);
     const budget = isOverBudget ? [`-max-failures=${failures.length}`] : [];
@@ -36,6 +38,7 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
         failures.length > 0 ? 'Skip the failed targets' : 'Resume the run',
         job('resume', ...budget, id),
       ]);
+    if (newer.length > 0) steps.push(['Overwrite the later run', job('resume', '-overwrite', ...budget, id)]);
   }
   const drained = targets.filter((target) => target.drained && isResult(target.state));
   if (drained.length > 0) {

@@ -25,6 +25,11 @@ export const command = defineCommand({
       type: 'boolean',
       describe: 'Run the job again on the targets that failed, timed out or have an unknown result.',
     },
+    overwrite: {
+      type: 'boolean',
+      describe:
+        'Also run the job on targets that have executed a later run of the same job. Without this option, such targets refuse a run that uses -batch or drains.',
+    },
     force: {
       type: 'boolean',
       describe:
@@ -59,7 +64,11 @@ export const command = defineCommand({
       const round = flags['retry-failed'] ? retryRound(stored, targets) : stored.request.round;
       const plan = await renewed(stored, round, flags, context);
       const rollout = rolloutFor(stored.rollout, targets.length);
-      const body = { plan: JSON.stringify({ ...plan, rollout }), force: flags.force };
+      const body = {
+        plan: JSON.stringify({ ...plan, rollout }),
+        force: flags.force,
+        ...(flags.overwrite && { overwrite: true }),
+      };
       const prefix = 'Error resuming the run';
       return launch(link, { id, prefix, send: (client) => client.call('job-resume', body) }, flags, context);
     });

@@ -1,7 +1,7 @@
 import type { RunSummary } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { isBefore, type Ledger, type MemberState, type Run, type Term, withServicesOf } from '../messages.ts';
+import { isBefore, type Ledger, type MemberState, type Run, type Term, withOrigin } from '../messages.ts';
 import type { ClusterParts } from './parts.ts';
 import { MAX_OPEN_REQUESTS, RequestQueue } from './request-queue.ts';
 import { laterLedger } from './witnesses.ts';
@@ -60,9 +60,9 @@ export function inspectRun(
         }
         if (!isBefore(state.term, term)) summary ??= reply.summary;
         if (reply.run?.plan.request.id !== id) return;
-        run = withServicesOf(run, reply.run);
+        run = withOrigin(run, reply.run);
         if (!isBefore(runTerm, state.term)) return;
-        run = withServicesOf(reply.run, run);
+        run = withOrigin(reply.run, run);
         runTerm = state.term;
         for (const witness of run.witnesses) read(witness, true);
       }),

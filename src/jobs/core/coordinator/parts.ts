@@ -13,6 +13,8 @@ export interface MemberView {
   readonly isReeve: boolean;
   /** The flags of the run's job on this member. Undefined if the member does not declare the job. */
   readonly job: JobFlags | undefined;
+  /** The ID of the member's store of runs. Undefined on an older release. */
+  readonly storeId?: string | undefined;
 }
 
 /** The view of the cluster that is needed to read the state of a run. */

@@ -7,11 +7,12 @@ import {
   type TargetState,
 } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { isSupersededBy, type Ledger, type Term, withServicesOf } from '../messages.ts';
+import { isSupersededBy, type Ledger, type Term, withOrigin } from '../messages.ts';
 import type { Findings } from './inspection.ts';
 import { chooseWitnesses, majorityOf } from './order.ts';
 import type { ClusterParts } from './parts.ts';
 import { isUntouched, recordFrom, type SavedRun } from './saved-run.ts';
+import { hasSameStore } from './store-ids.ts';
 import { isComplete } from './witnesses.ts';
 
 /** The rules for taking a run over from an earlier coordinator (docs/protocol/jobs.md). */
@@ -52,6 +53,8 @@ export function knownRecord(
   // A target has only one result per round, so the ledger cannot be newer than a failure in the current round.
   if (isFailure(state) && own.round !== undefined && own.round >= round) return own;
   if (entry === undefined || isUntouched(entry)) {
+    // Only the target can rule out that it has started, so `unknown` stays until the target answers.
+    if (state === 'unknown' && own.round === undefined) return own;
     if (mayHaveStarted && (isUntouched(state) || isFailure(state))) return { node, state: 'starting' };
     return isUntouched(state) ? { node, state: 'waiting' } : own;
   }
@@ -102,11 +105,17 @@ export function resumedRun(
       `its progress is recorded on several members, and too few of them answer (missing: ${missing.join(', ')}). Another coordinator may still be starting the job on targets. Try again when the missing members are back, or use -force if you are sure that no target is running the job`,
     );
   }
-  const untouched = hasLedger ? undefined : provenUntouched(findings, request.previous);
+  const untouched = provenUntouched(findings, request.previous);
+  const isLedgerIntact =
+    run.witnesses.filter((name) => isIntact(findings, name)).length >= majorityOf(run.witnesses);
   const targets = recordsOf(findings, request.previous).map((record, at) => {
-    const entry = hasLedger ? undefined : findings.ledger?.states[at];
+    // A target that has lost its store cannot say whether it has started, and the ledger may have lost copies with it.
+    const state = states.get(record.node);
+    const isReset = state !== undefined && hasSameStore(run, record.node, state) === false;
+    const entry = hasLedger && !isReset ? undefined : findings.ledger?.states[at];
+    const isListed = hasLedger && (isLedgerIntact || !isReset);
     // Without a ledger, a target counts as possibly started until it has answered a request of the new term.
-    return knownRecord(record, entry, run.plan.request.round, !hasLedger && !untouched?.has(record.node));
+    return knownRecord(record, entry, run.plan.request.round, !isListed && !untouched.has(record.node));
   });
   const keepsWitnesses = hasLedger || run.witnesses.length === 0;
   const witnesses = keepsWitnesses
@@ -116,15 +125,22 @@ export function resumedRun(
       : [];
   const next = { epoch: term.epoch + 1, coordinator: cluster.self };
   return {
-    run: withServicesOf({ ...run, plan, witnesses, ...(!keepsWitnesses && { witnessTerm: next }) }, run),
+    run: withOrigin({ ...run, plan, witnesses, ...(!keepsWitnesses && { witnessTerm: next }) }, run),
     term: next,
     state: 'running',
     ...(cancel !== undefined && { cancel }),
     ...(force && { isForced: true }),
+    ...(plan.request.round > run.plan.request.round && { isRetry: true }),
     version: 1,
     targets,
     notes: [],
   };
+}
+
+/** True if a witness has answered and has not lost its copy of the ledger. */
+function isIntact({ run, states }: Findings, witness: string): boolean {
+  const state = states.get(witness);
+  return state !== undefined && (hasSameStore(run, witness, state) ?? state.term !== undefined);
 }
 
 /**

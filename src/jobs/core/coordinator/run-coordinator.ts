@@ -2,7 +2,14 @@ import type { RunState, RunStatus, TargetState } from '../../../api/jobs.ts';
 import { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Settled } from '../link.ts';
-import { isBefore, isSupersededBy, type Ledger, type MemberState, type Term } from '../messages.ts';
+import {
+  isBefore,
+  isGuarded,
+  isSupersededBy,
+  type Ledger,
+  type MemberState,
+  type Term,
+} from '../messages.ts';
 import { KeptOutputs } from './kept-outputs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
 import { sendCopies, storedStop } from './member-copies.ts';
@@ -51,8 +58,9 @@ export class RunCoordinator {
   #isChanged = false;
   #waitReason: string | undefined;
   #isStopping = false;
-  /** Set if the run had already failed before the coordinator crashed. */
-  #earlierFailure: string | undefined;
+  /** Set if a target is busy with another run, or if the run had already failed before the coordinator crashed. */
+  #failure: string | undefined;
+  #isRestored = false;
   /** False until the ledger of the earlier coordinators has been read. */
   #isScheduling = false;
 
@@ -74,10 +82,15 @@ export class RunCoordinator {
       continuesAfter: (now, stored) => this.#continuesAfter(now, stored),
       recall: (reply) => {
         const { cancel, failure } = storedStop(reply);
-        this.#earlierFailure ??= failure;
+        this.#failure ??= failure;
         if (cancel !== undefined && cancel !== this.#saved.cancel) this.#setCancel(cancel);
       },
       stop: () => this.#stop(),
+      overwrite: saved.overwrite,
+      origin: () => (this.#isRestored ? 'restore' : saved.isRetry ? 'retry' : 'other'),
+      busy: (node, reason) => {
+        if (isGuarded(saved.run)) this.#failure ??= `the run stopped because ${node} is busy: ${reason}`;
+      },
       pollIntervalMs: () =>
         Math.max(POLL_INTERVAL_MS, (1_000 * this.#scheduler.active.size) / MAX_POLLS_PER_SECOND),
       changed: (session) => {
@@ -131,6 +144,7 @@ export class RunCoordinator {
    */
   restore(now: Millis): void {
     const { run, targets } = this.#saved;
+    this.#isRestored = true;
     // Any target may have been started since the last save. If the run has a ledger, `#recover` reads which ones were.
     for (const known of targets) {
       const session = this.#sessions.get(known.node) as TargetSession;
@@ -279,9 +293,7 @@ export class RunCoordinator {
   #stop(): ReturnType<SessionContext['stop']> {
     const { cancel } = this.#saved;
     const reason =
-      cancel === undefined
-        ? (this.#earlierFailure ?? this.#scheduler.finalStopReason)
-        : 'the run was cancelled';
+      cancel === undefined ? (this.#failure ?? this.#scheduler.finalStopReason) : 'the run was cancelled';
     return reason === undefined ? undefined : { reason, kill: cancel === 'kill' };
   }
 

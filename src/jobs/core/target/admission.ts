@@ -10,7 +10,7 @@ import {
 } from '../../../api/jobs.ts';
 import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
-import { isBefore, type Run, type Term, withServicesOf } from '../messages.ts';
+import { isBefore, type Run, type Term, withOrigin } from '../messages.ts';
 import type { JobRules, StoredRun } from './stored.ts';
 
 /** The rules that decide whether a member stores a run, and whether the member starts the run's job. */
@@ -49,7 +49,7 @@ export function laterRun(stored: Run | undefined, offered: Run): Run {
   if (stored === undefined) return offered;
   const isOlder = offered.plan.request.round < stored.plan.request.round;
   const losesSignature = stored.plan.signature !== undefined && offered.plan.signature === undefined;
-  return isOlder || losesSignature ? stored : withServicesOf(offered, stored);
+  return isOlder || losesSignature ? stored : withOrigin(offered, stored);
 }
 
 /** True if the target has already answered a start request with this term and round. */
@@ -89,3 +89,7 @@ export function conflictOf(job: string, rules: JobRules, others: readonly Occupa
       : `the script survived a crash of the agent, so wait for process ${other.orphanPid} or terminate it`;
   return `job '${other.job}' is still running in run ${other.id}${rule}; ${fix}`;
 }
+
+/** Recognizes a reason from `conflictOf`. The text is part of the protocol, because older releases send nothing else. */
+export const isConflict = (reason: string | undefined): boolean =>
+  /job '[^']+' is still running in run |jobs are already running on the host/.test(reason ?? '');

@@ -13,9 +13,17 @@ import { RunTable } from './run-table.ts';
 import { startRun } from './start.ts';
 import type { StoreContent, StoredRun } from './stored.ts';
 import { summaryOf } from './summary.ts';
+import { Surveys } from './surveys.ts';
 
 /** The topics that a target answers. */
-export const TARGET_TOPICS = ['job-start', 'job-store', 'job-read', 'job-abort', 'job-output'] as const;
+export const TARGET_TOPICS = [
+  'job-start',
+  'job-store',
+  'job-read',
+  'job-abort',
+  'job-output',
+  'job-survey',
+] as const;
 export type TargetTopic = (typeof TARGET_TOPICS)[number] & JobTopic;
 
 /**
@@ -61,12 +69,15 @@ export class JobTarget {
   readonly #table: RunTable;
   readonly #executions = new Map<string, Execution>();
   readonly #context: ExecutionContext & RequestContext;
+  readonly #surveys = new Surveys();
   readonly #handlers: Handlers = {
     'job-start': (now, _from, message, reply) => startRun(now, this.#context, message, reply),
     'job-store': (now, from, message, reply) => storeRun(now, this.#context, from, message, reply),
     'job-abort': (now, _from, message, reply) => abortRun(now, this.#context, message, reply),
     'job-read': (now, _from, message, reply) => this.#read(now, message, reply),
     'job-output': (_now, _from, { id }, reply) => this.#output(id, reply),
+    'job-survey': (now, from, message, reply) =>
+      reply(this.#surveys.answer(now, from, message, this.#table.memory)),
   };
   #isPaused = false;
   #isStopping = false;
@@ -136,11 +147,14 @@ export class JobTarget {
 
   stateOf(now: Millis, id: string): MemberState {
     const stored = this.#table.get(id);
-    if (stored === undefined) return this.#table.pastState(id) ?? { revision: 0 };
+    const storeId = this.#parts.store.id();
+    const store = storeId !== undefined && { storeId };
+    if (stored === undefined) return { revision: 0, ...this.#table.pastState(id), ...store };
     const execution = stored.refusal === undefined ? this.#executions.get(id) : undefined;
     const record = this.#recordOf(stored);
     const output = stored.refusal === undefined ? stored.attempt?.output : undefined;
     return {
+      ...store,
       term: stored.term,
       revision: stored.revision + (execution?.waiting?.changes ?? 0),
       ...(record !== undefined && { record }),

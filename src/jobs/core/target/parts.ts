@@ -9,6 +9,8 @@ import type { Baseline, EvictedRuns, JobRules, RunFiles, StoredRun } from './sto
 export type Cancel = () => void;
 
 export interface TargetStore {
+  /** Returns a value that changes when the stored runs are lost. */
+  id(): string | undefined;
   /** Makes the files durable, and then replaces the run atomically and durably. Saves of one run never overlap. */
   save(run: StoredRun, files: RunFiles, settled: Settled<undefined>): void;
   /**

@@ -5,7 +5,8 @@ import type { Settled } from '../link.ts';
 import type { MemberState } from '../messages.ts';
 import { unrepeatedFailure } from './earlier-round.ts';
 import type { TargetParts } from './parts.ts';
-import type { EvictedRuns, RunFiles, StoreContent, StoredRun } from './stored.ts';
+import { latestRuns, type RunMemory } from './run-order.ts';
+import type { EvictedRuns, ExecutedRun, RunFiles, StoreContent, StoredRun } from './stored.ts';
 
 /** The number of runs that are kept with their input and output. Above this number, the oldest runs are evicted. */
 export const MAX_STORED_RUNS = 64;
@@ -13,6 +14,8 @@ export const MAX_STORED_RUNS = 64;
 const EVICTION_BATCH = 16;
 /** The number of evicted runs whose results are kept. */
 export const MAX_EVICTED_RUNS = 4_096;
+/** The number of evicted runs, of all jobs together, that stay protected from being overwritten. */
+const MAX_EVICTED_LATEST_RUNS = 4_096;
 /** The maximum number of requests that are in progress or waiting for the disk. Each request may hold 1 MiB of input. */
 export const MAX_PENDING_REQUESTS = 64;
 /**
@@ -51,7 +54,11 @@ export class RunTable {
     this.#runs = new Map(runs.map((run) => [run.id, run]));
     this.#evicted = evicted;
     this.#unreadable = new Set(unreadable);
-    this.#order = Math.max(0, ...runs.map(({ order }) => order));
+    this.#order = Math.max(
+      0,
+      ...runs.map(({ order }) => order),
+      ...(evicted.latest ?? []).map((run) => run.sequence),
+    );
   }
 
   get(id: string): StoredRun | undefined {
@@ -60,6 +67,15 @@ export class RunTable {
 
   all(): StoredRun[] {
     return [...this.#runs.values()];
+  }
+
+  get memory(): RunMemory {
+    return { stored: this.all(), evicted: this.#evicted.latest ?? [] };
+  }
+
+  /** The `order` of the next change. */
+  get nextOrder(): number {
+    return this.#order + 1;
   }
 
   /** True if no task is in progress. */
@@ -131,7 +147,8 @@ export class RunTable {
   #write(run: StoredRun, files: RunFiles, hasHappened: boolean, settled: Settled<undefined>): void {
     const { store } = this.#parts;
     this.#order += 1;
-    const next = { ...run, order: this.#order };
+    // A run that is not stored yet has the order 0.
+    const next = { ...run, order: this.#order, firstOrder: run.firstOrder ?? (run.order || this.#order) };
     store.save(next, files, (now, error) => {
       if (error === undefined || hasHappened) this.#runs.set(run.id, next);
       if (error !== undefined) store.correct(run.id, this.#runs.get(run.id));
@@ -150,7 +167,10 @@ export class RunTable {
     // The victims stay locked until their files are gone, so that the deletion cannot remove a later change.
     const releases: ((now: Millis) => void)[] = [];
     for (const { id } of victims) this.exclusive(now, id, (_at, release) => releases.push(release));
-    this.#evicted = withEvicted(this.#evicted, victims);
+    this.#evicted = {
+      ...withEvicted(this.#evicted, victims),
+      latest: latestEvicted(this.memory.evicted, victims),
+    };
     const ids = victims.map(({ id }) => id);
     this.#parts.store.evict(this.#evicted, ids, (at, error) => {
       for (const id of error instanceof CodedError ? [] : ids) this.#runs.delete(id);
@@ -158,6 +178,15 @@ export class RunTable {
       this.#isEvicting = false;
     });
   }
+}
+
+/** Returns the latest runs of each job among the evicted runs and `victims`. */
+function latestEvicted(evicted: readonly ExecutedRun[], victims: readonly StoredRun[]): ExecutedRun[] {
+  const jobs = [...evicted, ...victims.flatMap(({ run }) => run?.plan.request ?? [])].map(({ job }) => job);
+  return [...new Set(jobs)]
+    .flatMap((job) => latestRuns({ stored: victims, evicted }, job))
+    .sort((a, b) => b.sequence - a.sequence)
+    .slice(0, MAX_EVICTED_LATEST_RUNS);
 }
 
 /** True if the member holds the ledger of a run that has not ended. Such a run is evicted last. */

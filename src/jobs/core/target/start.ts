@@ -1,7 +1,7 @@
 import type { TargetRecord } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
-import { isBefore, type JobMessage, type MemberState } from '../messages.ts';
+import { isBefore, type JobMessage, type MemberState, withOrigin } from '../messages.ts';
 import { conflictOf, isDecided, isDue, laterRun, requestProblem, reuseProblem } from './admission.ts';
 import { REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
@@ -16,6 +16,7 @@ import {
   type RequestContext,
   withRun,
 } from './requests.ts';
+import { isNewestRun, laterRuns, overwriteProblem } from './run-order.ts';
 import type { Attempt, JobRules, StoredRun } from './stored.ts';
 import { limitOf } from './time-limits.ts';
 
@@ -60,11 +61,11 @@ class StartRequest {
     answer: (now: Millis, answer: MemberState | CodedError) => void,
   ) {
     this.#context = context;
-    this.#message = message;
     this.#answer = answer;
     this.#id = message.run.plan.request.id;
     this.#input = decodeInput(message.input);
     this.#known = context.table.get(this.#id);
+    this.#message = { ...message, run: withOrigin(message.run, this.#known?.run) };
     this.#stored = fenced(this.#known, this.#id, message.term);
   }
 
@@ -124,7 +125,15 @@ class StartRequest {
       return 'the job is configured to drain the host, but the coordinator had not yet learned of that setting; start a new run';
     if (rules.reboot && parts.bootId() === undefined)
       return 'the host has no boot ID, so the agent could not detect the reboot';
-    return closedReason(now) ?? conflictOf(run.plan.request.job, rules, occupants());
+    return (
+      closedReason(now) ??
+      conflictOf(run.plan.request.job, rules, occupants()) ??
+      overwriteProblem(this.#laterRuns(), this.#message, rules.drain)
+    );
+  }
+
+  #laterRuns(): string[] {
+    return laterRuns(this.#context.table.memory, this.#message);
   }
 
   #accept(now: Millis, rules: JobRules, signer: string | undefined): void {
@@ -152,7 +161,7 @@ class StartRequest {
   }
 
   #newAttempt(rules: JobRules, signer: string | undefined): Attempt {
-    const { parts, isPaused } = this.#context;
+    const { parts, table, isPaused } = this.#context;
     const { run, peers } = this.#message;
     const acceptedAt = parts.wallClock();
     const bootId = rules.reboot ? parts.bootId() : undefined;
@@ -181,6 +190,7 @@ class StartRequest {
         baseline: inherited ?? parts.drain.baseline(run.plan.services ?? []),
       }),
       acceptedAt,
+      position: { sequence: table.nextOrder, isNewest: isNewestRun(this.#laterRuns(), this.#message) },
       deadline: acceptedAt + limitOf(state, limits),
       ...storedBoot(bootId),
       ...(earlier !== undefined && { earlier }),

@@ -31,6 +31,17 @@ export type Baseline = s.Infer<typeof BASELINE>;
 const OUTCOME = s.object({ state: s.oneOf(RESULTS), reason: s.optional(s.text) });
 export type Outcome = s.Infer<typeof OUTCOME>;
 
+const POSITION = {
+  /** Sorts the runs by the time at which this host has accepted them. */
+  sequence: s.count,
+  /** True if the run is later than every run of the job that this host has executed before. */
+  isNewest: s.flag,
+};
+
+/** A run whose job has run, or may have run, on this host. */
+const EXECUTED_RUN = s.object({ id: s.text, job: s.text, ...POSITION });
+export type ExecutedRun = s.Infer<typeof EXECUTED_RUN>;
+
 /** For one run, the latest round that this target has accepted. Times are milliseconds since 1970. */
 const ATTEMPT = s.object({
   record: TARGET_RECORD,
@@ -44,6 +55,8 @@ const ATTEMPT = s.object({
   /** Set if the job drains or reboots the host. */
   baseline: s.optional(BASELINE),
   acceptedAt: s.number,
+  /** Absent if an older release has accepted the run. */
+  position: s.optional(s.object(POSITION)),
   /** The time by which the current state must end. */
   deadline: s.number,
   /** In the state `rebooting`, the deadline as an uptime of the host, which a step of the wall clock does not change. */
@@ -67,6 +80,8 @@ export const STORED_RUN = s.object({
   id: s.text,
   /** A sequence number that sorts the stored runs by their last change. */
   order: s.count,
+  /** The `order` with which this member first stored the run. */
+  firstOrder: s.optional(s.count),
   term: TERM,
   /** Absent if this member has received only the term of the run. */
   run: s.optional(RUN),
@@ -96,6 +111,8 @@ export const EVICTED_RUNS = s.object({
    */
   horizon: s.text,
   runs: s.list(s.object({ id: s.text, state: s.oneOf(RESULTS), round: s.count, revision: s.count })),
+  /** The evicted runs that an earlier run must not overwrite. */
+  latest: s.optional(s.list(EXECUTED_RUN)),
 });
 export type EvictedRuns = s.Infer<typeof EVICTED_RUNS>;
 

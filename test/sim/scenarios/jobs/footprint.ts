@@ -144,6 +144,7 @@ function startTarget(self: string, link: Link, output: () => Uint8Array): void {
   const parts: TargetParts = {
     self,
     store: {
+      id: () => undefined,
       save: (_run, _files, settled) => soon(settled, () => undefined),
       read: (_id, _file, settled) => soon(settled, output),
       evict: unused,

@@ -190,6 +190,7 @@ export class Host {
     return {
       self: 'web1',
       store: {
+        id: () => undefined,
         save: (run, files, settled) =>
           this.#write(settled, () => {
             this.unsaved.delete(run.id);
