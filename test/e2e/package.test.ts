@@ -88,9 +88,9 @@ describe('the packed package', () => {
     mkdirSync(conf);
     const unit = readFileSync(join(installed, 'packaging/reeve.service'), 'utf8');
     const commands = [...unit.matchAll(/^Exec\w+=(.*)$/gm)].map(([, line]) => `${line}`);
-    expect(commands.map((line) => line.split(' ')[0])).toEqual(['reeve', 'reeve', '/bin/sh', '/bin/sh']);
-    for (const line of commands.filter((each) => each.startsWith('reeve '))) {
-      const words = line.replace(/^reeve (run|config check) /, '').split(' ');
+    expect(commands.map((line) => line.split(' ')[0])).toEqual(['reeve', 'reeve', '/bin/sh']);
+    for (const line of commands.filter((each) => each.startsWith('reeve run '))) {
+      const words = line.replace('reeve run ', '').split(' ');
       const args = words.map((word) => word.replace('/etc/reeve', conf).replace('%S', folder));
       const checked = node([join(installed, packageJson.bin.agent), 'config', 'check', ...args]);
       expect(checked).toMatch(/^ok: an agent would start/);

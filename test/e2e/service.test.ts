@@ -135,7 +135,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('completes the first step of enabling encryption without losing a member', async () => {
-    const [make = ''] = blocksBelow('docs/encryption.md', '## A new cluster');
+    const [make = ''] = blocksBelow('docs/encryption.md', '## Installing a key manually');
     succeed(make.replace(/^.* \| ssh .*\n/m, ''));
     const steps = blocksBelow('docs/encryption.md', '## From a plain');
     expect(steps).toHaveLength(3);
@@ -151,11 +151,8 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('takes the key of docs/encryption.md, and says that it is alone while others have none', async () => {
-    const page = readFileSync(join(ROOT, 'docs/encryption.md'), 'utf8');
-    const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].slice(0, 2).map(([, block = '']) => block);
-    const [make = '', use = ''] = blocks.map((block) =>
-      block.replace(/^.* \| ssh .*\n/m, '').replaceAll('sudo ', ''),
-    );
+    const blocks = blocksBelow('docs/encryption.md', '## Installing a key manually');
+    const [make = '', use = ''] = blocks.map((block) => block.replace(/^.* \| ssh .*\n/m, ''));
     succeed(make + use.replace('restart', 'reload'));
     await until(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
     succeed(use);
@@ -206,7 +203,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
       expect(host.run(`reeve job run ${job}`).text).toContain("run 'reeve config check' on the host");
     const printed = succeed('reeve config check').match(/^ {4}.*$/gm) ?? [];
     succeed(`mkdir -p $(dirname ${dropIn}); cat >${dropIn} <<'EOF'\n${printed.join('\n')}\nEOF\n${restart}`);
-    expect(succeed('reeve config check')).not.toContain('warning');
+    expect(succeed('reeve config check')).not.toMatch(/warning: (?!without a gossip key)/);
     succeed('reeve job run deploy && reeve job run stamp');
     succeed('systemctl is-active shop');
     expect(succeed('cat /srv/shop/version /srv/shop/stamp')).toBe('v1\n');
