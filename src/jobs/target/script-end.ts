@@ -5,6 +5,7 @@ import { failureText } from '../../process/program.ts';
 import type { ScriptResult } from '../../process/script.ts';
 import type { JobSpec } from '../config.ts';
 import type { ScriptEnd, ScriptOutput } from '../core/target/parts.ts';
+import { NO_REBOOT_EXIT_CODE } from '../core/target/steps.ts';
 
 /** Describes the end of a script in the same way for a child of the agent and for a transient unit. */
 
@@ -16,36 +17,47 @@ export interface Finished {
   readonly outcome: RunOutcome;
 }
 
-interface ScriptFacts extends Pick<JobSpec, 'shown' | 'timeoutMs'> {
+interface ScriptFacts extends Pick<JobSpec, 'shown' | 'timeoutMs' | 'reboot'> {
   readonly ignoresArguments: boolean;
 }
 
 type Result = Pick<ScriptResult, 'why' | 'exit' | 'survivors'>;
 
-export function factsOf({ shown, timeoutMs, usesArguments }: JobSpec, { args }: JobRequest): ScriptFacts {
-  return { shown, timeoutMs, ignoresArguments: args.length > 0 && !usesArguments };
+export function factsOf(
+  { shown, timeoutMs, usesArguments, reboot }: JobSpec,
+  { args }: JobRequest,
+): ScriptFacts {
+  return { shown, timeoutMs, reboot, ignoresArguments: args.length > 0 && !usesArguments };
 }
 
 /** @throws Error if the script could not be started */
 export function finishedScript(
   result: Result,
   snapshot: ScriptOutput,
-  { shown, timeoutMs, ignoresArguments }: ScriptFacts,
+  { shown, timeoutMs, reboot, ignoresArguments }: ScriptFacts,
   explain = (failure: string): string => failure,
 ): Finished {
   if (result.why === 'finished' && result.exit.type === 'error') throw new Error(result.exit.message);
-  const failure = result.why === 'stopped' ? 'terminated' : failureText(result, timeoutMs, shown);
+  const end = endOf(result);
+  const needsNoReboot = reboot && end.exitCode === NO_REBOOT_EXIT_CODE;
+  const success = needsNoReboot ? `exit status ${NO_REBOOT_EXIT_CODE}; no reboot was needed` : SUCCESS;
+  const failure = needsNoReboot ? undefined : failureOf(result, timeoutMs, shown);
   const note = ignoresArguments ? UNUSED_ARGUMENTS : undefined;
   const reason = failure === undefined ? note : explain(failure);
   return {
-    end: { ...endOf(result), ...snapshot, ...(reason !== undefined && { reason }) },
+    end: { ...end, ...snapshot, ...(reason !== undefined && { reason }) },
     outcome: {
       ok: failure === undefined,
-      exit: failure ?? SUCCESS,
+      exit: failure ?? success,
       output: snapshot.output,
       errors: NO_BYTES,
     },
   };
+}
+
+function failureOf(result: Result, timeoutMs: number, shown: string): string | undefined {
+  if (result.survivors?.length) return 'signalled, but some of its processes are still running';
+  return result.why === 'stopped' ? 'terminated' : failureText(result, timeoutMs, shown);
 }
 
 function endOf({ why, exit, survivors }: Result): Pick<ScriptEnd, 'how' | 'exitCode' | 'survivors'> {

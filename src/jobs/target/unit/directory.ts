@@ -18,6 +18,7 @@ const UNIT_FACTS = s.object({
   file: s.text,
   directory: s.text,
   ignoresArguments: s.flag,
+  reboot: s.flag,
   timeoutMs: s.number,
   stopGraceMs: s.number,
   startUptimeMs: s.number,
