@@ -4,7 +4,8 @@ import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
 const SECRET = `s3cret $HOME %n 'é'\n`;
-const ESCAPING = 'timeout 900 sleep 901 & setsid sleep 902 & sudo -u admin sleep 903 &';
+const ESCAPING =
+  'timeout 900 sleep 901 & setsid sleep 902 & sudo -u admin sleep 903 & systemd-run -q --scope sleep 905 &';
 const JOBS = {
   show: {
     run: 'printf "[%s]" "$@" "$TOKEN" "$(id -un)" "$PWD" "$(umask)" "$(cat /dev/stdin)" >/dev/stdout',

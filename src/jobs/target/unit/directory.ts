@@ -8,7 +8,7 @@ import { seen } from '../../../system/open-files.ts';
 import type { ProgramExit } from '../../../system/programs.ts';
 import type { ScriptOutput } from '../../core/target/parts.ts';
 import { JobOutput } from '../output.ts';
-import { EPILOGUE, FIRST_SEGMENT, SEGMENT_BYTES, WRAPPER } from './wrapper.ts';
+import { FIRST_SEGMENT, SEGMENT_BYTES, WRAPPER } from './wrapper.ts';
 
 /** What an agent needs to know about a script that another agent process has started. */
 const UNIT_FACTS = s.object({
@@ -24,6 +24,12 @@ const UNIT_FACTS = s.object({
   startUptimeMs: s.number,
 });
 export type UnitFacts = s.Infer<typeof UNIT_FACTS>;
+
+export interface UnitFiles {
+  readonly launch: string;
+  readonly epilogue: string;
+  readonly input: Uint8Array;
+}
 
 /** /proc/uptime is rounded. */
 const UPTIME_ERROR_MS = 100;
@@ -50,9 +56,9 @@ export class UnitDirectory {
     this.unit = `${basename(path)}.service`;
   }
 
-  async create(facts: UnitFacts, launch: string, input: Uint8Array): Promise<void> {
+  async create(facts: UnitFacts, { launch, epilogue, input }: UnitFiles): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
-    const files = { launch, input, 'run.sh': WRAPPER, 'end.sh': EPILOGUE, facts: JSON.stringify(facts) };
+    const files = { launch, input, 'run.sh': WRAPPER, 'end.sh': epilogue, facts: JSON.stringify(facts) };
     await Promise.all(
       Object.entries(files).map(([name, data]) => writeFile(this.#pathOf(name), data, { mode: 0o600 })),
     );
@@ -87,16 +93,21 @@ export class UnitDirectory {
     return this.#read(name).length > 0;
   }
 
-  /** Returns how the script has ended on its own. An error means that its working directory is missing. */
+  /** Returns how the script has ended on its own. An error means that the wrapper has not started the script. */
   exit(): ProgramExit | undefined {
-    const [type, number] = this.#read('status');
+    const [type, ...words] = this.#read('status');
+    const detail = words.join(' ');
     if (type === undefined) return undefined;
-    if (type === 'code') return { type, code: Number(number) };
+    if (type === 'code') return { type, code: Number(detail) };
+    if (type === 'exposed') {
+      const message = `the program is not run, because other users can change it through '${detail}'; make root the owner of that path, and run: chmod go-w ${detail}`;
+      return { type: 'error', message };
+    }
     if (type !== 'signal')
       return { type: 'error', message: `directory '${this.facts()?.directory}' does not exist` };
-    const name = Object.entries(constants.signals).find(([, value]) => value === Number(number))?.[0];
+    const name = Object.entries(constants.signals).find(([, value]) => value === Number(detail))?.[0];
     return name === undefined
-      ? { type: 'code', code: 128 + Number(number) }
+      ? { type: 'code', code: 128 + Number(detail) }
       : { type, signal: name as NodeJS.Signals };
   }
 

@@ -3,7 +3,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { seen } from '../../../system/open-files.ts';
 import type { ProgramExit } from '../../../system/programs.ts';
 import { within } from '../../../system/timers.ts';
-import { type UnitDirectory, type UnitFacts, uptimeMs } from './directory.ts';
+import { type UnitDirectory, type UnitFacts, type UnitFiles, uptimeMs } from './directory.ts';
 import type { UnitManager, UnitState } from './systemd.ts';
 
 /** How long systemd may take to run the wrapper. */
@@ -54,10 +54,10 @@ export class UnitScript {
     return this.#isCreated && !this.directory.isLaunchPending();
   }
 
-  async start(launch: string, input: Uint8Array, description: string): Promise<UnitEnd> {
+  async start(files: UnitFiles, description: string): Promise<UnitEnd> {
     this.#isCreated = false;
     try {
-      await this.directory.create(this.facts, launch, input);
+      await this.directory.create(this.facts, files);
       if (this.#isCancelled) return { why: 'stopped', survivors: [] };
       this.#isCreated = true;
       await this.#manager.start(this.directory, this.facts, description);
@@ -124,6 +124,8 @@ export class UnitScript {
     const state = await this.#manager.stateOf(directory.unit).catch(messageOf);
     const ageMs = uptimeMs() - facts.startUptimeMs;
     const isOver = typeof state !== 'string' && state.phase === 'over';
+    if (this.#isCancelled && unstarted === 'refused' && this.#revoke())
+      return { why: 'stopped', survivors: [] };
     if ((isOver || ageMs > MAX_START_MS) && this.#revoke())
       return { why: unstarted, reason: `systemd did not start the script in ${directory.unit}` };
     if (typeof state === 'string') {

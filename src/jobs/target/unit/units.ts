@@ -6,13 +6,16 @@ import { NO_BYTES } from '../../../base/bytes.ts';
 import { launchFailure, type SpawnSpec } from '../../../process/spawn-spec.ts';
 import { seen } from '../../../system/open-files.ts';
 import type { ProgramExit } from '../../../system/programs.ts';
+import { statsOf } from '../../../system/scripts/script-diagnostics.ts';
+import { filesRun } from '../../../system/scripts/script-files.ts';
 import type { JobSpec } from '../../config.ts';
 import type { RunningScript } from '../../core/target/parts.ts';
+import { marksOf } from '../marks.ts';
 import { type Finished, factsOf, finishedScript } from '../script-end.ts';
 import { UnitDirectory, uptimeMs } from './directory.ts';
 import { ownUmask, SYSTEMD, type UnitManager } from './systemd.ts';
 import { type UnitEnd, UnitScript } from './unit-script.ts';
-import { launchCode } from './wrapper.ts';
+import { epilogueCode, launchCode } from './wrapper.ts';
 
 /** The exit codes of `setsid` for a program that it cannot execute. */
 const NOT_EXECUTED: readonly number[] = [126, 127];
@@ -44,7 +47,11 @@ export class JobUnits {
     launch: SpawnSpec,
     input: Uint8Array,
   ): Followed<Finished | Refusal> {
-    const code = launchCode(launch, ownUmask());
+    const files = {
+      launch: launchCode(launch, ownUmask(), hiddenFiles(spec)),
+      epilogue: epilogueCode(marksOf(launch.environment)),
+      input,
+    };
     // Several agents on one host can take part in the same run.
     const path = join(this.#root, `${prefixOf(request)}${randomBytes(4).toString('hex')}`);
     const facts = {
@@ -58,7 +65,7 @@ export class JobUnits {
     const script = new UnitScript(new UnitDirectory(path), facts, this.#manager);
     this.#scripts.set(request.id, script);
     const done = script
-      .start(code, input, `reeve job ${spec.name} in run ${request.id}`)
+      .start(files, `reeve job ${spec.name} in run ${request.id}`)
       .then((end) => (end.why === 'refused' ? { refusal: end.reason } : finishedUnit(script, end)));
     return { ...controlsOf(script), done };
   }
@@ -93,6 +100,14 @@ export class JobUnits {
   #directories(): readonly UnitDirectory[] {
     return seen(() => readdirSync(this.#root), []).map((name) => new UnitDirectory(join(this.#root, name)));
   }
+}
+
+/** Returns the program and the script of a job if they need a check of their permissions, but the agent cannot see them. */
+function hiddenFiles({ command, directory = '.' }: JobSpec): readonly string[] {
+  if (process.getuid?.() !== 0) return [];
+  return filesRun(command)
+    .map((file) => resolve(directory, file))
+    .filter((path) => statsOf(path) === undefined);
 }
 
 function controlsOf(script: UnitScript): RunningScript {

@@ -15,13 +15,35 @@ export const FIRST_SEGMENT = 1_000_000_000;
 const STORE_SEGMENT = `[ "$FILE" -lt ${FIRST_SEGMENT + 3} ] || rm -f "output.$((FILE - 2))"; cat >"output.$FILE" || cat >/dev/null`;
 
 /**
+ * Prints the first path through which arbitrary users can change one of the given files. This repeats the check of
+ * `refuseForeignProgram` for files that the agent's sandbox hides, such as those in /home and /tmp.
+ */
+const FIND_EXPOSED = `exposed() {
+  for file; do
+    [ -e "$file" ] || continue
+    for at in "$file" "$(realpath "$file")"; do
+      while [ "$at" != / ]; do
+        up=$(dirname "$at")
+        set -- $(stat -c '0%a %u %g' "$at" "$up")
+        open=$(($1 & 02 || ($1 & 020 && $3 != 0 && $3 != $2)))
+        if [ -L "$at" ] || { [ -d "$at" ] && [ -k "$at" ]; }; then open=0; fi
+        planted=$((($4 & 01002) == 01002 && $2 != 0 && $2 != \${owner%:*} + 0))
+        [ "$open$planted" = 00 ] || { printf %s "$at"; return; }
+        at=$up
+      done
+    done
+  done
+}`;
+
+/**
  * - The reader of the output outlives TERM and write errors, so that neither the script nor its daemon gets SIGPIPE.
  * - `$?` is the same after `exit 137` and after KILL, but the shell prints a message only for the signal. It prints none
  *   for INT and PIPE.
  * - After TERM, the wrapper stays until it is the last process. Otherwise, systemd would send TERM a second time and
  *   restart the grace period.
  */
-export const WRAPPER = `. ./launch
+export const WRAPPER = `${FIND_EXPOSED}
+. ./launch
 setsid=$(command -v setsid) && mkfifo pipe || exit
 (
   trap '' TERM HUP
@@ -33,7 +55,9 @@ exec <input 3>pipe 4>notice
 stopping=
 trap 'stopping=1' TERM
 rm launch input pipe || exit
-if (cd "$directory"); then
+if [ $# != 0 ] && path=$(exposed "$@") && [ -n "$path" ]; then
+  status="exposed $path"
+elif (cd "$directory"); then
   { (start >&3 2>&3 3>&- 4>&-); code=$?; } 2>&4
   if [ "$code" -gt 128 ] && [ -s notice ]; then status="signal $((code - 128))"; else status="code $code"; fi
 else
@@ -45,24 +69,25 @@ group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
 while { read -r _ && read -r _; } <"$group/cgroup.procs"; do sleep 0.05; done
 `;
 
-/** Runs when the unit stops. */
-export const EPILOGUE = `read -r uptime _ </proc/uptime
-ln -s "$SERVICE_RESULT $uptime" ended
-`;
-
 const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /**
  * Returns the shell code that defines how the wrapper starts the script. `env -S` builds the exact environment, including
  * names that a shell would drop. It reads the values from its own environment, because all users can read a command line.
+ * @param hidden the absolute paths of the job's files whose permissions the agent could not check
  */
-export function launchCode({ file, args, directory, environment, owner }: SpawnSpec, umask: string): string {
+export function launchCode(
+  { file, args, directory, environment, owner }: SpawnSpec,
+  umask: string,
+  hidden: readonly string[],
+): string {
   const variables = Object.entries(environment);
   const names = variables.map(([name], i) => `'${name.replace(/['\\]/g, '\\$&')}'=\${V${i}}`);
   const command = [file, ...args].map(quoted).join(' ');
   const code = [
     `owner=${owner === undefined ? '' : `${owner.uid}:${owner.gid}`}`,
     `directory=${quoted(resolve(directory ?? '.'))}`,
+    `set -- ${hidden.map(quoted).join(' ')}`,
     'start() {',
     `cd "$directory" && umask ${umask} || exit`,
     ...variables.map(([, value], i) => `export V${i}=${quoted(value)}`),
@@ -71,4 +96,21 @@ export function launchCode({ file, args, directory, environment, owner }: SpawnS
   ].join('\n');
   if (code.includes('\0')) throw new Error('an argument or an environment variable contains a NUL byte');
   return code;
+}
+
+/**
+ * Returns the shell code that runs if the unit stops before the script has ended. It also kills the processes that have
+ * left the control group, as `su -` and `sudo -i` do when they open a login session.
+ * @param marks entries of the environment that together identify the processes of the job
+ */
+export function epilogueCode(marks: readonly string[]): string {
+  const filters = marks.map((mark) => ` | xargs -r grep -lszxF -e ${quoted(mark)}`).join('');
+  return `read -r uptime _ </proc/uptime
+ln -s "$SERVICE_RESULT $uptime" ended
+end_tree() {
+  for child in $(cat /proc/"$1"/task/*/children); do end_tree "$child"; done
+  kill -s KILL "$1"
+}
+for pid in $(echo /proc/[0-9]*/environ${filters} | cut -d / -f 3); do end_tree "$pid"; done
+`;
 }
