@@ -1,8 +1,9 @@
 import type { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
-import type { JobReply, Run, Term } from '../messages.ts';
+import type { JobReply, Run, SavedRun, Term } from '../messages.ts';
 import type { CoordinatorParts } from './parts.ts';
 import type { RequestQueue } from './request-queue.ts';
+import type { TargetSession } from './target-session.ts';
 
 /** The state and the functions that the components of a `RunCoordinator` share. */
 export interface RunContext {
@@ -25,4 +26,18 @@ export interface RunContext {
   continuesAfter(now: Millis, stored: Term | undefined): boolean;
   /** Stops the run if a member's reply shows that this coordinator had cancelled or ended the run before a crash. */
   recall(reply: JobReply<'job-store'>): void;
+}
+
+export interface SessionContext extends RunContext {
+  /** The state with which this process began to coordinate the run. */
+  readonly initial: SavedRun;
+  /** True if the run was read from the disk, which may lack the latest starts. */
+  isRestored(): boolean;
+  /** If the run is stopping, returns the reason and whether running jobs must be terminated. Otherwise returns undefined. */
+  stop(): { readonly reason: string; readonly kill: boolean } | undefined;
+  /** Stops the run, regardless of `-max-failures`. */
+  fail(reason: string): void;
+  pollIntervalMs(): number;
+  changed(session: TargetSession): void;
+  keepOutput(node: string, base64: string): void;
 }

@@ -2,30 +2,22 @@ import type { RunState, RunStatus, TargetState } from '../../../api/jobs.ts';
 import { Deadlines } from '../../../base/deadlines.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Settled } from '../link.ts';
-import {
-  isBefore,
-  isGuarded,
-  isSupersededBy,
-  type Ledger,
-  type MemberState,
-  type Term,
-} from '../messages.ts';
+import { isBefore, isSupersededBy, type Ledger, type MemberState, type Term } from '../messages.ts';
+import type { SessionContext } from './context.ts';
 import { KeptOutputs } from './kept-outputs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
 import { sendCopies, storedStop } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
 import { MAX_OPEN_REQUESTS, RequestQueue } from './request-queue.ts';
 import { knownRecord, recoveredRecord } from './resume.ts';
-import { endedRun, type SavedRun, statusOf, summaryOf } from './saved-run.ts';
+import { endedRun, type SavedRun, savedRecord, statusOf, summaryOf } from './saved-run.ts';
 import { Scheduler } from './scheduler.ts';
-import { type SessionContext, TargetSession } from './target-session.ts';
+import { pollIntervalMs } from './silence.ts';
+import { TargetSession } from './target-session.ts';
 
 /** Each open request may carry a copy of the run's input. This is the maximum total size of those copies. */
 const MAX_INPUT_IN_FLIGHT_BYTES = 8 << 20;
 const MAX_NOTES = 32;
-const POLL_INTERVAL_MS = 2_000;
-/** With many active targets, the poll interval grows so that the coordinator stays below this rate. */
-const MAX_POLLS_PER_SECOND = 50;
 /**
  * The interval at which progress is saved. After a crash, the coordinator reads any unsaved progress from the targets
  * again.
@@ -86,13 +78,12 @@ export class RunCoordinator {
         if (cancel !== undefined && cancel !== this.#saved.cancel) this.#setCancel(cancel);
       },
       stop: () => this.#stop(),
-      overwrite: saved.overwrite,
-      origin: () => (this.#isRestored ? 'restore' : saved.isRetry ? 'retry' : 'other'),
-      busy: (node, reason) => {
-        if (isGuarded(saved.run)) this.#failure ??= `the run stopped because ${node} is busy: ${reason}`;
+      initial: saved,
+      isRestored: () => this.#isRestored,
+      fail: (reason) => {
+        this.#failure ??= reason;
       },
-      pollIntervalMs: () =>
-        Math.max(POLL_INTERVAL_MS, (1_000 * this.#scheduler.active.size) / MAX_POLLS_PER_SECOND),
+      pollIntervalMs: () => pollIntervalMs(this.#scheduler.active.size),
       changed: (session) => {
         this.#scheduler.update(session);
         this.#isChanged = true;
@@ -186,10 +177,7 @@ export class RunCoordinator {
 
   /** Returns the current state in the form in which it is saved. */
   snapshot(): SavedRun {
-    const targets = [...this.#sessions.values()].map(({ phase, earlier, record }) =>
-      phase === 'waiting' ? (earlier ?? record) : record,
-    );
-    return { ...this.#saved, targets };
+    return { ...this.#saved, targets: [...this.#sessions.values()].map(savedRecord) };
   }
 
   /** Returns the current state in the form in which it is displayed. */
@@ -292,8 +280,7 @@ export class RunCoordinator {
 
   #stop(): ReturnType<SessionContext['stop']> {
     const { cancel } = this.#saved;
-    const reason =
-      cancel === undefined ? (this.#failure ?? this.#scheduler.finalStopReason) : 'the run was cancelled';
+    const reason = cancel ? 'the run was cancelled' : (this.#failure ?? this.#scheduler.finalStopReason);
     return reason === undefined ? undefined : { reason, kill: cancel === 'kill' };
   }
 

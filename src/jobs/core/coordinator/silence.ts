@@ -15,6 +15,13 @@ export const MAX_SILENCE_MS = 60_000;
 /** How long the coordinator waits for a rebooting target that has not reported its own time limit. */
 export const MAX_REBOOT_SILENCE_MS = 600_000;
 
+const POLL_INTERVAL_MS = 2_000;
+/** With many active targets, the poll interval grows so that the coordinator stays below this rate. */
+const MAX_POLLS_PER_SECOND = 50;
+
+export const pollIntervalMs = (activeTargets: number): number =>
+  Math.max(POLL_INTERVAL_MS, (1_000 * activeTargets) / MAX_POLLS_PER_SECOND);
+
 /** What a coordinator knows about a target that may be running the job and does not answer. */
 export interface Silence {
   readonly since: Millis;

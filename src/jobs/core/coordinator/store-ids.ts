@@ -1,7 +1,9 @@
-import type { JobPlan } from '../../../api/jobs.ts';
+import { isFailure, type JobPlan, type TargetRecord } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
 import type { MemberState, Run } from '../messages.ts';
+import type { SessionContext } from './context.ts';
 import type { ClusterParts } from './parts.ts';
+import type { TargetSession } from './target-session.ts';
 
 /**
  * Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
@@ -17,6 +19,35 @@ export const storeIdsOf = ({ request }: JobPlan, cluster: Cluster): string[] =>
 export function hasSameStore(run: Run, node: string, { storeId }: MemberState): boolean | undefined {
   const original = run.storeIds?.[run.plan.request.targets.indexOf(node)];
   return original && storeId ? original === storeId : undefined;
+}
+
+/** True if a target has another store than at the start of the run, and has not accepted the job since. */
+export const isReset = (run: Run, node: string, state: MemberState): boolean =>
+  state.record?.round === undefined && hasSameStore(run, node, state) === false;
+
+/** True if the job may have run on a target, although the target's state does not say so. */
+export function mayHaveForgotten(
+  { run, isRestored }: SessionContext,
+  { node, record, hasStarted, isInherited }: TargetSession,
+  state: MemberState,
+): boolean {
+  if (isReset(run, node, state)) return record.state !== 'waiting' || isRestored();
+  if (state.record !== undefined) return false;
+  const isUnproven = isInherited && hasSameStore(run, node, state) === undefined;
+  return hasStarted || record.startedAt !== undefined || (isUnproven && isFailure(record.state));
+}
+
+/**
+ * Returns the result of a target that has lost its record of the run.
+ *
+ * @param isRetry true if the target cannot have received a request in the current round
+ */
+export function forgottenRecord(known: TargetRecord, round: number, isRetry: boolean): TargetRecord {
+  const { node, state } = known;
+  if (state === 'succeeded' || state === 'failed' || state === 'timed-out') return known;
+  const reason =
+    'the job may have run, but the member has no record of the run; its state_dir may have been reset';
+  return { node, state: 'unknown', reason, round: isRetry ? (known.round ?? round - 1) : round };
 }
 
 /** Returns a warning if some targets declare the job but announce no store ID, which identifies an older release. */

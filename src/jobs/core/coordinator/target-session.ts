@@ -4,14 +4,14 @@ import { isUnsupported } from '../../../base/direct.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { isUndelivered } from '../link.ts';
-import { type DrainPeers, isBefore, type MemberState, type Term } from '../messages.ts';
+import { type DrainPeers, isBefore, isGuarded, type MemberState, type Term } from '../messages.ts';
 import { isConflict } from '../target/admission.ts';
-import type { RunContext } from './context.ts';
+import type { SessionContext } from './context.ts';
 import { obstacleOf } from './parts.ts';
 import { hasForgottenSuccess } from './resume.ts';
 import { isUntouched, recordFrom } from './saved-run.ts';
 import { lostAt, releasedAt } from './silence.ts';
-import { hasSameStore } from './store-ids.ts';
+import { forgottenRecord, isReset, mayHaveForgotten } from './store-ids.ts';
 
 const RETRY_MS = 1_000;
 /**
@@ -30,20 +30,6 @@ const MAX_LOST_STARTS = 3;
  * - `following`: the target has accepted the job, and has no result yet.
  */
 export type Phase = 'recovering' | 'waiting' | 'reserved' | 'starting' | 'in-doubt' | 'following' | 'done';
-
-export interface SessionContext extends RunContext {
-  /** If the run is stopping, returns the reason and whether running jobs must be terminated. Otherwise returns undefined. */
-  stop(): { readonly reason: string; readonly kill: boolean } | undefined;
-  /** The later runs that this term may overwrite. */
-  readonly overwrite: readonly string[] | undefined;
-  /** How this process became the coordinator. After `restore`, it may not know every target that it has started. */
-  origin(): 'retry' | 'restore' | 'other';
-  /** Reports that a target has refused the job because of another run. */
-  busy(node: string, reason: string): void;
-  pollIntervalMs(): number;
-  changed(session: TargetSession): void;
-  keepOutput(node: string, base64: string): void;
-}
 
 /** The coordinator's exchange with one target. A session has at most one open request. */
 export class TargetSession {
@@ -148,9 +134,11 @@ export class TargetSession {
   };
 
   #sendStart(): void {
-    const { run, input = '', requests, overwrite } = this.#context;
+    const { run, input = '', requests, parts } = this.#context;
+    const { overwrite } = this.#context.initial;
     const stop = this.#context.stop();
-    const obstacle = stop === undefined ? this.#obstacle() : { state: 'not-started' as const, ...stop };
+    const skipped = stop && { state: 'not-started' as const, ...stop };
+    const obstacle = skipped ?? obstacleOf(parts.member(this.node), run.plan.request.job);
     if (obstacle !== undefined) {
       this.skip(obstacle);
       return;
@@ -158,14 +146,8 @@ export class TargetSession {
     const term = this.#context.term();
     this.#startTerm = term;
     this.#isBusy = true;
-    const message = {
-      run,
-      term,
-      input,
-      ...(this.#peers && { peers: this.#peers }),
-      ...(overwrite && { overwrite }),
-    };
-    requests.send(this.node, 'job-start', message, (now, reply) => {
+    const options = { ...(this.#peers && { peers: this.#peers }), ...(overwrite && { overwrite }) };
+    requests.send(this.node, 'job-start', { run, term, input, ...options }, (now, reply) => {
       if (!this.#settle(now, reply)) return;
       if (reply instanceof CodedError && isUndelivered(reply)) this.#undelivered(now, reply);
       else if (
@@ -178,8 +160,8 @@ export class TargetSession {
         this.#set('in-doubt', this.record);
         this.wake();
       } else {
-        const { state, reason = '' } = reply.record;
-        if (isResult(state) && isConflict(reason)) this.#context.busy(this.node, reason);
+        if (isGuarded(run) && isConflict(reply.record))
+          this.#context.fail(`the run stopped because ${this.node} is busy: ${reply.record.reason}`);
         this.#follow(now, reply);
       }
     });
@@ -206,7 +188,7 @@ export class TargetSession {
         if (hasForgottenSuccess(record, this.record)) this.#resume(this.record);
         else if (this.#isRepeated(record)) this.#resume(record);
         else this.#follow(now, reply.state);
-      } else if (this.#mayHaveForgotten(reply.state)) this.#forgotten();
+      } else if (mayHaveForgotten(this.#context, this, reply.state)) this.#forgotten();
       else this.#resume(this.record);
     });
   }
@@ -215,7 +197,7 @@ export class TargetSession {
     const { state, round } = this.record;
     const isSettled = isResult(state) && (state !== 'unknown' || round !== undefined);
     const isSerf = this.#context.parts.member(this.node)?.isReeve === false;
-    const cannotHaveStarted = (isSerf || isUnsupported(error)) && !this.#hasStarted();
+    const cannotHaveStarted = (isSerf || isUnsupported(error)) && !this.hasStarted;
     if (this.phase === 'recovering' && (state === 'waiting' || isSettled || cannotHaveStarted)) {
       this.#resume(this.record);
       return;
@@ -275,7 +257,10 @@ export class TargetSession {
       this.#overtaking?.record && this.#overtaking.revision > reply.revision ? this.#overtaking : reply;
     this.#overtaking = undefined;
     this.#failingSince = undefined;
-    if (state.record === undefined || (this.phase === 'following' && this.#isReset(state))) {
+    if (
+      state.record === undefined ||
+      (this.phase === 'following' && isReset(this.#context.run, this.node, state))
+    ) {
       this.#forgotten();
       return;
     }
@@ -315,32 +300,13 @@ export class TargetSession {
     this.#set(this.phase, { ...last, state: 'unknown', reason }, lostUntil);
   }
 
-  /** True if the member has another store than at the start of the run, and has not accepted the job since. */
-  #isReset(state: MemberState): boolean {
-    return state.record?.round === undefined && hasSameStore(this.#context.run, this.node, state) === false;
-  }
-
-  /** True if the job may have run on the target, although the target's reply does not say so. */
-  #mayHaveForgotten(state: MemberState): boolean {
-    const known = this.record.state;
-    if (this.#isReset(state)) return known !== 'waiting' || this.#context.origin() === 'restore';
-    if (state.record !== undefined) return false;
-    const isUnproven = this.isInherited && hasSameStore(this.#context.run, this.node, state) === undefined;
-    return this.#hasStarted() || this.record.startedAt !== undefined || (isUnproven && isFailure(known));
-  }
-
   /** Handles a target that has lost its record of the run. Only `-retry-failed` may repeat the job there. */
   #forgotten(): void {
-    const { round } = this.#context.run.plan.request;
-    const { node, record } = this;
-    const reason =
-      'the job may have run, but the member has no record of the run; its state_dir may have been reset';
-    const isKnown = record.state === 'succeeded' || record.state === 'failed' || record.state === 'timed-out';
-    const known: TargetRecord = isKnown ? record : { node, state: 'unknown', reason };
-    if (record.state === 'succeeded') this.#set('done', record);
-    else if (this.isInherited && this.#context.origin() === 'retry')
-      this.#resume({ ...known, round: record.round ?? round - 1 });
-    else this.#set('done', isKnown ? known : { ...known, round });
+    const { run, initial, isRestored } = this.#context;
+    const isRetry = initial.isRetry === true && this.isInherited && !isRestored();
+    const record = forgottenRecord(this.record, run.plan.request.round, isRetry);
+    if (isRetry) this.#resume(record);
+    else this.#set('done', record);
   }
 
   /** Does the bookkeeping for the outcome of any request. Returns false if the outcome must be ignored. */
@@ -358,11 +324,7 @@ export class TargetSession {
     return wanted === this.#abortSent ? undefined : wanted;
   }
 
-  #obstacle(): ReturnType<typeof obstacleOf> {
-    return obstacleOf(this.#context.parts.member(this.node), this.#context.run.plan.request.job);
-  }
-
-  #hasStarted(): boolean {
+  get hasStarted(): boolean {
     return ['running', 'rebooting', 'checking', 'returning'].includes(this.#reportedState);
   }
 

@@ -1,5 +1,6 @@
 import {
   isFailure,
+  isResult,
   isSameWork,
   JOB_NAME,
   type JobRequest,
@@ -7,6 +8,7 @@ import {
   MAX_JOB_ARGUMENTS,
   MAX_JOB_INPUT_BYTES,
   MAX_JOB_TARGETS,
+  type TargetRecord,
 } from '../../../api/jobs.ts';
 import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
@@ -90,6 +92,6 @@ export function conflictOf(job: string, rules: JobRules, others: readonly Occupa
   return `job '${other.job}' is still running in run ${other.id}${rule}; ${fix}`;
 }
 
-/** Recognizes a reason from `conflictOf`. The text is part of the protocol, because older releases send nothing else. */
-export const isConflict = (reason: string | undefined): boolean =>
-  /job '[^']+' is still running in run |jobs are already running on the host/.test(reason ?? '');
+/** Recognizes a refusal from `conflictOf`. The text is part of the protocol, because older releases send nothing else. */
+export const isConflict = ({ state, reason = '' }: TargetRecord): boolean =>
+  isResult(state) && /job '[^']+' is still running in run |jobs are already running on the host/.test(reason);

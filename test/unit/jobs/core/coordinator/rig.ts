@@ -6,6 +6,7 @@ import type { CoordinatorParts, MemberView } from '../../../../../src/jobs/core/
 import { type ResumeRequest, resumedRun } from '../../../../../src/jobs/core/coordinator/resume.ts';
 import { RunCoordinator } from '../../../../../src/jobs/core/coordinator/run-coordinator.ts';
 import { newRun, type SavedRun } from '../../../../../src/jobs/core/coordinator/saved-run.ts';
+import { storeIdsOf } from '../../../../../src/jobs/core/coordinator/store-ids.ts';
 import { laterLedger } from '../../../../../src/jobs/core/coordinator/witnesses.ts';
 import {
   isBefore,
@@ -48,7 +49,14 @@ export class FakeHost {
 
   get state(): MemberState {
     const { term, record, revision, remainingMs } = this;
-    return { revision, remainingMs, ...(term && { term }), ...(record && { record }) };
+    const { storeId } = this.view;
+    return {
+      revision,
+      remainingMs,
+      ...(storeId && { storeId }),
+      ...(term && { term }),
+      ...(record && { record }),
+    };
   }
 
   handle(topic: JobTopic, { term, run, ledger, kill, cancel, summary }: Message): unknown {
@@ -63,6 +71,17 @@ export class FakeHost {
     }
     const isPlain = topic === 'job-start' || topic === 'job-abort';
     return isPlain ? this.state : { state: this.state, run: this.run, ledger: this.ledger, ...this.copies };
+  }
+
+  loseStateDirectory(): void {
+    Object.assign(this, {
+      term: undefined,
+      run: undefined,
+      ledger: undefined,
+      record: undefined,
+      copies: {},
+    });
+    this.view = { ...this.view, storeId: 'second' };
   }
 
   change(change: Partial<TargetRecord>): void {
@@ -106,7 +125,7 @@ export class Rig {
     this.#input = input;
     for (const name of new Set([...targets, 'a', 'b'])) {
       const job = targets.includes(name) ? { drain, reboot, signed: false } : undefined;
-      this.#hosts.set(name, new FakeHost(name, { status: 'alive', isReeve: true, job }));
+      this.#hosts.set(name, new FakeHost(name, { status: 'alive', isReeve: true, job, storeId: 'first' }));
     }
   }
 
@@ -123,7 +142,8 @@ export class Rig {
 
   start(self = 'a'): RunCoordinator {
     const saved = newRun(this.plan, self, chooseWitnesses(this.plan, this.#parts(self)), '');
-    return this.#launch(saved, 'start');
+    const storeIds = storeIdsOf(this.plan, this.#parts(self));
+    return this.#launch({ ...saved, run: { ...saved.run, storeIds } }, 'start');
   }
 
   inspect(self: string): Findings {

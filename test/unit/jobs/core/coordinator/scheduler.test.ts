@@ -197,3 +197,12 @@ describe('-min-healthy', () => {
     expect(run.status().counts).toEqual({ succeeded: 1, 'not-started': 1 });
   });
 });
+
+it.each([
+  [1, 'not-started'],
+  [0, 'running'],
+])('with -batch=%i, a target that is busy with another run leaves the next target %s', (batch, next) => {
+  const rig = new Rig(webs(2), { batch });
+  rig.host('web1').change({ state: 'refused', reason: "job 'deploy' is still running in run 1; wait" });
+  expect(statesOf(rig.start())).toEqual(['refused', next]);
+});
