@@ -40,9 +40,17 @@ const faultAtStep: Command = ({ scene }, forMs, fault) => {
 
 export const COMMANDS = {
   'job run': (host) => host.scene.monitor.runs.size < host.scene.focus.maxRuns && startRun(host),
+  'two job runs at the same instant': (host) => {
+    const { monitor, focus, stage, hosts } = host.scene;
+    const other = pick(stage.random, hosts);
+    if (monitor.runs.size >= focus.maxRuns || !other.base.isAwake) return;
+    const job = pick(stage.random, focus.jobs);
+    for (const each of [host, other]) void startRun(each, job);
+  },
   'job status': (host) => withRun(host, (id) => lookUp(host, id)),
   'job resume': resume,
   'job resume -force': (host) => withRun(host, (id) => resumeRun(host, id, { force: true })),
+  'job resume -overwrite': (host) => withRun(host, (id) => resumeRun(host, id, { overwrite: true })),
   'job resume on both sides of a partition': (host, forMs) => {
     const { stage, hosts } = host.scene;
     if (!stage.workloads.every((one) => one.allows?.('partition', host.base) ?? true)) return;

@@ -23,12 +23,14 @@ export interface Focus {
   readonly commands?: readonly CommandName[];
   /** True if nothing but planned restarts disturbs the only run, which must then succeed without a resume. */
   readonly isPlanned?: boolean;
+  /** True if all members can always reach each other. */
+  readonly isUndisturbed?: boolean;
 }
 
 /** Short jobs, for the simulation of all features together. */
 export const COMBINED: Focus = {
   jobs: ['plain', 'plain', 'plain', 'deploy', 'deploy', 'deploy', 'deploy', 'reboot', 'drain-and-reboot'],
-  maxRuns: 2,
+  maxRuns: 3,
   rollouts: [{}],
   timeoutMs: 10_000,
   drainTimeoutMs: 5_000,
@@ -82,7 +84,15 @@ const FAILURES: Scenario = {
   rollouts: [0, 1].map((maxFailures) => ({ batch: 1, maxFailures, minHealthy: 0 })),
   maxScriptMs: [1_000, 3_000, 10_000],
   scriptFailureRates: [0.5],
-  commands: ['job run', 'job resume', 'job cancel', 'held balancer', 'end the maintenance of a job'],
+  commands: [
+    'job run',
+    'job resume',
+    'job cancel',
+    'job cancel',
+    'maintenance during a job',
+    'held balancer',
+    'end the maintenance of a job',
+  ],
   trial: {
     faultPeriodMs: 40_000,
     maxGapsMs: [100, 4_000],
@@ -123,7 +133,7 @@ const RETRIES: Scenario = {
     faultPeriodMs: 30_000,
     maxGapsMs: [100, 1_500],
     faultLengthsMs: [100, 3_000],
-    faults: ['crash'],
+    faults: ['crash', 'crash', 'full disk'],
     isNetworkIdeal: true,
   },
 };
@@ -142,6 +152,49 @@ const SPLIT: Scenario = {
     faultLengthsMs: [3_000],
     faults: [],
     isNetworkIdeal: true,
+  },
+};
+
+/** Operators start, cancel and resume many runs of one job, without any fault. */
+const OVERLAPS: Scenario = {
+  ...ANYTHING,
+  hosts: [3, 4, 5],
+  jobs: ['plain'],
+  maxRuns: 6,
+  maxScriptMs: [2_000],
+  scriptFailureRates: [0, 0.3],
+  streamCuts: [0],
+  commands: [
+    'job run',
+    'two job runs at the same instant',
+    'job cancel',
+    'job resume',
+    'job resume -overwrite',
+    'job resume -force',
+  ],
+  isUndisturbed: true,
+  trial: {
+    faultPeriodMs: 20_000,
+    maxGapsMs: [1_000],
+    faultLengthsMs: [1_000],
+    faults: [],
+    isNetworkIdeal: true,
+  },
+};
+
+/** Hosts lose their state directories in the middle of runs, and operators resume those runs. */
+const LOST_STATE: Scenario = {
+  ...ANYTHING,
+  hosts: [3, 4, 5],
+  jobs: ['plain'],
+  maxRuns: 2,
+  maxScriptMs: [3_000],
+  commands: ['job resume', 'job cancel', 'repeat a fault at a step of a job'],
+  trial: {
+    faultPeriodMs: 25_000,
+    maxGapsMs: [2_000],
+    faultLengthsMs: [500, 3_000, 15_000],
+    faults: ['lost state directory', 'crash'],
   },
 };
 
@@ -170,6 +223,8 @@ const CYCLE = [
   SPLIT,
   FAILURES,
   RETRIES,
+  OVERLAPS,
+  LOST_STATE,
 ];
 
 export const scenarioOf = (seed: number): Scenario => CYCLE[seed % CYCLE.length] as Scenario;

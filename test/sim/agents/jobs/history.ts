@@ -62,6 +62,12 @@ export interface RunHistory {
   readonly plan: JobPlan;
   /** The member that was asked to start the run. */
   readonly origin: Host;
+  /** The time of the operator's command, and the time at which the first coordinator had saved the run. */
+  readonly askedAt: Millis;
+  begunAt?: Millis;
+  isOverwriteRequested?: boolean;
+  /** The terms that `job resume -overwrite` has begun, as returned by `termKey`. */
+  readonly overwrites: Set<string>;
   /** Every term in which a member has coordinated the run, without fences, in order of appearance. */
   readonly terms: Term[];
   readonly works: Work[];
@@ -81,8 +87,9 @@ export interface RunHistory {
 export const isUnsaved = ({ notes }: RunStatus): boolean =>
   notes.some((note) => note.includes('not on disk yet'));
 
-export const successKey = ({ epoch, coordinator }: Term, node: string): string =>
-  `${epoch} ${coordinator} ${node}`;
+export const termKey = ({ epoch, coordinator }: Term): string => `${epoch} ${coordinator}`;
+
+export const successKey = (term: Term, node: string): string => `${termKey(term)} ${node}`;
 
 export const mayHaveRun = (work: Work): boolean =>
   work.script !== undefined || work.interruptedAt !== undefined;

@@ -20,6 +20,7 @@ import {
   type Work,
 } from './history.ts';
 import type { JobHost as Host } from './job-host.ts';
+import { checkBeginning, checkBusyTarget, checkNewestWins } from './overlap.ts';
 import { JOBS, type Situation } from './scene.ts';
 import type { Script } from './scripts.ts';
 
@@ -27,6 +28,9 @@ export const INVARIANTS = [
   'at-most-once',
   'only-failures-repeat',
   'one-at-a-time',
+  'no-overlap',
+  'busy-target-stops-run',
+  'newest-wins',
   'true-results',
   'cancelled-run-starts-nothing',
   'window',
@@ -144,13 +148,11 @@ export class Monitor {
     // A host with a full disk forgets its success in a crash. Only the coordinator can then prevent a repetition.
     const isKnownSuccess = run.knownSuccesses.has(successKey(work.term, host.name));
     const where = `${id} starts on ${host.name} in round ${round}`;
-    for (const earlier of run.works.filter(
-      (each) => each.host === host && each.script !== undefined && !each.isForgotten,
-    )) {
+    for (const earlier of run.works.filter((each) => each.host === host && each.script !== undefined)) {
       this.saw('job repeated in a later round');
       if ((earlier.script as Script).request.round >= round) this.fail('at-most-once', `${where} again`);
       else if (
-        earlier.storedState === 'succeeded' ||
+        (earlier.storedState === 'succeeded' && !earlier.isForgotten) ||
         (isKnownSuccess && !earlier.haveChecksFailed && hasSucceeded(earlier))
       )
         this.fail('only-failures-repeat', `${where} after a success`);
@@ -162,6 +164,7 @@ export class Monitor {
         this.fail('one-at-a-time', `${where} while the script of ${request.id} is running`);
     }
     this.#checkRollout(work);
+    checkNewestWins(this, work);
     work.script = script;
     assert(sha256Hex(input) === inputDigest, "a script must receive the run's input");
     if (work.rules.drain) this.#checkDrained(work);
@@ -198,7 +201,10 @@ export class Monitor {
   }
 
   /** Records that a member has begun or continues to coordinate a run. */
-  coordinates({ run, term: { epoch, coordinator }, targets, isForced, cancel }: SavedRun): void {
+  coordinates(host: Host, saved: SavedRun): void {
+    const { run, targets, isForced, cancel } = saved;
+    const { epoch, coordinator } = saved.term;
+    checkBeginning(this, host, saved, this.#world.now);
     const history = this.runOf(run.plan.request.id);
     const { terms, knownSuccesses } = history;
     if (terms.some((term) => term.epoch === epoch && term.coordinator === coordinator)) {
@@ -225,6 +231,7 @@ export class Monitor {
     );
     this.runOf(id).reports.set(host, report);
     this.checkReport(host, report, this.#world.now);
+    checkBusyTarget(this, report);
     this.#readCatalog(host);
     for (const each of state === 'running' ? [] : targets)
       if (isResult(each.state)) this.saw(`result: ${each.state}`);

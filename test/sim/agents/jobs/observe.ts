@@ -83,7 +83,7 @@ export function observeFeatures(host: JobHost, agent: Agent): void {
 function follow(host: JobHost, agent: Agent, id: string): void {
   const { monitor } = host.scene;
   const first = host.savedRun(id) as SavedRun;
-  monitor.coordinates(first);
+  monitor.coordinates(host, first);
   const poll = async (version: number): Promise<void> => {
     const status = await agent.features.operations['job-status']({ id, version, waitMs: FOLLOW_WAIT_MS });
     const { term } = host.savedRun(id) ?? {};

@@ -20,22 +20,25 @@ async function command<T>(host: JobHost, work: () => Promise<T>): Promise<T | un
     const { message } = error as Error;
     base.note?.(`the command fails: ${message}`);
     if (message.includes('too few')) scene.monitor.saw('resume refused without witnesses');
+    if (message.includes('is still active')) scene.monitor.saw('run refused because of an active run');
     return undefined;
   } finally {
     scene.pendingCommands -= 1;
   }
 }
 
-/** Runs `reeve job run` with a random job, random targets and random options. */
-export function startRun(host: JobHost): Promise<RunStatus | undefined> {
+/** Runs `reeve job run` with random targets and random options, and by default with a random job. */
+export function startRun(host: JobHost, givenJob?: string): Promise<RunStatus | undefined> {
   const {
-    stage: { random },
+    stage: { random, world },
     focus,
     hosts,
     monitor,
   } = host.scene;
   const input = bytesOfText(pick(random, ['', 'v42']));
-  const job = pick(random, focus.jobs);
+  // Half of the runs repeat the job of the previous run, so that runs of one job often overlap.
+  const fresh = pick(random, focus.jobs);
+  const job = givenJob ?? pick(random, [fresh, [...monitor.runs.values()].at(-1)?.plan.request.job ?? fresh]);
   const maxFailures = pick(random, [undefined, undefined, 0, 0, 1, 2]);
   const minHealthy = pick(random, [undefined, undefined, 0, 1, 2, 3]);
   const rollout = {
@@ -68,9 +71,16 @@ export function startRun(host: JobHost): Promise<RunStatus | undefined> {
       reports: new Map(),
       cancels: [],
       knownSuccesses: new Set<string>(),
+      overwrites: new Set<string>(),
+      askedAt: world.now,
     };
     monitor.runs.set(id, { ...empty, plan, origin: host, isForced: false, hasLostState: false });
-    return host.base.call('job-start', { plan: JSON.stringify(plan), input: encodeBase64(input) });
+    const body = { plan: JSON.stringify(plan), input: encodeBase64(input) };
+    return host.base.call('job-start', body).catch((error: CodedError) => {
+      // A refused run does not exist, so it must not use up one of the seed's runs.
+      if (error.code === 'ERR_JOB_BUSY') monitor.runs.delete(id);
+      throw error;
+    });
   });
 }
 
@@ -93,20 +103,24 @@ export function lookUp(host: JobHost, id: string): Promise<RunStatus | undefined
 export interface ResumeOptions {
   readonly retryFailed?: boolean;
   readonly force?: boolean;
+  readonly overwrite?: boolean;
   readonly rollout?: Partial<Rollout>;
 }
 
 /** Runs `reeve job resume`. */
 export function resumeRun(host: JobHost, id: string, options: ResumeOptions): Promise<RunStatus | undefined> {
-  const { retryFailed = false, force = false, rollout } = options;
+  const { retryFailed = false, force = false, overwrite = false, rollout } = options;
   return command(host, async () => {
     const status = await lookUp(host, id);
     if (status === undefined || status.state === 'succeeded') return status;
     const { plan, targets } = status;
     const request = { ...plan.request, round: retryFailed ? retryRound(plan, targets) : plan.request.round };
-    host.base.note?.(`resumes ${id} in round ${request.round}${force ? ' with -force' : ''}`);
+    host.base.note?.(
+      `resumes ${id} in round ${request.round}${force ? ' with -force' : ''}${overwrite ? ' with -overwrite' : ''}`,
+    );
+    host.scene.monitor.runOf(id).isOverwriteRequested ||= overwrite;
     const next = { ...plan, request, rollout: { ...plan.rollout, ...rollout } };
-    return host.base.call('job-resume', { plan: JSON.stringify(next), force });
+    return host.base.call('job-resume', { plan: JSON.stringify(next), force, overwrite });
   });
 }
 

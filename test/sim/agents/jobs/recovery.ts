@@ -65,7 +65,7 @@ export class Recovery {
       if (focus.isPlanned) return [() => this.#verify(host, run, 'survives-restarts')];
       const rollout = { minHealthy: 0, maxFailures: MAX_JOB_TARGETS };
       return [
-        () => resumeRun(host, id, { retryFailed: true, rollout }),
+        () => resumeRun(host, id, { retryFailed: true, overwrite: true, rollout }),
         () => this.#verify(host, run, 'resume-completes'),
       ];
     });

@@ -40,6 +40,9 @@ export const SITUATIONS = [
   'cancel without the coordinator',
   'cancel that is not on disk',
   'two runs at once',
+  'run refused because of an active run',
+  'host that refuses an earlier run',
+  'later run overwritten on request',
 ] as const;
 export type Situation = (typeof SITUATIONS)[number];
 

@@ -124,5 +124,10 @@ function createScene(stage: Stage, focus: Focus): Scene {
 function someCommands({ random }: Stage): CommandName[] {
   const names = Object.keys(COMMANDS) as CommandName[];
   shuffle(names, random);
-  return [...names.slice(0, 2 + random.below(3)), 'job resume', 'repeat a fault at a step of a job'];
+  return [
+    ...names.slice(0, 2 + random.below(3)),
+    'job run',
+    'job resume',
+    'repeat a fault at a step of a job',
+  ];
 }
