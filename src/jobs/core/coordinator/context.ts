@@ -3,7 +3,6 @@ import type { Millis } from '../../../base/machine.ts';
 import type { JobReply, Run, SavedRun, Term } from '../messages.ts';
 import type { CoordinatorParts } from './parts.ts';
 import type { RequestQueue } from './request-queue.ts';
-import type { TargetSession } from './target-session.ts';
 
 /** The state and the functions that the components of a `RunCoordinator` share. */
 export interface RunContext {
@@ -28,7 +27,7 @@ export interface RunContext {
   recall(reply: JobReply<'job-store'>): void;
 }
 
-export interface SessionContext extends RunContext {
+export interface SessionContext<Session = never> extends RunContext {
   /** The state with which this process began to coordinate the run. */
   readonly initial: SavedRun;
   /** True if the run was read from the disk, which may lack the latest starts. */
@@ -38,6 +37,6 @@ export interface SessionContext extends RunContext {
   /** Stops the run, regardless of `-max-failures`. */
   fail(reason: string): void;
   pollIntervalMs(): number;
-  changed(session: TargetSession): void;
+  changed(session: Session): void;
   keepOutput(node: string, base64: string): void;
 }

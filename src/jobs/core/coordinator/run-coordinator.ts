@@ -10,10 +10,10 @@ import { sendCopies, storedStop } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
 import { MAX_OPEN_REQUESTS, RequestQueue } from './request-queue.ts';
 import { knownRecord, recoveredRecord } from './resume.ts';
-import { endedRun, type SavedRun, savedRecord, statusOf, summaryOf } from './saved-run.ts';
+import { endedRun, type SavedRun, statusOf, summaryOf } from './saved-run.ts';
 import { Scheduler } from './scheduler.ts';
 import { pollIntervalMs } from './silence.ts';
-import { TargetSession } from './target-session.ts';
+import { savedRecord, TargetSession } from './target-session.ts';
 
 /** Each open request may carry a copy of the run's input. This is the maximum total size of those copies. */
 const MAX_INPUT_IN_FLIGHT_BYTES = 8 << 20;
@@ -63,7 +63,7 @@ export class RunCoordinator {
     const limit = Math.min(MAX_OPEN_REQUESTS, Math.ceil(MAX_INPUT_IN_FLIGHT_BYTES / (input?.length || 1)));
     this.#requests = new RequestQueue(parts.send, limit, (now) => this.#advance(now));
     this.#scheduler = new Scheduler(saved.run, parts, saved.isForced === true);
-    const context: SessionContext & LaunchContext = {
+    const context: SessionContext<TargetSession> & LaunchContext = {
       parts,
       run: saved.run,
       input,

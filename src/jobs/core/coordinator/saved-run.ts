@@ -8,7 +8,6 @@ import type {
 } from '../../../api/jobs.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
 import type { Run, SavedRun } from '../messages.ts';
-import type { TargetSession } from './target-session.ts';
 
 export type { SavedRun };
 
@@ -28,10 +27,6 @@ export function newRun(
     notes: [],
   };
 }
-
-/** A target that waits to repeat the job keeps the failure of the earlier round on disk. */
-export const savedRecord = ({ phase, earlier, record }: TargetSession): TargetRecord =>
-  phase === 'waiting' ? (earlier ?? record) : record;
 
 export function endedRun(
   saved: SavedRun,

@@ -3,12 +3,19 @@ import { listed } from '../../../base/format.ts';
 import type { MemberState, Run } from '../messages.ts';
 import type { SessionContext } from './context.ts';
 import type { ClusterParts } from './parts.ts';
-import type { TargetSession } from './target-session.ts';
 
 /**
  * Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
  * record of a run, the ID shows whether the target never received the run, or may have lost the record.
  */
+
+/** What the coordinator knows about a target. */
+interface KnownTarget {
+  readonly node: string;
+  readonly record: TargetRecord;
+  readonly hasStarted: boolean;
+  readonly isInherited: boolean;
+}
 
 type Cluster = Pick<ClusterParts, 'member'>;
 
@@ -28,7 +35,7 @@ export const isReset = (run: Run, node: string, state: MemberState): boolean =>
 /** True if the job may have run on a target, although the target's state does not say so. */
 export function mayHaveForgotten(
   { run, isRestored }: SessionContext,
-  { node, record, hasStarted, isInherited }: TargetSession,
+  { node, record, hasStarted, isInherited }: KnownTarget,
   state: MemberState,
 ): boolean {
   if (isReset(run, node, state)) return record.state !== 'waiting' || isRestored();

@@ -42,7 +42,7 @@ export class TargetSession {
   hasAnswered = false;
   /** A failure from an earlier round. That failure remains the target's result unless the job starts again. */
   earlier: TargetRecord | undefined;
-  readonly #context: SessionContext;
+  readonly #context: SessionContext<TargetSession>;
   readonly #timer: DeadlineSlot;
   #peers: DrainPeers | undefined;
   #isBusy = false;
@@ -57,7 +57,7 @@ export class TargetSession {
   #failingSince: Millis | undefined;
   #activeUntil: Millis | undefined;
 
-  constructor(context: SessionContext, record: TargetRecord) {
+  constructor(context: SessionContext<TargetSession>, record: TargetRecord) {
     this.#context = context;
     this.node = record.node;
     this.record = record;
@@ -341,3 +341,7 @@ export class TargetSession {
     this.#context.changed(this);
   }
 }
+
+/** A target that waits to repeat the job keeps the failure of the earlier round on disk. */
+export const savedRecord = ({ phase, earlier, record }: TargetSession): TargetRecord =>
+  phase === 'waiting' ? (earlier ?? record) : record;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { InstanceStatus } from '../../../../../src/api/services.ts';
 import { MinHealthy } from '../../../../../src/jobs/core/coordinator/min-healthy.ts';
-import { type Run, type SharedService, withServicesOf } from '../../../../../src/jobs/core/messages.ts';
+import { type Run, type SharedService, withOrigin } from '../../../../../src/jobs/core/messages.ts';
 
 const DB: SharedService = { name: 'db', targets: [0, 1] };
 
@@ -45,7 +45,7 @@ describe('the default of -min-healthy', () => {
   });
 
   it('holds if an older release has stored one copy of the run', () => {
-    expect(mayDrainA(withServicesOf(runOf(), runOf([DB])), { a: 'passing' })).toBe(false);
-    expect(mayDrainA(withServicesOf(runOf([DB]), runOf()), { a: 'passing' })).toBe(false);
+    expect(mayDrainA(withOrigin(runOf(), runOf([DB])), { a: 'passing' })).toBe(false);
+    expect(mayDrainA(withOrigin(runOf([DB]), runOf()), { a: 'passing' })).toBe(false);
   });
 });
