@@ -3,7 +3,7 @@ import { CodedError } from '../../../../../src/base/errors.ts';
 import type { Settled } from '../../../../../src/jobs/core/link.ts';
 import type { JobMessage, JobReply, MemberState, Term } from '../../../../../src/jobs/core/messages.ts';
 import { JobTarget, type TargetTopic } from '../../../../../src/jobs/core/target/job-target.ts';
-import type { ScriptEnd, TargetParts } from '../../../../../src/jobs/core/target/parts.ts';
+import type { RunningScript, ScriptEnd, TargetParts } from '../../../../../src/jobs/core/target/parts.ts';
 import {
   EMPTY_STORE,
   type JobRules,
@@ -83,6 +83,8 @@ export class Host {
   baseline = { duties: [] as string[], excusedChecks: [] as string[] };
   bootId = 'boot 1';
   orphanPid: number | undefined;
+  /** The runs that have a unit. Scripts get a unit only if this is set. */
+  units: Set<string> | undefined;
   now = 0;
   wallErrorMs = 0;
   target = this.#newTarget();
@@ -166,6 +168,18 @@ export class Host {
     return new JobTarget(this.#parts(), { runs, evicted: this.evicted, unreadable: [], problem });
   }
 
+  #follow(id: string, settled: Settled<ScriptEnd>): RunningScript {
+    this.#scripts.set(id, settled);
+    return {
+      output: () => ({ output: Buffer.from('so far'), cutBytes: 0 }),
+      isDetached: () => this.units !== undefined,
+      stop: (cause) => {
+        if (cause === 'cancel' || this.units === undefined)
+          this.#queue.push(() => this.endScript({ how: 'stopped' }, id));
+      },
+    };
+  }
+
   #later<T>(settled: Settled<T>, work: () => T | CodedError): void {
     this.#queue.push(() => settled(this.now, work()));
   }
@@ -212,12 +226,11 @@ export class Host {
       scripts: {
         start: (request, input, settled) => {
           this.started.push({ request, input: Buffer.from(input).toString() });
-          this.#scripts.set(request.id, settled);
-          return {
-            output: () => ({ output: Buffer.from('so far'), cutBytes: 0 }),
-            stop: () => void this.#queue.push(() => this.endScript({ how: 'stopped' }, request.id)),
-          };
+          this.units?.add(request.id);
+          return this.#follow(request.id, settled);
         },
+        adopt: ({ id }, settled) => (this.units?.has(id) ? this.#follow(id, settled) : undefined),
+        discard: (id) => void this.units?.delete(id),
         orphanOf: () => {
           const stop = (): void => {
             this.orphanPid = undefined;
