@@ -23,14 +23,20 @@ export function installBuild(host: Host): void {
   );
 }
 
-/** Copies the .deb into `folder` on each host. The package is built first, unless `REEVE_RELEASE` names a release. */
+/** Returns the path of the .deb. The package is built below `work` first, unless `REEVE_RELEASE` names a release. */
+export function debianPackage(work: string): string {
+  const release = makeRelease(work);
+  const deb = readdirSync(release).find((name) => name.endsWith('.deb'));
+  if (deb === undefined) throw new Error(`${release} contains no .deb`);
+  return join(release, deb);
+}
+
+/** Copies the .deb into `folder` on each host. */
 export function copyDebianPackage(hosts: readonly Host[], folder: string): void {
   const work = mkdtempSync(join(tmpdir(), 'reeve-lab-'));
   try {
-    const release = makeRelease(work);
-    const deb = readdirSync(release).find((name) => name.endsWith('.deb'));
-    if (deb === undefined) throw new Error(`${release} contains no .deb`);
-    for (const host of hosts) host.copy(join(release, deb), folder);
+    const deb = debianPackage(work);
+    for (const host of hosts) host.copy(deb, folder);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
