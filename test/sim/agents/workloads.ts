@@ -1,3 +1,4 @@
+import { handoverWorkload, lastInstanceWorkload } from './drains.ts';
 import { DutyWorkload } from './duties/workload.ts';
 import { jobWorkload } from './jobs/workload.ts';
 import { maintenanceWorkload } from './maintenance.ts';
@@ -12,4 +13,6 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   services: (stage) => new ServicesWorkload(stage),
   maintenance: maintenanceWorkload,
   jobs: jobWorkload,
+  'last-instance': lastInstanceWorkload,
+  handover: handoverWorkload,
 };

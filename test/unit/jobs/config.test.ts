@@ -36,6 +36,12 @@ describe('the jobs key', () => {
     ['an unknown user', { jobs: { a: { ...JOB, user: 'no-such-user' } } }, /Invalid job 'a': user/],
     ['a wait without a drain', { jobs: { a: { ...JOB, drain_wait: '1s' } } }, /has no effect/],
     ['an empty signers path', { jobs: { a: { ...JOB, signers: '' } } }, /'signers' is empty/],
+    ['checks without a drain', { jobs: { a: { ...JOB, checks: [] } } }, /'checks' has no effect/],
+    [
+      'an unknown check',
+      { checks: { ready: JOB }, jobs: { a: { ...JOB, drain: true, checks: ['redy'] } } },
+      /no check named 'redy'.*Did you mean 'ready'/,
+    ],
     ['too many jobs', { jobs: manyJobs(49) }, /limit is 48/],
     ['tags that leave no space', { tags: { a: 'x'.repeat(300) }, jobs: manyJobs(48) }, /does not fit/],
     ['a protocol without tags', { protocol: 2, jobs: { a: JOB } }, /has no tags/],
