@@ -77,6 +77,23 @@ describe('a request that arrives while the agent starts', () => {
   });
 });
 
+describe('a renderer without a valid template', () => {
+  it('counts as a balancer, because it is unknown what the template reads', async () => {
+    const specs = [spec(join(folder, 'f'), { template: join(folder, 'missing') })];
+    const agent = {
+      env: {},
+      log: { write() {} },
+      clock: SYSTEM_CLOCK,
+      stores: realStores(),
+      config: () => ({ renderers: specs }),
+    };
+    const renderers = new Renderers(agent as never, open());
+    await renderers.start(specs);
+    expect(renderers.balancers()).toMatchObject([{ label: "renderer 'hosts'" }]);
+    await renderers.stop();
+  });
+});
+
 describe('an attempt of a renderer', () => {
   it('is on record with reason, change, outcome, commands and output, also after a restart', async () => {
     const history = open();
