@@ -12,6 +12,7 @@ import type { Workload } from './workload.ts';
 
 /** A service on exactly two hosts, so that one vanished instance leaves only one. */
 const PAIR = 'pair';
+const VANISH_MS = 5_000;
 
 interface WatchedRun {
   readonly coordinators: Set<Host>;
@@ -21,13 +22,27 @@ interface WatchedRun {
   isProtected: boolean;
 }
 
+function setPair({ config }: Host, isProvided: boolean): void {
+  const { [PAIR]: _pair, ...others } = config['services'] as Record<string, object>;
+  config['services'] = isProvided ? { ...others, [PAIR]: { port: 81 } } : others;
+}
+
+/** Removes the host's instance for a while, as a job's script may do. */
+function vanish(host: Host): void {
+  const change = (isProvided: boolean) => (): void => {
+    setPair(host, isProvided);
+    if (host.isAwake) host.reload();
+  };
+  host.stage.endAfter(0, change(false));
+  host.stage.endAfter(VANISH_MS, change(true));
+}
+
 /** `last-instance`: a run never has both instances of a service drained, even if the first has vanished from the catalog. */
 export function lastInstanceWorkload(stage: Stage): Workload {
   const pair = stage.hosts.filter(({ config }) => config['jobs'] !== undefined).slice(0, 2);
   // The service blocks every run with a `-min-healthy` above 1, so only some seeds have it.
   if (pair.length < 2 || stage.random.below(2) === 0) return {};
-  for (const { config } of pair)
-    config['services'] = { ...(config['services'] as object), [PAIR]: { port: 81 } };
+  for (const host of pair) setPair(host, true);
   const runs = new Map<string, WatchedRun>();
   /** Draining an instance that the coordinator considers unhealthy is always allowed. */
   const readCatalog = (host: Host, { services }: FeatureHost): void => {
@@ -51,7 +66,7 @@ export function lastInstanceWorkload(stage: Stage): Workload {
     readCatalog(host, node);
   };
   const returns = (host: Host): void => {
-    for (const { drained } of runs.values()) drained.delete(host);
+    for (const run of runs.values()) if (run.drained.delete(host)) run.isProtected = false;
   };
   return {
     hostFeatures({ host }, node) {
@@ -72,6 +87,7 @@ export function lastInstanceWorkload(stage: Stage): Workload {
         run?.drained.add(host);
         if (run?.isProtected === true && run.drained.size === 2)
           stage.fail('last-instance', `${id} drains ${host.name} while the other instance is drained`);
+        if (run?.isProtected === true && stage.random.below(2) === 0) vanish(host);
         return enter(id, job);
       };
     },
