@@ -42,6 +42,7 @@ export class DutyWorkload implements Workload {
   readonly #slowHosts = new Set<Host>();
   #nextChangeAt: Millis = 0;
   #hasSteppedClock = false;
+  #isHealed = false;
   /** True once a voter has lost its votes, or the list of voters has changed. */
   #hasForgottenEpochs = false;
 
@@ -107,6 +108,11 @@ export class DutyWorkload implements Workload {
       this.monitor.excuse(host);
   };
 
+  /** A slow handover can exceed the drain timeout of a job, so it counts as a fault. */
+  onHealed(): void {
+    this.#isHealed = true;
+  }
+
   unsettled() {
     // A failed job leaves its host drained, so there may be no eligible candidate until the job is resumed.
     const isEligible = ({ agent }: Host): boolean => !agent?.features.maintenance.mode.isKeptByJob;
@@ -161,7 +167,7 @@ export class DutyWorkload implements Workload {
 
   #plan(host: Host, event: 'acquired' | 'handover' | 'lost') {
     const { world, random } = this.#stage;
-    const isSlow = event === 'handover' && random.below(4) === 0;
+    const isSlow = event === 'handover' && random.below(4) === 0 && !this.#isHealed;
     if (event !== 'acquired') this.#slowHosts[isSlow ? 'add' : 'delete'](host);
     const isFailing = event === 'acquired' && world.now < (this.#failsUntil.get(host) ?? 0);
     return {
