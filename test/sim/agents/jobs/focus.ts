@@ -128,7 +128,7 @@ const RETRIES: Scenario = {
   maxScriptMs: [100],
   scriptFailureRates: [0.8],
   streamCuts: [0, 0.4],
-  commands: ['job cancel', 'job status'],
+  commands: ['job cancel', 'job cancel', 'job status', 'maintenance during a job'],
   trial: {
     faultPeriodMs: 30_000,
     maxGapsMs: [100, 1_500],

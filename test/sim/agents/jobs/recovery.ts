@@ -63,7 +63,8 @@ export class Recovery {
       // If no target has stored a run, only a coordinator has its input.
       const host = run.works.length > 0 ? pick(this.#scene.stage.random, hosts) : run.origin;
       if (focus.isPlanned) return [() => this.#verify(host, run, 'survives-restarts')];
-      const rollout = { minHealthy: 0, maxFailures: MAX_JOB_TARGETS };
+      // A duty with a lease may need longer to move than the short timeout of the fault period allows.
+      const rollout = { minHealthy: 0, maxFailures: MAX_JOB_TARGETS, drainTimeoutMs: 30_000 };
       return [
         () => resumeRun(host, id, { retryFailed: true, overwrite: true, rollout }),
         () => this.#verify(host, run, 'resume-completes'),
