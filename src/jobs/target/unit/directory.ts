@@ -34,7 +34,7 @@ export interface UnitFiles {
 /** /proc/uptime is rounded. */
 const UPTIME_ERROR_MS = 100;
 
-export const uptimeMs = (): number => Math.round(uptime() * 1_000);
+export const uptimeMs = (): number => uptime() * 1_000;
 
 /**
  * The private directory through which the agent and a job's unit communicate. It has the name of the unit. A later release

@@ -3,16 +3,13 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { type JobRequest, MAX_JOB_OUTPUT_BYTES } from '../../../../src/api/jobs.ts';
 import type { JobSpec } from '../../../../src/jobs/config.ts';
 import { UnitDirectory } from '../../../../src/jobs/target/unit/directory.ts';
 import { isSystemService, type UnitManager } from '../../../../src/jobs/target/unit/systemd.ts';
 import { JobUnits } from '../../../../src/jobs/target/unit/units.ts';
 import { launchCode } from '../../../../src/jobs/target/unit/wrapper.ts';
-
-// This uptime is not a whole number of milliseconds in floating-point arithmetic.
-vi.mock('node:os', async (original) => ({ ...(await original<object>()), uptime: () => 1.001 }));
 
 const REQUEST = { id: '20260101-000000-abcdef', job: 'deploy', round: 1, args: [] } as unknown as JobRequest;
 const PATH = '/usr/bin:/bin';
@@ -37,7 +34,14 @@ function setUp(overrides: Partial<UnitManager> = {}) {
   });
   const start = (command: string[], environment: Record<string, string> = { PATH }, directory = folder) => {
     const [file = '', ...args] = command;
-    const spec = { name: 'deploy', command, shown: '', timeoutMs: 0, stopGraceMs: 0 } as unknown as JobSpec;
+    const spec = {
+      name: 'deploy',
+      command,
+      shown: '',
+      reboot: false,
+      timeoutMs: 0,
+      stopGraceMs: 0,
+    } as unknown as JobSpec;
     return units.start(
       spec,
       REQUEST,
