@@ -58,8 +58,8 @@ export interface DrainService {
    */
   awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined>;
   /**
-   * Probes the checks, and resolves when the selected ones pass. Earlier results do not count. Resolves with a note for the operator
-   * if the host has no checks. Rejects with `ERR_JOB_CHECKS`.
+   * Probes the checks, and resolves when the selected ones pass. Earlier results do not count. Resolves with a note
+   * for the operator if no check is selected. Rejects with `ERR_JOB_CHECKS`.
    */
   awaitChecks(options: WaitOptions & CheckSelection): Promise<string | undefined>;
 }
