@@ -5,7 +5,7 @@ import { modulesOf, productSources, type Source } from './source.ts';
 const SIMULATED = /^src\/(?:duties|jobs|settings|services|maintenance|checks|catalog|feature|platform)\//;
 /** The scripts and probes, which the simulator replaces, and code that only commands run. */
 const REAL =
-  /^src\/(?:checks\/probes\/|jobs\/(?:inspect\/|signing\/|target\/(?:scripts|system|host-identity)\.ts))/;
+  /^src\/(?:checks\/probes\/|jobs\/(?:inspect\/|signing\/|target\/unit\/|target\/(?:scripts|system|host-identity)\.ts))/;
 const AMBIENT =
   /\b(?:performance\.now|Date\.now|new Date\(\)|Math\.random|setImmediate|process\.(?:hrtime|pid))/;
 const SYSTEM_MODULES = /^node:(?:fs|os|net|dgram|child_process)|\/system\/(?:timers|files)\.ts$/;

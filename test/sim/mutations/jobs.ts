@@ -144,7 +144,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a job relies on gossip to count its own drains',
     jobInvariant: 'min-healthy',
     file: `${COORDINATOR}/min-healthy.ts`,
-    from: ' && !isOut(instance.node)',
+    from: ' || this.#isOut(instance.node)',
     to: '',
   },
   {

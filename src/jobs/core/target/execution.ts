@@ -6,16 +6,9 @@ import type { Settled } from '../link.ts';
 import { EMPTY_INPUT_DIGEST, requestProblem } from './admission.ts';
 import { AttemptWriter, REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
-import type {
-  Cancel,
-  DrainWait,
-  RunningScript,
-  ScriptEnd,
-  ScriptOutput,
-  StopCause,
-  TargetParts,
-} from './parts.ts';
-import type { RunTable } from './run-table.ts';
+import { CurrentWork } from './current-work.ts';
+import type { ExecutionContext } from './execution-context.ts';
+import type { DrainWait, RunningScript, ScriptEnd, ScriptOutput, StopCause } from './parts.ts';
 import {
   afterAdoptedScript,
   afterAgentStart,
@@ -33,15 +26,6 @@ import {
 import type { Attempt } from './stored.ts';
 import { limitAfter, limitOf, timeLeft } from './time-limits.ts';
 
-export interface ExecutionContext {
-  readonly parts: TargetParts;
-  readonly table: RunTable;
-  /** True while the agent is about to restart or stop. No step begins in that time. */
-  isPaused(): boolean;
-  /** Called when the visible state of the run has changed. */
-  onChange(now: Millis, id: string, isNewState: boolean): void;
-}
-
 /**
  * Takes one accepted run through its states on this host. Each state is saved before its work begins. After a crash,
  * the work of every state except `running` can be repeated.
@@ -54,9 +38,7 @@ export class Execution {
   #input: Uint8Array | undefined;
   /** The time by which the current state must end. */
   #deadline: Millis;
-  /** Increases whenever the current work is abandoned. A callback from an earlier generation is ignored. */
-  #generation = 0;
-  #cancelWait: Cancel | undefined;
+  readonly #work = new CurrentWork();
   readonly #writer: AttemptWriter;
   /**
    * True until the target has saved its acceptance of the run. Also true while maintenance mode is being turned on or
@@ -143,9 +125,7 @@ export class Execution {
 
   /** Abandons the current wait. `perform` starts the wait again. */
   pause(): void {
-    this.#generation += 1;
-    this.#cancelWait?.();
-    this.#cancelWait = undefined;
+    this.#work.abandon();
   }
 
   nextDeadline(): Millis {
@@ -194,7 +174,8 @@ export class Execution {
         extraWaitMs: rules.drainWaitMs,
         duties: baseline?.duties,
       };
-      if (error === undefined) this.#cancelWait = drain.awaitDrained(peers, wait, this.#current(drained));
+      if (error === undefined)
+        this.#work.cancelWait = drain.awaitDrained(peers, wait, this.#work.guard(drained));
       else
         this.#advance(at, givingUp(error.code === 'ERR_JOB_STORE' ? 'not-started' : 'failed', error.message));
     };
@@ -215,7 +196,7 @@ export class Execution {
         this.#input = input as Uint8Array;
         this.#prepareLaunch(at);
       };
-      parts.store.read(this.request.id, 'input', this.#current(read));
+      parts.store.read(this.request.id, 'input', this.#work.guard(read));
     }
   }
 
@@ -255,7 +236,7 @@ export class Execution {
       listed: rules.checks,
       excused: baseline?.excusedChecks,
     };
-    this.#cancelWait = this.#context.parts.drain.awaitChecks(wait, this.#current(checked));
+    this.#work.cancelWait = this.#context.parts.drain.awaitChecks(wait, this.#work.guard(checked));
   }
 
   #return(now: Millis): void {
@@ -273,10 +254,10 @@ export class Execution {
       if (error !== undefined) finish(at, error.message, hasSucceeded ? 'failed' : outcome.state);
       else if (!hasSucceeded) finish(at);
       else {
-        const returned = this.#current<string | undefined>((later, note) =>
+        const returned = this.#work.guard<string | undefined>((later, note) =>
           finish(later, note instanceof CodedError ? note.message : note),
         );
-        this.#cancelWait = drain.awaitReturned(
+        this.#work.cancelWait = drain.awaitReturned(
           peers,
           this.#wait(at, limitOf('returning', this.#attempt)),
           returned,
@@ -287,9 +268,9 @@ export class Execution {
   }
 
   #wait(since: Millis, timeoutMs: number): DrainWait {
-    const generation = this.#generation;
+    const generation = this.#work.generation;
     const onWaiting = (reason: string): void => {
-      if (generation !== this.#generation || reason === this.waiting?.reason) return;
+      if (generation !== this.#work.generation || reason === this.waiting?.reason) return;
       this.waiting = { reason, changes: Math.min(REVISION_STEP - 1, (this.waiting?.changes ?? 0) + 1) };
       // This callback does not receive the current time, so the callback passes the time at which the wait started. The
       // reported remaining time may then be too long, but it is never too short.
@@ -298,21 +279,13 @@ export class Execution {
     return { timeoutMs, onWaiting };
   }
 
-  /** Returns a callback that is ignored if the current work has been abandoned in the meantime. */
-  #current<T>(settled: Settled<T>): Settled<T> {
-    const generation = this.#generation;
-    return (now, outcome) => {
-      if (generation === this.#generation) settled(now, outcome);
-    };
-  }
-
-  /** Like `#current`, for an operation that cannot be cancelled. No other work begins until the operation has ended. */
+  /** Like `CurrentWork.guard`, for an operation that cannot be cancelled. No other work begins until the operation has ended. */
   #blocking(settled: Settled<undefined>): Settled<undefined> {
-    const generation = this.#generation;
+    const generation = this.#work.generation;
     this.#isBlocked = true;
     return (now, outcome) => {
       this.#isBlocked = false;
-      if (generation === this.#generation) settled(now, outcome);
+      if (generation === this.#work.generation) settled(now, outcome);
       else this.perform(now);
     };
   }

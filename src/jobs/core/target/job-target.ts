@@ -6,7 +6,8 @@ import { sha256Hex } from '../../../wire/digest.ts';
 import type { JobMessage, JobReply, JobTopic, MemberState } from '../messages.ts';
 import { EMPTY_INPUT_DIGEST, type Occupant } from './admission.ts';
 import { unrepeatedFailure } from './earlier-round.ts';
-import { Execution, type ExecutionContext } from './execution.ts';
+import { Execution } from './execution.ts';
+import type { ExecutionContext } from './execution-context.ts';
 import type { ScriptOutput, TargetParts } from './parts.ts';
 import { abortRun, type Reply, type RequestContext, storeRun, wasAborted } from './requests.ts';
 import { RunTable } from './run-table.ts';
@@ -195,7 +196,10 @@ export class JobTarget {
     for (const execution of [...this.#executions.values()]) execution.perform(now);
   }
 
-  /** Terminates the scripts that need the agent, pauses all runs, and calls `done` when the results are saved or the disk is slow. */
+  /**
+   * Terminates the scripts that need the agent, pauses all runs, and calls `done` when the results are saved or the disk
+   * is slow.
+   */
   stop(now: Millis, done: () => void): void {
     this.#isStopping = true;
     this.#pause();

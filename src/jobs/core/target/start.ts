@@ -6,7 +6,8 @@ import { conflictOf, isDecided, isDue, laterRun, requestProblem, reuseProblem } 
 import { REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
 import { lastFailure } from './earlier-round.ts';
-import { Execution, type ExecutionContext } from './execution.ts';
+import { Execution } from './execution.ts';
+import type { ExecutionContext } from './execution-context.ts';
 import {
   capacityProblem,
   decodeInput,

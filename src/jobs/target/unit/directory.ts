@@ -1,5 +1,5 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { mkdir, rm, symlink, unlink, writeFile } from 'node:fs/promises';
 import { constants, uptime } from 'node:os';
 import { basename, join } from 'node:path';
 import * as s from '../../../api/schema.ts';
@@ -80,13 +80,17 @@ export class UnitDirectory {
     return existsSync(this.#pathOf('launch'));
   }
 
-  /** Returns true if this call has prevented the start of the script. */
-  revokeLaunch(): boolean {
-    return seen(() => unlinkSync(this.#pathOf('launch')) === undefined, false);
+  /** Resolves to true if this call has prevented the start of the script. */
+  revokeLaunch(): Promise<boolean> {
+    return unlink(this.#pathOf('launch')).then(
+      () => true,
+      () => false,
+    );
   }
 
-  markCancelled(): void {
-    seen(() => symlinkSync('kill', this.#pathOf('cancelled')), undefined);
+  /** Never rejects. Without the mark, a later agent process reports the terminated script as `unknown`. */
+  async markCancelled(): Promise<void> {
+    await symlink('kill', this.#pathOf('cancelled')).catch(() => undefined);
   }
 
   has(name: 'eof' | 'ended' | 'cancelled'): boolean {

@@ -63,7 +63,7 @@ export class UnitScript {
       await this.#manager.start(this.directory, this.facts, description);
     } catch (error) {
       // systemd may have started the unit although the request has failed.
-      if (!this.#isCreated || this.#revoke()) return { why: 'refused', reason: messageOf(error) };
+      if (!this.#isCreated || (await this.#revoke())) return { why: 'refused', reason: messageOf(error) };
     }
     this.#scheduleCheck(this.#isCancelled ? 0 : FIRST_CHECK_MS);
     return this.#follow('refused');
@@ -78,7 +78,7 @@ export class UnitScript {
   /** Terminates every process of the unit, unless the script has already ended. */
   stop(): void {
     this.#isCancelled = true;
-    this.directory.markCancelled();
+    void this.directory.markCancelled();
     this.#scheduleCheck(0);
     this.#wake();
   }
@@ -124,9 +124,9 @@ export class UnitScript {
     const state = await this.#manager.stateOf(directory.unit).catch(messageOf);
     const ageMs = uptimeMs() - facts.startUptimeMs;
     const isOver = typeof state !== 'string' && state.phase === 'over';
-    if (this.#isCancelled && unstarted === 'refused' && this.#revoke())
+    if (this.#isCancelled && unstarted === 'refused' && (await this.#revoke()))
       return { why: 'stopped', survivors: [] };
-    if ((isOver || ageMs > MAX_START_MS) && this.#revoke())
+    if ((isOver || ageMs > MAX_START_MS) && (await this.#revoke()))
       return { why: unstarted, reason: `systemd did not start the script in ${directory.unit}` };
     if (typeof state === 'string') {
       const limitMs = this.#isCancelled ? 0 : facts.timeoutMs || Number.POSITIVE_INFINITY;
@@ -148,10 +148,12 @@ export class UnitScript {
     return { why: 'lost', reason: INTERRUPTED };
   }
 
-  #revoke(): boolean {
-    const isRevoked = this.directory.revokeLaunch();
-    if (isRevoked) this.#isCreated = false;
-    return isRevoked;
+  async #revoke(): Promise<boolean> {
+    if (!this.directory.isLaunchPending()) return false;
+    // While the file is being deleted, its absence does not show that the script has started.
+    this.#isCreated = false;
+    this.#isCreated = !(await this.directory.revokeLaunch());
+    return !this.#isCreated;
   }
 
   #scheduleCheck(inMs: number): void {

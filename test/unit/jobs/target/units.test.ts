@@ -123,7 +123,7 @@ describe.runIf(process.platform === 'linux')('a script in a unit', () => {
   it('names the processes that survive a cancellation', async () => {
     const { start } = setUp({
       start: async (directory) => {
-        directory.revokeLaunch();
+        await directory.revokeLaunch();
         script.stop('cancel');
       },
       stateOf: async () => ({ phase: 'over', pids: [42] }),
