@@ -77,6 +77,8 @@ export interface RunHistory {
   cancels: Report[];
   /** True if a member has lost its state directory since the run began. That gives up the guarantees of the rollout. */
   hasLostState: boolean;
+  /** True if the run was not on disk when a member first coordinated it. */
+  isUnsaved?: boolean;
   /** The successes that the operator has seen before starting each term, as returned by `successKey`. */
   readonly knownSuccesses: Set<string>;
   /** True after `job resume -force`, which gives up the guarantees of the rollout. */

@@ -207,6 +207,9 @@ export class Monitor {
     checkBeginning(this, host, saved, this.#world.now);
     const history = this.runOf(run.plan.request.id);
     const { terms, knownSuccesses } = history;
+    // `reeve restart` passes on a run that is not on disk yet. A power failure can still erase that run.
+    const file = `coordinated-runs/${run.plan.request.id}.json`;
+    if (terms.length === 0) history.isUnsaved = !host.base.machine.disk.durableFiles.has(file);
     if (terms.some((term) => term.epoch === epoch && term.coordinator === coordinator)) {
       this.saw('coordinator restored from disk');
       return;

@@ -56,7 +56,8 @@ export class Recovery {
     }
     // A run that no member has saved does not exist.
     const runs = [...monitor.runs.values()].filter(
-      ({ terms, hasLostState }) => terms.length > 0 && !hasLostState,
+      ({ terms, works, hasLostState, isUnsaved }) =>
+        terms.length > 0 && !hasLostState && (isUnsaved !== true || works.length > 0),
     );
     return runs.flatMap((run) => {
       const { id } = run.plan.request;
