@@ -34,6 +34,10 @@ export interface UnitFiles {
 /** /proc/uptime is rounded. */
 const UPTIME_ERROR_MS = 100;
 
+const UNWRITTEN_MARKER = Buffer.from(
+  '\n[reeve: some output is missing, because it could not be written to the state directory]\n',
+);
+
 export const uptimeMs = (): number => uptime() * 1_000;
 
 /**
@@ -43,6 +47,7 @@ export const uptimeMs = (): number => uptime() * 1_000;
  * - `launch` and `input`: the command, the environment and stdin. The wrapper starts the script only if it has deleted
  *   `launch`. If the agent deletes that file first, the script never runs in the unit.
  * - `output.N`, and `eof` when no process can write more output.
+ * - `unwritten`: some output could not be stored.
  * - `status`: how the script has ended, unless the unit was stopped.
  * - `ended`: systemd's result for the unit, and the host's uptime.
  * - `cancelled`: the agent has decided to stop the unit.
@@ -93,7 +98,7 @@ export class UnitDirectory {
     await symlink('kill', this.#pathOf('cancelled')).catch(() => undefined);
   }
 
-  has(name: 'eof' | 'ended' | 'cancelled'): boolean {
+  has(name: 'eof' | 'ended' | 'cancelled' | 'unwritten'): boolean {
     return this.#read(name).length > 0;
   }
 
@@ -136,6 +141,7 @@ export class UnitDirectory {
       output.push(bytes);
       position = start + bytes.length;
     }
+    if (this.has('unwritten')) output.push(UNWRITTEN_MARKER);
     return output.snapshot();
   }
 

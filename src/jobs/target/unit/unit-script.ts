@@ -1,4 +1,5 @@
 import { type FSWatcher, watch } from 'node:fs';
+import { dirname } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
 import { seen } from '../../../system/open-files.ts';
 import type { ProgramExit } from '../../../system/programs.ts';
@@ -54,16 +55,21 @@ export class UnitScript {
     return this.#isCreated && !this.directory.isLaunchPending();
   }
 
+  /** @throws Error if the unit's files cannot be written. A refusal would run the job in the agent's sandbox instead. */
   async start(files: UnitFiles, description: string): Promise<UnitEnd> {
     this.#isCreated = false;
+    await this.directory.create(this.facts, files).catch((error) => {
+      throw new Error(
+        `cannot write to '${dirname(this.directory.path)}': ${messageOf(error)}; repair the state directory`,
+      );
+    });
+    if (this.#isCancelled) return { why: 'stopped', survivors: [] };
+    this.#isCreated = true;
     try {
-      await this.directory.create(this.facts, files);
-      if (this.#isCancelled) return { why: 'stopped', survivors: [] };
-      this.#isCreated = true;
       await this.#manager.start(this.directory, this.facts, description);
     } catch (error) {
       // systemd may have started the unit although the request has failed.
-      if (!this.#isCreated || (await this.#revoke())) return { why: 'refused', reason: messageOf(error) };
+      if (await this.#revoke()) return { why: 'refused', reason: messageOf(error) };
     }
     this.#scheduleCheck(this.#isCancelled ? 0 : FIRST_CHECK_MS);
     return this.#follow('refused');

@@ -12,7 +12,7 @@ export const SEGMENT_BYTES = MAX_JOB_OUTPUT_BYTES;
 /** `split` pads smaller numbers with zeros, which the shell would read as octal. */
 export const FIRST_SEGMENT = 1_000_000_000;
 
-const STORE_SEGMENT = `[ "$FILE" -lt ${FIRST_SEGMENT + 3} ] || rm -f "output.$((FILE - 2))"; cat >"output.$FILE" || cat >/dev/null`;
+const STORE_SEGMENT = `[ "$FILE" -lt ${FIRST_SEGMENT + 3} ] || rm -f "output.$((FILE - 2))"; cat >"output.$FILE" || { ln -s error unwritten; cat >/dev/null; }`;
 
 /**
  * Prints the first path through which arbitrary users can change one of the given files. This repeats the check of

@@ -93,10 +93,19 @@ describe.runIf(process.platform === 'linux')('a script in a unit', () => {
     expect(names.filter((name) => /output|launch|input/.test(name))).toHaveLength(3);
   });
 
-  it('continues if its output cannot be stored', async () => {
+  it('continues if its output cannot be stored, and reports the loss', async () => {
     const { run } = setUp();
     const line = 'cd units/*; mkdir output.1000000000 output.1000000001; head -c 2000000 /dev/zero';
-    expect(await run(['sh', '-c', line])).toMatchObject({ exitCode: 0 });
+    expect(await run(['sh', '-c', line])).toMatchObject({
+      exitCode: 0,
+      text: expect.stringContaining('[reeve: some output is missing'),
+    });
+  });
+
+  it('fails instead of being refused if its files cannot be written', async () => {
+    const { start, root } = setUp();
+    writeFileSync(root, '');
+    await expect(start(['true']).done).rejects.toThrow(`cannot write to '${root}'`);
   });
 
   it('never runs after the agent has reported a refusal', async () => {
