@@ -6,6 +6,9 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/
 const SECRET = `s3cret $HOME %n 'é'\n`;
 const ESCAPING =
   'timeout 900 sleep 901 & setsid sleep 902 & sudo -u admin sleep 903 & systemd-run -q --scope sleep 905 &';
+/** Opens a session as `su -` does through pam_systemd, which the lab's hosts lack, and detaches a process in it. */
+const LOGIN = `sh -c 'mkdir -p /run/systemd/sessions; echo LEADER=$$ >/run/systemd/sessions/c9
+  exec systemd-run -q --scope --unit=session-c9 sh -c "env -i setsid -f sleep 906; sleep 907"' &`;
 const JOBS = {
   show: {
     run: 'printf "[%s]" "$@" "$TOKEN" "$(id -un)" "$PWD" "$(umask)" "$(cat /dev/stdin)" >/dev/stdout',
@@ -15,7 +18,7 @@ const JOBS = {
   },
   gated: { run: 'echo before; until rm /srv/gate 2>/dev/null; do sleep 0.1; done; echo after; exit 3' },
   restart: { run: 'reeve restart && reeve restart -service', drain: true, drain_wait: '0s' },
-  slow: { run: `${ESCAPING} trap '' TERM; sleep 904`, timeout: '2s', stop_grace: '1s' },
+  slow: { run: `${ESCAPING} ${LOGIN} trap '' TERM; sleep 904`, timeout: '2s', stop_grace: '1s' },
   endless: { run: `${ESCAPING} trap 'echo bye; exit' TERM; echo before; wait` },
   daemon: { run: 'while echo tick; do date +%N >/srv/tick; sleep 0.1; done & exit 1', timeout: '1s' },
   sandboxed: { run: 'touch /srv/file', sandbox: true },

@@ -100,17 +100,22 @@ export function launchCode(
 
 /**
  * Returns the shell code that runs if the unit stops before the script has ended. It also kills the processes that have
- * left the control group, as `su -` and `sudo -i` do when they open a login session.
+ * left the control group, as `su -` and `sudo -i` do when they open a login session. If a process of the job leads such a
+ * session, the whole session is killed, because its detached processes have neither the marks nor a marked ancestor.
  * @param marks entries of the environment that together identify the processes of the job
  */
 export function epilogueCode(marks: readonly string[]): string {
   const filters = marks.map((mark) => ` | xargs -r grep -lszxF -e ${quoted(mark)}`).join('');
   return `read -r uptime _ </proc/uptime
 ln -s "$SERVICE_RESULT $uptime" ended
+scopes=
 end_tree() {
+  session=$(sed -n 's|.*/session-\\(.*\\)[.]scope$|\\1|p' /proc/"$1"/cgroup | tail -n 1)
+  if grep -qsx "LEADER=$1" "/run/systemd/sessions/$session"; then scopes="$scopes session-$session.scope"; fi
   for child in $(cat /proc/"$1"/task/*/children); do end_tree "$child"; done
   kill -s KILL "$1"
 }
 for pid in $(echo /proc/[0-9]*/environ${filters} | cut -d / -f 3); do end_tree "$pid"; done
+[ -z "$scopes" ] || systemctl kill --signal=KILL $scopes
 `;
 }
