@@ -14,6 +14,7 @@ import {
   type Kind,
   mapOf,
   nullable,
+  optional,
   structOf,
   text,
   u8,
@@ -74,8 +75,6 @@ function codec<T>(type: number, kind: Kind<T>): MessageCodec<T> {
 }
 
 /** A leave intent for `node`. Either `node` itself is leaving, or `node` is the target of a force-leave. */
-const optionalFlag: Kind<boolean | undefined> = { ...bool, zero: undefined, isEmpty: (value) => !value };
-
 export interface LeaveIntent {
   readonly ltime: LamportTime;
   readonly node: string;
@@ -90,7 +89,7 @@ export const leaveCodec = codec(
     ltime: ['LTime', u64],
     node: ['Node', text],
     prune: ['Prune', bool],
-    willReturn: ['ReeveWillReturn', optionalFlag, 'omit-empty'],
+    willReturn: ['ReeveWillReturn', optional(bool), 'omit-empty'],
   }),
 ) as MessageCodec<LeaveIntent>;
 
@@ -104,8 +103,6 @@ export type EventBody = typeof eventBody.zero;
 const eventSlot = structOf({ ltime: ['LTime', u64], events: ['Events', arrayOf(eventBody)] });
 export type EventSlot = typeof eventSlot.zero;
 
-const optionalText: Kind<string | undefined> = { ...text, zero: undefined, isEmpty: (value) => !value };
-
 const pushPull = structOf({
   ltime: ['LTime', u64],
   statusLTimes: ['StatusLTimes', mapOf(u64)],
@@ -115,7 +112,7 @@ const pushPull = structOf({
   events: ['Events', arrayOf(nullable(eventSlot), 'array')],
   queryLTime: ['QueryLTime', u64],
   /** Announces the sender's cluster settings (docs/protocol/settings.md). Serf and older releases of reeve skip this key. */
-  settings: ['ReeveSettings', optionalText, 'omit-empty'],
+  settings: ['ReeveSettings', optional(text), 'omit-empty'],
 });
 type PushPullFields = typeof pushPull.zero;
 /** A node's complete Serf state, exchanged in a push/pull. */

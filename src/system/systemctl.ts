@@ -4,18 +4,23 @@ import { exitText, runProgram } from './programs.ts';
 export const SERVICE_UNIT = 'reeve.service';
 
 const MAX_SYSTEMCTL_MS = 30_000;
-const MAX_OUTPUT_BYTES = 65_536;
+const MAX_OUTPUT_BYTES = 1_048_576;
 
 /**
  * Runs systemctl and returns its output.
  * @throws CodedError `ERR_SYSTEMD`
  */
-export async function systemctl(args: readonly string[], timeoutMs = MAX_SYSTEMCTL_MS): Promise<string> {
+export async function systemctl(
+  args: readonly string[],
+  timeoutMs = MAX_SYSTEMCTL_MS,
+  signal?: AbortSignal,
+): Promise<string> {
   const { exit, why, stdout, stderr } = await runProgram({
     argv: ['systemctl', '--no-ask-password', ...args],
     env: { PATH: process.env['PATH'] },
     timeoutMs,
     keepBytes: MAX_OUTPUT_BYTES,
+    ...(signal && { signal }),
   });
   const failure = why === 'timeout' ? `no result within ${timeoutMs / 1_000}s` : exitText(exit);
   if (failure === undefined) return stdout;

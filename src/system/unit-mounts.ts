@@ -1,12 +1,12 @@
 import { access, constants, readFile, stat } from 'node:fs/promises';
 import { codeOf } from './errors.ts';
-import { type Environment, exitText, runProgram } from './programs.ts';
+import type { Environment } from './programs.ts';
 import { locate } from './safe-path.ts';
+import { systemctl } from './systemctl.ts';
 
 /** The bind mounts that make single files writable in the sandbox of this process's systemd unit. */
 
 const MAX_COMMAND_MS = 10_000;
-const MAX_OUTPUT_BYTES = 1 << 20;
 
 export interface UnitMounts {
   /** Lists the paths in `ReadWritePaths` that are not directories. The list is empty outside a system service. */
@@ -19,18 +19,6 @@ export interface UnitMounts {
 
 export function unitMounts(env: Environment): UnitMounts {
   let unit: string | undefined;
-  const systemctl = async (args: readonly string[], signal: AbortSignal): Promise<string> => {
-    const { exit, stdout, stderr } = await runProgram({
-      argv: ['systemctl', '--no-ask-password', ...args],
-      env: { PATH: env['PATH'] },
-      timeoutMs: MAX_COMMAND_MS,
-      keepBytes: MAX_OUTPUT_BYTES,
-      signal,
-    });
-    const failure = exitText(exit);
-    if (failure !== undefined) throw new Error(`systemctl ${args[0]}: ${stderr.trim() || failure}`);
-    return stdout;
-  };
   return {
     files: async (signal) => {
       const invocation = env['INVOCATION_ID'];
@@ -38,7 +26,10 @@ export function unitMounts(env: Environment): UnitMounts {
       unit = /\/([^/\n]+\.service)$/m.exec(await readFile('/proc/self/cgroup', 'utf8'))?.[1];
       if (unit === undefined) return [];
       const properties = '--property=InvocationID,ReadWritePaths,ReadOnlyPaths,InaccessiblePaths';
-      const paths = writablePaths(await systemctl(['show', properties, '--', unit], signal), invocation);
+      const paths = writablePaths(
+        await systemctl(['show', properties, '--', unit], MAX_COMMAND_MS, signal),
+        invocation,
+      );
       const found = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
       return paths.filter((_, index) => found[index]?.isDirectory() !== true);
     },
@@ -47,7 +38,7 @@ export function unitMounts(env: Environment): UnitMounts {
       // This refuses another user's symlink, which could point to any file.
       const place = locate(path);
       place.close();
-      await systemctl(['bind', '--', unit ?? '', place.path], signal);
+      await systemctl(['bind', '--', unit ?? '', place.path], MAX_COMMAND_MS, signal);
     },
   };
 }

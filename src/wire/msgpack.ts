@@ -174,6 +174,11 @@ export function mapOf<T>(kind: Kind<T>): Kind<ReadonlyMap<string, T>> {
   };
 }
 
+/** Wraps `kind` for an `omit-empty` field that is read as `undefined` if it is absent. */
+export function optional<T>(kind: Kind<T>): Kind<T | undefined> {
+  return { ...kind, zero: undefined, isEmpty: (value) => !value };
+}
+
 /**
  * Wraps `kind` so that nil is read as `null` and `null` is written as nil. The wrapper is used for Go pointers and for
  * unused array slots.

@@ -94,4 +94,11 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
     expect(ask('reeve health')).not.toContain('not in effect');
     expectUnnoticed();
   });
+
+  it('backs off if systemd cannot set up the unit', () => {
+    writeDropIn('ReadWritePaths=/missing');
+    web.succeed('systemctl daemon-reload; systemctl stop reeve; systemctl start --no-block reeve');
+    web.succeed('until [ "$(systemctl show -P NRestarts reeve)" != 0 ]; do sleep 0.1; done; sleep 5');
+    expect(Number(web.succeed('systemctl show -P NRestarts reeve'))).toBeLessThanOrEqual(4);
+  });
 });

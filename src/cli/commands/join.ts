@@ -33,7 +33,7 @@ export const command = defineCommand({
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
   describe: [
-    "With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key and the members' addresses, enables and starts the reeve service, and waits until the agent has joined. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.",
+    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until the agent has joined. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
     "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -config-dir and -token-file apply only to a token.",
     'With addresses, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
   ].join('\n\n'),

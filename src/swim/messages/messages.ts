@@ -12,6 +12,7 @@ import {
   encodeWith,
   i64,
   type Kind,
+  optional,
   struct,
   text,
   u16,
@@ -149,10 +150,6 @@ export interface PushPullHeader {
   readonly nodes: number;
   readonly userStateLen: number;
   readonly join: boolean;
-}
-
-function optional<T>(kind: Kind<T>): Kind<T | undefined> {
-  return { ...kind, zero: undefined, isEmpty: (value) => !value };
 }
 
 const optionalBytes = optional(bytes);

@@ -3,12 +3,10 @@ import type { Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
 import { tcpProbeRole } from '../exchange/stream-roles.ts';
-import type { Streams } from '../exchange/streams.ts';
-import type { Membership } from '../members/membership.ts';
 import { isLive } from '../members/table.ts';
 import { encodeIndirectPing, encodePing } from '../messages/messages.ts';
-import type { Sender } from '../sender.ts';
-import { type AckTable, pingFor } from './pings.ts';
+import type { FastFailureParts } from './fast-failure.ts';
+import { pingFor } from './pings.ts';
 
 /** This many concurrent suspicions suggest that more members have failed than the regular probes have found. */
 const SUSPECT_TOGETHER = 3;
@@ -26,13 +24,6 @@ const TRIES = 4;
 const RELAYS = 3;
 /** If a larger fraction of the probed members is silent, the fault is probably in this node's own network. */
 const MAX_SILENT_SHARE = 0.8;
-
-export interface ParallelProbeParts {
-  readonly membership: Membership;
-  readonly acks: AckTable;
-  readonly sender: Sender;
-  readonly streams: Pick<Streams, 'open'>;
-}
 
 interface Probe {
   readonly target: MemberFacts;
@@ -56,13 +47,13 @@ interface Probe {
  */
 export class ParallelProbes {
   readonly #context: SwimContext;
-  readonly #parts: ParallelProbeParts;
+  readonly #parts: FastFailureParts;
   /** The probes of the running round. Empty between rounds. */
   #probes: readonly Probe[] = [];
   #roundsLeft = 0;
   #periodEndsAt = Number.NEGATIVE_INFINITY;
 
-  constructor(context: SwimContext, parts: ParallelProbeParts) {
+  constructor(context: SwimContext, parts: FastFailureParts) {
     this.#context = context;
     this.#parts = parts;
   }

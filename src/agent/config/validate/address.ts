@@ -4,7 +4,7 @@ import { readPort, splitHostPort } from '../../../base/host-port.ts';
 import type { Address } from '../../../base/machine.ts';
 import type { Cidr } from '../../../swim/config.ts';
 
-const DEFAULT_BIND_PORT = 7946;
+export const DEFAULT_BIND_PORT = 7946;
 
 /** The value of `rpc_addr` that disables the RPC port. */
 export const NO_PORT = 'none';

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { DEFAULT_BIND_PORT } from '../../../agent/config/validate/address.ts';
 import { PEERS_FILE } from '../../../agent/peer-file.ts';
 import { OWNER_FILE } from '../../../agent/state-owner.ts';
 import { parseHostPort } from '../../../base/address.ts';
@@ -12,7 +13,6 @@ import { probe } from './probe.ts';
 
 const MAX_SEEDS = 8;
 const MAX_SEED_PROBE_MS = 1_000;
-const GOSSIP_PORT = 7946;
 /** Any key will do, because only an agent without a key answers in plaintext. */
 const PROBE_KEY = new Uint8Array(32);
 
@@ -40,7 +40,7 @@ export async function refuseAbsentMember(
     }
   }
   const addresses = [...values.retry_join, ...values.start_join]
-    .flatMap((text) => [text, `${text}:${GOSSIP_PORT}`, `[${text}]:${GOSSIP_PORT}`])
+    .flatMap((text) => [text, `${text}:${DEFAULT_BIND_PORT}`, `[${text}]:${DEFAULT_BIND_PORT}`])
     .flatMap((text) => parseHostPort(text) ?? [])
     .slice(0, MAX_SEEDS);
   // A running agent has tried its seeds, and may be one of them.

@@ -4,7 +4,6 @@ import { resolve } from 'node:path';
 import { isSameFile } from '../../../system/files.ts';
 import type { Environment } from '../../../system/programs.ts';
 import { splitLine } from '../../argv.ts';
-import { failure } from '../../command.ts';
 import type { GivenFlag } from '../../flags.ts';
 import { agentsAmong, isServiceConfigDir, type ProcessEntry, processesHere } from '../recipe/agents.ts';
 import { runFlags } from '../run.ts';
@@ -13,8 +12,6 @@ import { hasServiceUnit } from '../systemd-unit.ts';
 /** Finds out how the agent of a configuration directory is started. Its flags and environment can also hold a key. */
 
 const MAX_SHOW_MS = 5_000;
-/** The unit's own limits for stopping and starting, and a margin. */
-const MAX_SYSTEMCTL_MS = 360_000;
 
 export interface Launch {
   /** True if reeve.service runs the agent. */
@@ -119,15 +116,4 @@ function textOf(path: string): string {
     // The process has exited, or the unit's environment file is optional.
     return '';
   }
-}
-
-export function systemctl(...words: readonly string[]): void {
-  const { status, stderr, error } = spawnSync('systemctl', [...words, 'reeve'], {
-    encoding: 'utf8',
-    timeout: MAX_SYSTEMCTL_MS,
-  });
-  if (status === 0) return;
-  throw failure(
-    `'systemctl ${words.join(' ')} reeve' failed: ${error?.message ?? stderr.trim()}\nThe configuration is saved. Fix the cause that 'journalctl -u reeve' shows, and repeat this command.`,
-  );
 }

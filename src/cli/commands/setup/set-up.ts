@@ -1,23 +1,26 @@
 import { accessSync, chownSync, constants, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
+import { messageOf } from '../../../base/errors.ts';
 import { writeKeyringFile } from '../../../config/keyring-file.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { replaceFile } from '../../../system/files.ts';
 import { type Lock, lockFile } from '../../../system/lock.ts';
+import { SERVICE_UNIT, systemctl } from '../../../system/systemctl.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { refuseAbsentMember } from './absent-member.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, connectTo, type Host, readHost, stateOf } from './host.ts';
-import { systemctl } from './launch.ts';
 import { type Plan, planSetup, refuseOtherCluster, type Wish } from './plan.ts';
 
 /** The steps that `init` and `join TOKEN` share: check the host, write the files, and start the service. */
 
 const LOCK_NAME = '.setup.lock';
 const MAX_LOCK_WAIT_MS = 60_000;
+/** The unit's own limits for stopping and starting, and a margin. */
+const MAX_SERVICE_STEP_MS = 360_000;
 
 export interface Setup extends Wish {
   readonly flags: SetupFlags;
@@ -45,8 +48,8 @@ export async function setUp(
     const step = stepFor(agent, setup, plan);
     const isManaged = host.launch.isService && process.getuid?.() === 0;
     if (isManaged) {
-      systemctl('enable', '--quiet');
-      if (step !== undefined) systemctl(step);
+      await controlService('enable');
+      if (step !== undefined) await controlService(step);
       context.out.line('The reeve service is enabled and running.');
     } else if (step !== undefined) context.out.line(instruction(step, host, context));
     if (isManaged || step === undefined || step === 'reload') {
@@ -58,6 +61,14 @@ export async function setUp(
     await client?.close();
     await lock?.release();
   }
+}
+
+async function controlService(verb: Step | 'enable'): Promise<void> {
+  await systemctl([verb, SERVICE_UNIT], MAX_SERVICE_STEP_MS).catch((error: unknown) => {
+    throw failure(
+      `${messageOf(error)}\nThe configuration is saved. Fix the cause that 'journalctl -u reeve' shows, and repeat this command.`,
+    );
+  });
 }
 
 /** Creates the directory if necessary, and waits for any other `init` or `join` that uses it. */
