@@ -9,6 +9,8 @@ const MAX_TTL_MS = 24 * 60 * 60 * 1_000;
 /** This limit leaves room for node and service names within the 255 bytes of a DNS name. */
 const MAX_DOMAIN_LENGTH = 100;
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+/** The datacenter names that Consul accepts and that fit in one label. */
+const DATACENTER = /^[a-z0-9_-]{1,63}$/;
 
 const OWN = { own: true, reloadable: true } as const;
 
@@ -101,10 +103,10 @@ function parseDomain(text: string): string {
 
 function parseDatacenter(text: string): string {
   const label = text.toLowerCase();
-  if (LABEL.test(label) && !LOOKUP_KINDS.includes(label)) return label;
+  if (DATACENTER.test(label) && !LOOKUP_KINDS.includes(label)) return label;
   return invalid(
     `dns_datacenter '${text}'`,
-    `one label of letters, digits and hyphens, such as dc1. These labels are reserved: ${LOOKUP_KINDS.join(', ')}`,
+    `one label of letters, digits, hyphens and underscores, such as dc1. These labels are reserved: ${LOOKUP_KINDS.join(', ')}`,
   );
 }
 

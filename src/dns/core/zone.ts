@@ -90,6 +90,8 @@ export class Zone {
     }
     if (!name.endsWith(`.${domain}`)) return this.#findPointer(name, type);
     const labels = name.slice(0, -domain.length - 1).split('.');
+    // Consul has two forms for the datacenter: `DC.dc.DOMAIN` and `DC.DOMAIN`.
+    if (labels.at(-1) === 'dc' && (labels.length === 1 || labels.at(-2) === datacenter)) labels.pop();
     if (labels.at(-1) === datacenter) labels.pop();
     const kind = labels.pop();
     if (kind === undefined) return NODATA;

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import type { Address, Millis } from '../../base/machine.ts';
-import { hostAddresses } from '../../runtime/network/interfaces.ts';
+import { configuredIps, hostAddresses } from '../../runtime/network/interfaces.ts';
 import { TcpListener } from '../../runtime/network/tcp-listener.ts';
 import { UdpSocket, unmapped } from '../../runtime/network/udp-socket.ts';
 import { ConnectionLimiter } from '../../system/clients/connection-limit.ts';
@@ -21,6 +21,11 @@ export const MAX_TCP_CONNECTIONS = 128;
 const MAX_UDP_SOCKETS = 256;
 /** The maximum size of a UDP query. This limit bounds the memory use of the work queue. Real queries are much smaller. */
 const MAX_UDP_QUERY_BYTES = 4_096;
+/**
+ * Listing the configured addresses is slow on a router with a large routing table. The pause between two listings is at
+ * least this many times the duration of one.
+ */
+const PAUSE_FACTOR = 50;
 
 export interface ListenerOptions {
   readonly address: Address;
@@ -53,6 +58,7 @@ export class DnsListener {
   readonly #udp = new Map<string, UdpSocket>();
   readonly #connections: ConnectionLimiter<TcpConnection>;
   #tcp: TcpListener | undefined;
+  #configured: { readonly ips: readonly string[]; readonly until: Millis } | undefined;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -107,10 +113,24 @@ export class DnsListener {
    */
   #localIps(): readonly string[] {
     const { address, ownIp } = this.#options;
-    const ips = new Set(['127.0.0.1', ownIp, ...hostAddresses().map(({ ip }) => ip)]);
+    const ips = new Set([
+      '127.0.0.1',
+      ownIp,
+      ...hostAddresses().map(({ ip }) => ip),
+      ...this.#configuredIps(),
+    ]);
     const isIncluded = (ip: string): boolean =>
       !ip.includes(':') || (address.ip === '::' && !ip.startsWith('fe80:'));
     return [...ips].filter(isIncluded).slice(0, MAX_UDP_SOCKETS);
+  }
+
+  /** A bridge gets its carrier when the first container starts, which is too late to open a socket for the first query. */
+  #configuredIps(): readonly string[] {
+    const { clock } = this.#options;
+    const now = clock();
+    if (this.#configured === undefined || now >= this.#configured.until)
+      this.#configured = { ips: configuredIps(), until: now + PAUSE_FACTOR * (clock() - now) };
+    return this.#configured.ips;
   }
 
   async #bindUdp(ip: string, port: number): Promise<void> {

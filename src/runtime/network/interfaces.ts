@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { isMappedV4 } from '../../base/address.ts';
+import { ipText, isMappedV4 } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
 
 /** Chooses the address to advertise when this host listens on all its addresses (memberlist.md 6.1). */
@@ -118,7 +118,7 @@ export function mappedBytes(bytes: Uint8Array): Uint8Array {
   return out;
 }
 
-/** Every address of every interface that is up. */
+/** Every address of every interface that is up and has a carrier. Node.js omits the other interfaces. */
 export function hostAddresses(): readonly InterfaceAddress[] {
   return Object.entries(networkInterfaces()).flatMap(([name, infos = []]) =>
     infos.map(({ address, cidr }) => ({ name, ip: address, prefix: Number(cidr?.split('/')[1]) })),
@@ -130,10 +130,28 @@ export function hostAddresses(): readonly InterfaceAddress[] {
  * than Linux.
  */
 export function isConfigured(ip: string): boolean | undefined {
-  if (isIP(ip) !== 4) return undefined;
+  return isIP(ip) === 4 ? configuredV4()?.includes(ip) : undefined;
+}
+
+/**
+ * Every IP address of the host, also on a link without a carrier, such as a bridge without containers. The list is empty
+ * on systems other than Linux. The call takes time in proportion to the size of the routing table.
+ */
+export function configuredIps(): readonly string[] {
+  const v6 = readNetTable('if_inet6')?.match(/^[0-9a-f]{32}/gm) ?? [];
+  return [...(configuredV4() ?? []), ...v6.flatMap((hex) => ipText(Buffer.from(hex, 'hex')) ?? [])];
+}
+
+function configuredV4(): readonly string[] | undefined {
+  return readNetTable('fib_trie')
+    ?.split('|-- ')
+    .filter((leaf) => leaf.includes('/32 host LOCAL'))
+    .map((leaf) => leaf.slice(0, leaf.indexOf('\n')));
+}
+
+function readNetTable(name: string): string | undefined {
   try {
-    const leaves = readFileSync('/proc/net/fib_trie', 'utf8').split('|-- ');
-    return leaves.some((leaf) => leaf.startsWith(`${ip}\n`) && leaf.includes('/32 host LOCAL'));
+    return readFileSync(`/proc/net/${name}`, 'utf8');
   } catch {
     return undefined;
   }
@@ -141,11 +159,7 @@ export function isConfigured(ip: string): boolean | undefined {
 
 /** Returns the interface of the IPv4 default route. This information is available only on Linux. */
 export function defaultInterface(): string | undefined {
-  try {
-    return parseDefaultRoute(readFileSync('/proc/net/route', 'utf8'));
-  } catch {
-    return undefined;
-  }
+  return parseDefaultRoute(readNetTable('route') ?? '');
 }
 
 /**

@@ -30,6 +30,10 @@ it('normalizes the domain and converts the TTL to seconds', () => {
   });
 });
 
+it.each(['us_east', 'US-East_', 'dc'])("accepts Consul's datacenter name '%s'", (dns_datacenter) => {
+  expect(read({ dns_datacenter })?.datacenter).toBe(dns_datacenter.toLowerCase());
+});
+
 it.each([
   { dns_addr: 'host:53' },
   { dns_addr: '8600' },

@@ -104,6 +104,14 @@ const CASES: Readonly<
     ['off.service.reeve', 'a', 'nxdomain'],
     ['red.web.service.reeve', 'a', 'nxdomain'],
   ],
+  'names with the label dc': [
+    ['n1.node.dc1.dc.reeve', 'a', '10.0.0.1'],
+    ['blue.web.service.DC1.DC.reeve', 'a', '10.0.0.1'],
+    ['_web._tcp.service.dc1.dc.reeve', 'srv', WEB_SRV],
+    ['_web._tcp.dc1.dc.reeve', 'srv', WEB_SRV],
+    ['web.service.dc2.dc.reeve', 'a', 'nxdomain'],
+    ['web.service.dc.reeve', 'a', 'nxdomain'],
+  ],
   'the nearest instance': [
     ['web.nearest.reeve', 'a', '10.0.0.1'],
     ['web.nearest.reeve', 'aaaa', 'fd00::3'],
@@ -155,6 +163,11 @@ it('gives NODATA or records for every ancestor of a name that exists (RFC 8020)'
   );
   const denied = [...new Set(ancestors)].filter((name) => ['nxdomain', 'refused'].includes(ask(name, 'a')));
   expect(denied).toEqual(['in-addr.arpa', 'arpa', 'ip6.arpa']);
+});
+
+it.each(['dc', 'dc.dc'])('resolves web.service.%s if the datacenter is named dc', (suffix) => {
+  const query = dnsQuery(`web.service.${suffix}.reeve`, 'aaaa');
+  expect(summary(responderOf(VIEW, { datacenter: 'dc' }).respond(0, query, 'tcp'))).toBe('fd00::3');
 });
 
 it('splits a long tag into strings of at most 255 bytes', () => {
