@@ -65,7 +65,7 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
       web.run(`journalctl -u 'reeve-restart-*'`).text.includes('in effect'),
     );
     expect(ask('reeve health; reeve config check')).not.toContain('not in effect');
-    expect(peer.succeed('reeve duty')).toContain('cron is owned by peer');
+    await peer.until('the duty', () => peer.succeed('reeve duty').includes('cron is owned by peer'));
     expectUnnoticed();
   });
 
