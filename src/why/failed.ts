@@ -36,6 +36,14 @@ export function explainFailed(facts: WhyContext, member: KnownMember): Explanati
       next: nextSteps('host', facts, member),
     };
   }
+  const successor = members.find(({ status, address }) => status === 'alive' && address === member.address);
+  if (successor !== undefined) {
+    return {
+      verdict: `${node} failed at ${clock(entry.at, now)}: ${successor.name} now uses its address.`,
+      sentences: [`The host was renamed, or another host has taken the address ${member.address}.`],
+      next: [`If ${node} is gone permanently: reeve force-leave ${shellWord(node)}`],
+    };
+  }
   const others = failedWith(facts);
   const trait = sharedTrait([member, ...others], members);
   const cause = causeOf(facts, entry, others, trait);

@@ -1,4 +1,4 @@
-import type { Explanation, HistoryEntry } from '../api/history.ts';
+import type { Explanation } from '../api/history.ts';
 import { span } from '../base/format.ts';
 import { nearest } from '../base/suggest.ts';
 import { shellWord } from '../base/text.ts';
@@ -68,7 +68,7 @@ export function explainLeaving({ node }: WhyContext): Explanation {
   };
 }
 
-export function explainUnknown({ node, memberHistory, members, now }: WhyContext): Explanation {
+export function explainUnknown({ node, history, memberHistory, members, now }: WhyContext): Explanation {
   const last = memberHistory.at(-1);
   if (last === undefined) {
     const like = nearest(
@@ -82,8 +82,14 @@ export function explainUnknown({ node, memberHistory, members, now }: WhyContext
     };
   }
   const end = memberHistory.findLast(({ type }) => type === 'failed' || type === 'leave');
+  const change = memberHistory.findLast(({ type }) => type === 'join' || type === 'reap');
+  const hasRestarted = history.entries({ types: ['start'] }).some(({ id }) => id > last.id);
+  const fate =
+    change?.type === 'reap'
+      ? `it was removed from the member list at ${clock(change.at, now)}, ${change.text ?? ''}`
+      : `it was last seen at ${clock(last.at, now)}${hasRestarted ? ', in an earlier run of this agent,' : ''} and has not come back`;
   return {
-    verdict: `${node} is no longer a member: ${describeLastEntry(last, now)}.`,
+    verdict: `${node} is no longer a member: ${fate}.`,
     sentences:
       end === undefined
         ? []
@@ -92,10 +98,4 @@ export function explainUnknown({ node, memberHistory, members, now }: WhyContext
           ],
     next: [`Show the full history of ${node}: reeve history -node=${shellWord(node)}`],
   };
-}
-
-function describeLastEntry({ type, at, text }: HistoryEntry, now: Date): string {
-  const when = clock(at, now);
-  if (type === 'reap') return `it was removed from the member list at ${when}, ${text ?? ''}`;
-  return `it was last seen at ${when}, in an earlier run of this agent, and has not come back`;
 }

@@ -1,6 +1,7 @@
 import type { Address, Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import type { SwimContext } from '../context.ts';
+import { isLive } from './table.ts';
 
 /**
  * The maximum number of dead members that are tracked. If the limit is exceeded, the member that died first is evicted.
@@ -52,6 +53,10 @@ export class DeadSenders {
     if (Number.isNaN(sender.since)) sender.since = now;
     if (now - sender.since < GRACE_MS || now - sender.reportedAt < REPEAT_MS) return;
     sender.reportedAt = now;
+    // A host that was renamed sends from the address of its dead name.
+    for (const member of this.#context.members.values()) {
+      if (isLive(member) && keyOf(member.facts.address) === key) return;
+    }
     this.#context.onFinding?.({ type: 'speaks', node: sender.name });
   }
 }

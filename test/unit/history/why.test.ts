@@ -324,6 +324,20 @@ describe('why a member is gone', () => {
     expect(sentences[0]).toMatch(/^Earlier, db1 failed at 14:01:\d\d: it announced that it was stopping\.$/);
   });
 
+  it.each([
+    ['after', 30_000, /^db2 is no longer a member: it was removed .* because db9 now uses its address\.$/],
+    ['before', 0, /^db2 failed at 14:01:\d\d: db9 now uses its address\.$/],
+  ])('reports a host that returned under a new name %s its failure', (_when, awayMs, verdict) => {
+    const { at } = having(({ world, at }) => {
+      world.kill(at('db2').address);
+      world.run(awayMs);
+      addHistoryNode(world, 'db9', NAMES.length).join(at('web1'));
+      world.run(30_000);
+    });
+    expect(at('web1').why('db2').verdict).toMatch(verdict);
+    expect(at('web1').recorder.journal.entries({ types: ['speaks'] })).toEqual([]);
+  });
+
   it('reports a pruned member, and suggests a name for a misspelling', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db2').address);
