@@ -1,6 +1,6 @@
 import { wrapWords } from '../base/wrap.ts';
 import type { Palette } from './style.ts';
-import { cells } from './style.ts';
+import { cells, unbroken } from './style.ts';
 
 /** Tables and wrapped text. Cells and words may be coloured. */
 
@@ -22,11 +22,11 @@ export function titledTable(titles: readonly string[], rows: Rows, paint: Palett
 }
 
 /**
- * Formats rows as Serf does, byte for byte (agent.md 15.1). Cells are trimmed, their width is their number of
+ * Formats rows as Serf does, byte for byte (agent.md 15.1). Cells are trimmed and kept on one line, their width is their number of
  * characters, and a line whose last cell is empty keeps its trailing spaces.
  */
 export function serfTable(rows: Rows): string {
-  const trimmed = rows.map((row) => row.map((cell) => cell.trim()));
+  const trimmed = rows.map((row) => row.map((cell) => unbroken(cell.trim())));
   return aligned(trimmed, (cell) => [...cell].length).join('\n');
 }
 

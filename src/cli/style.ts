@@ -44,9 +44,14 @@ export function printable(text: string): string {
   return escapeLineForTerminal(text.replace(/\p{Surrogate}/gu, '\ufffd'));
 }
 
-/** Formats a peer's name: unchanged for scripts, and as one printable line on a terminal. */
+/** Escapes only line breaks, for Serf's formats: scripts get the other bytes unchanged, but a peer cannot forge a line. */
+export function unbroken(text: string): string {
+  return text.replace(/[\n\r]/g, escapeLineForTerminal);
+}
+
+/** Formats a peer's text as one line in a command that Serf has too. */
 export function nameText(name: string, { interactive }: { readonly interactive: boolean }): string {
-  return interactive ? printable(name) : name;
+  return interactive ? printable(name) : unbroken(name);
 }
 
 /** Characters that are two terminal cells wide (Unicode East Asian Width W and F, and emoji). */

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.ts';
 import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
-import { type Palette, palette } from '../style.ts';
+import { type Palette, palette, printable } from '../style.ts';
 
 /** Exit codes by health status, following the convention of monitoring plugins such as those of Nagios. */
 const EXITS = { ok: EXIT.ok, warning: 1, critical: 2 } as const satisfies Record<
@@ -70,11 +70,14 @@ function statusAsked(
 function healthText({ node, status, ready, problems }: HealthRecord, paint: Palette): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
   const [worst] = [...problems].sort((a, b) => rank(a) - rank(b));
-  if (worst === undefined) return `${head}: ${node} is a healthy member`;
+  if (worst === undefined) return `${head}: ${printable(node)} is a healthy member`;
   const more = problems.length === 1 ? '' : ` (and ${problems.length - 1} more)`;
   const first = status === 'ok' ? `${node} is ${ready ? 'ready' : 'live'}` : `${worst.text}${more}`;
-  const lines = problems.flatMap(({ text, next }) => [`- ${text}`, `  ${paint.dim(next)}`]);
-  return [`${head}: ${first}`, '', ...lines].join('\n');
+  const lines = problems.flatMap(({ text, next }) => [
+    `- ${printable(text)}`,
+    `  ${paint.dim(printable(next))}`,
+  ]);
+  return [`${head}: ${printable(first)}`, '', ...lines].join('\n');
 }
 
 function rank({ severity }: HealthProblem): number {

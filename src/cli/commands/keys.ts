@@ -120,7 +120,8 @@ function succeed(
   for (const [node, message] of sortedByBytes(report.messages)) {
     warned.set(message, [...(warned.get(message) ?? []), nameText(node, screen)]);
   }
-  for (const [message, nodes] of warned) out.error(`warning: ${nodes.join(', ')}: ${message}`);
+  for (const [message, nodes] of warned)
+    out.error(`warning: ${nodes.join(', ')}: ${nameText(message, screen)}`);
   if (request.action !== 'list') return;
   out.line('');
   out.line(

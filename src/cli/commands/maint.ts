@@ -149,10 +149,10 @@ async function execute(
   if (answer !== undefined) {
     const found = jsonIn(answer) as MaintAnswer | undefined;
     if (found !== undefined && 'record' in found) return [found.record];
-    throw failure(`${prefix}: ${node} refused: ${found?.error ?? 'its response is invalid'}`);
+    throw failure(printable(`${prefix}: ${node} refused: ${found?.error ?? 'its response is invalid'}`));
   }
   const next = `see 'reeve why ${node}'; Serf and older reeve agents do not support maintenance mode${service && ' for services'}`;
-  throw failure(`${prefix}: no answer from ${node}; ${next}`);
+  throw failure(printable(`${prefix}: no answer from ${node}; ${next}`));
 }
 
 /** Returns the agent's own node name. Throws if no member is named `wanted`. */
@@ -165,7 +165,7 @@ function refuseUnknown(node: string, members: readonly MemberInfo[]): void {
   const names = members.map(({ name }) => name);
   if (names.includes(node)) return;
   const near = nearest(node, names);
-  const meant = near === undefined ? '' : `; did you mean '${near}'?`;
+  const meant = near === undefined ? '' : `; did you mean '${printable(near)}'?`;
   throw failure(`No member is called '${node}'${meant}: 'reeve members' lists all members`);
 }
 

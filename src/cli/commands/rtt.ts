@@ -10,6 +10,7 @@ import {
 } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson } from '../format.ts';
+import { nameText } from '../style.ts';
 
 /** Prints the distance between two network coordinates. The agent updates coordinates as it probes members. */
 export const command = defineCommand({
@@ -35,7 +36,7 @@ export const command = defineCommand({
       }
       const ms = (distance(from, to) * 1000).toFixed(3);
       if (format === 'json') context.out.line(goJson({ nodes: [first, other], rtt_ms: Number(ms) }));
-      else context.out.line(`Estimated ${first} <-> ${other} rtt: ${ms} ms`);
+      else context.out.line(nameText(`Estimated ${first} <-> ${other} rtt: ${ms} ms`, context.screen));
       return EXIT.ok;
     });
   },

@@ -1,6 +1,8 @@
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../../src/base/bytes.ts';
+import { goJson } from '../../../src/cli/format.ts';
+import { serfTable } from '../../../src/cli/layout.ts';
 import { streamOutput } from '../../../src/cli/output.ts';
 import { palette } from '../../../src/cli/style.ts';
 
@@ -105,9 +107,20 @@ describe('a terminal', () => {
     const output = streamOutput(terminal(out.stream), terminal(err.stream));
     output.line(palette(true).bold(hostile));
     output.error(hostile);
-    const shown = 'two\\x1b]0;gotcha\\x07\\x9b2J\\u202eÿ';
+    const shown = 'two\\x1b]0;gotcha\\x07\\u009b2J\\u202eÿ';
     expect(out.chunks.join('')).toBe(`\u001b[1m${shown}\u001b[22m\n`);
     expect(err.chunks.join('')).toBe(`${shown}\n`);
+  });
+
+  it.each([goJson, JSON.stringify])('receives valid JSON with the same value', (encode) => {
+    const text = `${String.fromCharCode(...Array(0xa1).keys())}\\\u061c\u202e\u2069`;
+    const out = heldStream();
+    streamOutput(Object.assign(out.stream, { isTTY: true }), out.stream).line(encode({ [text]: text }));
+    expect(JSON.parse(out.chunks.join(''))).toEqual({ [text]: text });
+  });
+
+  it("gets one row per member in Serf's table, as does a pipe", () => {
+    expect(serfTable([['a\nb', 'role=\r\nc']])).toBe('a\\x0ab  role=\\x0d\\x0ac');
   });
 
   it('is filtered, but a pipe receives every byte', () => {

@@ -37,7 +37,7 @@ describe('a log line', () => {
 
   it('shows control characters, which could rewrite a terminal, but tab and newline as they are', () => {
     expect(logLine(TIME, 'WARN', 's', 'a\u001b[2Jb\u009b\u0000c\td\ne')).toBe(
-      `${TIME} [WARN] s: a\\x1b[2Jb\\x9b\\x00c\td\ne`,
+      `${TIME} [WARN] s: a\\x1b[2Jb\\u009b\\x00c\td\ne`,
     );
   });
 

@@ -8,6 +8,7 @@ import {
 import { jsonIn } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
+import { printable } from '../../style.ts';
 import { askMember } from '../query/outcome.ts';
 import { askDuties, askStatus, POLL_INTERVAL_MS, unknownDuty } from './ask.ts';
 
@@ -37,18 +38,18 @@ export async function move(
   { name, member = node }: Move,
   signal: AbortSignal,
 ): Promise<DutyList> {
-  const prefix = `Error moving '${name}' to ${member}`;
+  const prefix = `Error moving '${name}' to ${printable(member)}`;
+  const failed = (reason: string): Error => failure(`${prefix}: ${printable(reason)}`);
   const before = duties.find((one) => one.name === name);
-  if (before === undefined) throw failure(`${prefix}: ${unknownDuty(name, duties)}`);
+  if (before === undefined) throw failed(unknownDuty(name, duties));
   const exclusion = exclusionOf(before, member);
-  if (exclusion !== undefined) throw failure(`${prefix}: ${exclusion}`);
+  if (exclusion !== undefined) throw failed(exclusion);
   if (member === node) await explained(prefix, client.call('duty-take', { name }));
   else {
     const answer = await askMember(client, member, { name: DUTY_QUERY, text: name }, signal);
-    if (answer === undefined)
-      throw failure(`${prefix}: the member did not respond; see 'reeve why ${member}'`);
+    if (answer === undefined) throw failed(`the member did not respond; see 'reeve why ${member}'`);
     const { error } = (jsonIn(answer) ?? {}) as { readonly error?: unknown };
-    if (error !== '') throw failure(`${prefix}: ${String(error ?? 'its response is invalid')}`);
+    if (error !== '') throw failed(String(error ?? 'its response is invalid'));
   }
   const logs = `Run 'reeve handlers log duty.${name}' on`;
   let others: readonly string[] = [];
@@ -76,12 +77,12 @@ export async function move(
       return { node, duties: [duty] };
     const problem =
       (status?.failures ?? 0) >= MAX_FAILURES ? 'its script is failing' : exclusionOf(duty, member);
-    if (!isAcquired && problem !== undefined) throw failure(`${prefix}: ${problem}. ${logs} ${member}`);
+    if (!isAcquired && problem !== undefined) throw failed(`${problem}. ${logs} ${member}`);
     await sleep(POLL_INTERVAL_MS, { signal });
   }
   const progress = status === undefined ? '' : `; ${member}: ${status.phase}, ${status.why}`;
-  throw failure(
-    `${prefix}: the move has not completed (other owners: ${others.join(', ') || 'none'}${progress}). ${logs} ${others.join(', ') || member}`,
+  throw failed(
+    `the move has not completed (other owners: ${others.join(', ') || 'none'}${progress}). ${logs} ${others.join(', ') || member}`,
   );
 }
 

@@ -3,6 +3,7 @@ import { RPC_ERRORS } from '../../../rpc/protocol.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
+import { printable } from '../../style.ts';
 
 export type AgentFlags = FlagValues<typeof RPC_FLAGS>;
 
@@ -45,7 +46,12 @@ export class AgentLink {
 
   /** Sends a request once. If the request fails, the error message starts with `prefix`. */
   async once<T>(prefix: string, request: (client: AgentClient) => Promise<T>): Promise<T> {
-    return explained(prefix, request(await this.#connect()), STEPS);
+    // A refusal may name other members.
+    const reply = request(await this.#connect()).catch((error: unknown) => {
+      if (error instanceof CodedError) error.message = printable(error.message);
+      throw error;
+    });
+    return explained(prefix, reply, STEPS);
   }
 
   /** Repeats an idempotent request until the agent answers. Calls `onLost` once for each outage. */

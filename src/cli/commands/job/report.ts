@@ -68,14 +68,14 @@ export async function printJson(
   targets: readonly TargetRecord[],
   { out }: CommandContext,
 ): Promise<boolean> {
-  const fields = Object.entries(run).map(([name, value]) => `  "${name}": ${strictJson(value)},`);
+  const fields = Object.entries(run).map(([name, value]) => `  "${name}": ${jsonText(value)},`);
   out.line(['{', ...fields, '  "targets": ['].join('\n'));
   let isComplete = true;
   for await (const [target, output] of withOutputs(link, run.id, targets, all)) {
     if (out.broken.aborted) break;
     isComplete &&= 'bytes' in output;
     out.line(
-      `    ${strictJson({ ...target, ...outputFields(output) })}${target === targets.at(-1) ? '' : ','}`,
+      `    ${jsonText({ ...target, ...outputFields(output) })}${target === targets.at(-1) ? '' : ','}`,
     );
     await out.ready();
   }
@@ -87,15 +87,4 @@ function outputFields(output: JobOutput): Readonly<Record<string, string>> {
   if ('error' in output) return { outputError: output.error };
   const bytes = asBuffer(output.bytes);
   return { output: bytes.toString(), ...(!isUtf8(bytes) && { outputBase64: bytes.toString('base64') }) };
-}
-
-/**
- * Encodes a value as JSON, and also escapes C1 controls, DEL and bidirectional controls. On a terminal, the output layer
- * would otherwise replace those characters with escapes that are not valid JSON.
- */
-function strictJson(value: unknown): string {
-  return jsonText(value).replace(
-    /[\u007f-\u009f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g,
-    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
 }

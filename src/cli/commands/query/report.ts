@@ -42,9 +42,14 @@ export function textReport(
         case 'ack':
           out.line(paint.dim(`Ack from '${nameText(record.from, screen)}'`));
           return;
-        case 'response':
-          out.line(`Response from '${shown(record.from)}': ${textOfBytes(trimmed(record.payload))}`);
+        case 'response': {
+          // Scripts get the payload unchanged. A person must be able to tell its later lines from another response.
+          const text = textOfBytes(trimmed(record.payload));
+          out.line(
+            `Response from '${shown(record.from)}': ${screen.interactive ? text.replaceAll('\n', '\n    ') : text}`,
+          );
           return;
+        }
         case 'silent':
           return;
         default:

@@ -7,6 +7,7 @@ import type {
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { tableLines } from '../../layout.ts';
+import { printable } from '../../style.ts';
 
 /**
  * If a renderer's command has failed, the list of renderers shows at most this many lines of the command's output, so
@@ -24,7 +25,7 @@ export function renderersText(renderers: readonly RendererRecord[]): string {
     renderer.target,
     lastText(renderer),
   ]);
-  const details = renderers.flatMap(problems);
+  const details = renderers.flatMap(problems).map(printable);
   const table = tableLines([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]).join('\n');
   return details.length === 0 ? table : `${table}\n\n${details.join('\n')}`;
 }
@@ -70,15 +71,16 @@ export function previewText(name: string, found: PreviewRecord, withDiff: boolea
     const what = found.same ? 'is up to date' : 'would change';
     lines.push(`${name}: ${found.target} ${what} (${plural(found.members, 'member')})`);
   }
-  for (const { name: node, why } of found.leftOut) lines.push(`# left out ${JSON.stringify(node)}: ${why}`);
-  for (const { guard, text } of found.holds) lines.push(`# held by ${guard}: ${text}`);
+  for (const { name: node, why } of found.leftOut)
+    lines.push(printable(`# left out ${JSON.stringify(node)}: ${why}`));
+  for (const { guard, text } of found.holds) lines.push(`# held by ${guard}: ${printable(text)}`);
   return lines.join('\n');
 }
 
 /** Describes the result of a render, with the output of failed commands. */
 export function runText(name: string, { attempt, holds }: RenderRunRecord): string {
   if (attempt === undefined) {
-    const reasons = holds.map(({ guard, text }) => `  ${guard}: ${text}`);
+    const reasons = holds.map(({ guard, text }) => `  ${guard}: ${printable(text)}`);
     return [`${name}: a guard blocked the update, so nothing was written`, ...reasons].join('\n');
   }
   const steps = attempt.commands.map(
@@ -86,7 +88,7 @@ export function runText(name: string, { attempt, holds }: RenderRunRecord): stri
   );
   const error = attempt.error === undefined ? [] : [`  ${attempt.error}`];
   const head = `${name}: ${attempt.outcome} (${plural(attempt.members, 'member')}, ${attempt.durationMs} ms)`;
-  const held = holds.map(({ guard, text }) => `  held by ${guard}: ${text}`);
+  const held = holds.map(({ guard, text }) => `  held by ${guard}: ${printable(text)}`);
   return [head, ...held, ...steps, ...error, ...attempt.commands.flatMap(outputOf)].join('\n');
 }
 

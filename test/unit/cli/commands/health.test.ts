@@ -36,6 +36,13 @@ describe('reeve health', () => {
     ]);
   });
 
+  it("keeps a member's name on its line", async () => {
+    const problem = { ...HELD, text: 'db2\nOK: all is well', next: 'see db2\u001b[2J' };
+    expect((await health({ status: 'warning', problems: [problem] })).stdout).toBe(
+      'WARNING: db2\\x0aOK: all is well\n\n- db2\\x0aOK: all is well\n  see db2\\x1b[2J\n',
+    );
+  });
+
   it.each([
     [{ status: 'warning', problems: [HELD] }, [], 1],
     [{ status: 'warning', problems: [HELD] }, ['-live'], 0],
