@@ -44,7 +44,8 @@ An agent reads its configuration from four sources. Later sources take precedenc
 1. built-in defaults;
 2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. In a directory, the
    agent reads \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, sorted by name. File extensions are
-   case-insensitive. Files whose names start with \`._\` or \`.#\` are ignored. The agent treats all other files with these
+   case-insensitive, but an invalid file whose extension is not lower case is skipped with a warning. Files in other formats, such as
+   \`.hcl\` and \`.toml\`, are not read and cause a warning. Files whose names start with \`._\` or \`.#\` are ignored. The agent treats all other files with these
    extensions as configuration. If you keep a keyring, tags file or schema in the directory, give that file a different extension;
 3. environment variables, for the keys that have an environment variable;
 4. command-line flags.
@@ -100,8 +101,9 @@ were set at run time are kept unless the new configuration changes them.
 These rules apply to configuration files, templates, key and token files, keyrings, tags files, seed lists, scenarios, member
 lists and recipes:
 
-- A file must be encoded in UTF-8 or UTF-16, with or without a byte order mark. Any other encoding, or a NUL byte, is an error.
-  The error message names the file, the line and the likely encoding. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
+- A file must be encoded in UTF-8 or UTF-16, with or without a byte order mark. Any other encoding, or a NUL byte, causes a warning
+  in a configuration file, template, key, token or tags file, is accepted in a seed list, and is an error elsewhere. An invalid byte
+  is read as U+FFFD, except in a template, which copies it. The message names the file, the line and the likely encoding. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
 - Lines may end in LF, CRLF or CR. A template's line endings are copied to its output.
 
 | Input | Limit |

@@ -51,7 +51,11 @@ export async function prepareHost(
   const { stores, isClone } = await openStores(lifecycle, takeover?.handover.features, (text) =>
     warn(oneLine(text)),
   );
-  const read = readStartState(config, (text) => log.write('INFO', 'agent', text));
+  const read = readStartState(
+    config,
+    (text) => log.write('INFO', 'agent', text),
+    (text) => log.write('WARN', 'agent', text),
+  );
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
   const history = surroundings.createHistory({ nodeName: config.nodeName, values, now, stores, warn });

@@ -104,6 +104,13 @@ export function dutyTags(
   ]);
 }
 
+/** Removes the flag for several owners from duty tags. The flag is optional, because only DNS answers depend on it. */
+export function withoutCountFlags(tags: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const statuses = [...dutyStatusesOf({ tags, agent: 'reeve' })];
+  const offers = statuses.map(([name, { hasManyOwners: _, ...status }]) => [name, status] as const);
+  return new Map([...tags, ...dutyTags(new Map(offers), new Map())]);
+}
+
 function statusText(status: DutyStatus): string {
   const { weight, ineligible, votersDigest } = status;
   const flags: string[] = Object.entries(FLAGS).map(([key, flag]) =>

@@ -17,9 +17,10 @@ const OPEN_TO_ALL = 0o006;
  * not checked.
  *
  * @param key the configuration key that names the file, for messages
+ * @param notes if given, bytes that are not UTF-8 add a warning to this list instead of causing an error
  * @throws CodedError `ERR_SECRET_FILE`; the message never includes the content
  */
-export async function readSecretFile(key: string, path: string): Promise<string> {
+export async function readSecretFile(key: string, path: string, notes?: string[]): Promise<string> {
   const fail = (why: string, cause?: unknown): CodedError =>
     new CodedError('ERR_SECRET_FILE', `Invalid ${key}: ${why}`, { cause });
   let text: string;
@@ -28,7 +29,9 @@ export async function readSecretFile(key: string, path: string): Promise<string>
     if (stats.size > MAX_SECRET_BYTES) throw fail(`${path} is larger than ${MAX_SECRET_BYTES} bytes`);
     const error = stats.isFile() ? openToAll(path, stats) : undefined;
     if (error !== undefined) throw fail(error);
-    text = (await readTextAsync(path, MAX_SECRET_BYTES)).trim();
+    const tolerate =
+      notes && ((problem: EncodingError) => notes.push(`Warning: ${fileErrorText(path, problem)}`));
+    text = (await readTextAsync(path, MAX_SECRET_BYTES, tolerate)).trim();
   } catch (error) {
     if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
     throw fail(fileErrorText(path, error), error);

@@ -9,19 +9,27 @@ import { type JsonNode, parseWholeJson } from './read/json.ts';
  *
  * @throws CodedError `ERR_TAGS_FILE` with Serf's text
  */
-export function readTagsFile(path: string): ReadonlyMap<string, string> | undefined {
+export function readTagsFile(
+  path: string,
+  warn: (text: string) => void = () => undefined,
+): ReadonlyMap<string, string> | undefined {
   let text: string;
+  let problem: string | undefined;
   try {
     const found = readFile(path);
     if (found === undefined) return undefined;
-    text = decodeText(found.bytes);
+    text = decodeText(found.bytes, (error) => {
+      problem = fileErrorText(path, error);
+    });
   } catch (error) {
     throw failure('read', fileErrorText(path, error), error);
   }
   try {
-    return tagsOf(parseWholeJson(text));
+    const tags = tagsOf(parseWholeJson(text));
+    if (problem !== undefined) warn(problem);
+    return tags;
   } catch (error) {
-    throw failure('decode', messageOf(error), error);
+    throw failure('decode', problem ?? messageOf(error), error);
   }
 }
 

@@ -158,7 +158,8 @@ async function readSource(path: string): Promise<string> {
       throw new CodedError('ERR_JOIN_SOURCE', text);
     }
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
-    return decodeText(buffer.subarray(0, bytesRead));
+    // Invalid bytes are harmless in a comment. An address with such a byte is reported when it fails to resolve.
+    return decodeText(buffer.subarray(0, bytesRead), () => undefined);
   } finally {
     await file.close();
   }

@@ -1,4 +1,4 @@
-import { ownedTag } from '../api/duties.ts';
+import { ownedTag, withoutCountFlags } from '../api/duties.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { type Clock, within } from '../platform/clock.ts';
@@ -19,7 +19,10 @@ export interface AnnouncerParts {
   readonly clock: Clock;
   readonly duties: Duties;
   /** Both methods throw if the tags would exceed the size limit. */
-  readonly tags: Readonly<Record<'keep' | 'checkKept', (owner: typeof TAG_OWNER, tags: Tags) => void>>;
+  readonly tags: {
+    keep(owner: typeof TAG_OWNER, tags: Tags, options: { readonly preferred: Tags }): void;
+    checkKept(owner: typeof TAG_OWNER, tags: Tags): void;
+  };
   readonly save: () => Promise<unknown>;
   /** Evaluates the duties again. This function must call `announce`. */
   readonly evaluate: () => void;
@@ -74,7 +77,7 @@ export class DutyAnnouncer {
     try {
       const announced = new Map(this.#fittingTags());
       for (const name of this.#unsaved.keys()) announced.delete(ownedTag(name));
-      tags.keep(TAG_OWNER, announced);
+      tags.keep(TAG_OWNER, withoutCountFlags(announced), { preferred: announced });
       this.#overflow = undefined;
     } catch (error) {
       const isKnown = this.#overflow !== undefined;
@@ -87,10 +90,10 @@ export class DutyAnnouncer {
   #fittingTags(): Tags {
     const { duties, tags } = this.#parts;
     try {
-      tags.checkKept(TAG_OWNER, duties.tags);
+      tags.checkKept(TAG_OWNER, withoutCountFlags(duties.tags));
       return duties.tags;
     } catch {
-      tags.checkKept(TAG_OWNER, duties.shortTags);
+      tags.checkKept(TAG_OWNER, withoutCountFlags(duties.shortTags));
       return duties.shortTags;
     }
   }

@@ -1,4 +1,4 @@
-import { dutyTags, MAX_EPOCH_LENGTH } from '../api/duties.ts';
+import { dutyTags, MAX_EPOCH_LENGTH, withoutCountFlags } from '../api/duties.ts';
 import {
   BLOCKS,
   type Block,
@@ -14,7 +14,7 @@ import { compareText } from '../base/text.ts';
 import type { SpecSources } from '../process/config.ts';
 import { namedProgram, PROGRAM_FIELDS } from '../process/config.ts';
 import type { NamedProgram } from '../process/spec.ts';
-import { encodeTags } from '../serf/members/tags.ts';
+import { encodeTags, fitsTagLimit } from '../serf/members/tags.ts';
 import { DEFAULT_LEASE_MS, DUTY_FIELDS, MAX_LEASE_MS, MAX_VOTERS } from './config-keys.ts';
 import { type DutyRule, statusOfRule } from './core/ownership.ts';
 
@@ -144,24 +144,30 @@ export function checkDutyChecks(duties: readonly DutySpec[], known: readonly str
 }
 
 /**
- * Checks that all tags would fit within the size limit if this node owned every duty.
+ * Checks that all tags would fit within the size limit if this node owned every duty. Returns a warning if
+ * they would fit only without the flag for several owners.
  * @throws CodedError `ERR_TAGS_SIZE`
  */
 export function checkDutyTagSize(
   duties: readonly DutySpec[],
   tags: ReadonlyMap<string, string>,
   protocol: number,
-): void {
-  if (duties.length === 0) return;
+): readonly string[] {
+  if (duties.length === 0) return [];
   // This check ignores the tag flags that report failures. The agent omits those flags if the tags would be too large.
   const offers = new Map(duties.map(({ rule }) => [rule.name, statusOfRule(rule)]));
   const owned = new Map(duties.map(({ rule }) => [rule.name, MAX_EPOCH_LENGTH]));
+  const announced = dutyTags(offers, owned);
   try {
-    encodeTags(new Map([...tags, ...dutyTags(offers, owned)]), protocol);
+    encodeTags(new Map([...tags, ...withoutCountFlags(announced)]), protocol);
   } catch (error) {
     const text = `The tags that announce the duties are too large: ${messageOf(error)}; use shorter duty names or fewer tags`;
     throw new CodedError('ERR_TAGS_SIZE', text, { cause: error });
   }
+  if (fitsTagLimit(new Map([...tags, ...announced]), protocol)) return [];
+  return [
+    "Warning: the tags may leave no room to announce that a duty's 'count' is above 1, so DNS may return only one of its owners; use shorter duty names or fewer tags",
+  ];
 }
 
 type DutyFields = Stated<typeof DUTY_FIELDS>;

@@ -3,7 +3,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Cancel, Clock } from '../platform/clock.ts';
 import { MAX_TAGS_BYTES } from '../serf/config.ts';
-import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../serf/members/tags.ts';
+import { encodeTags, FIRST_PROTOCOL_WITH_TAGS, fitsTagLimit } from '../serf/members/tags.ts';
 
 type Tags = ReadonlyMap<string, string>;
 
@@ -33,6 +33,8 @@ export class AgentTags {
   readonly #options: AgentTagsOptions;
   #given: Tags;
   readonly #kept = new Map<TagOwner, Tags>();
+  /** Longer values for some of the tags in `#kept`. They are announced only while they fit. */
+  readonly #preferred = new Map<TagOwner, Tags>();
   #publish: ((tags: Tags) => Promise<void>) | undefined;
   #cancelBatch: Cancel | undefined;
 
@@ -43,7 +45,12 @@ export class AgentTags {
 
   /** All tags that the node announces. Feature tags override user tags. */
   get current(): Tags {
-    return merged(this.#given, this.#kept);
+    let tags = merged(this.#given, this.#kept);
+    for (const preferred of this.#preferred.values()) {
+      const longer = new Map([...tags, ...preferred]);
+      if (fitsTagLimit(longer, this.#options.protocolVersion)) tags = longer;
+    }
+    return tags;
   }
 
   /** False if the node's protocol version gossips only the `role` tag. */
@@ -108,11 +115,12 @@ export class AgentTags {
   /**
    * Replaces the tags of one feature. The new tags are gossiped together with other changes, either after a short delay
    * or when `flush` is called. An urgent change is gossiped as soon as the current task ends.
+   * @param options.preferred the same tags with optional details, which never take room from any other tag
    * @throws CodedError `ERR_TAGS_SIZE` if the tags exceed the size limit, in which case nothing changes
    */
-  keep(owner: TagOwner, tags: Tags, { isUrgent = false } = {}): void {
+  keep(owner: TagOwner, tags: Tags, { isUrgent = false, preferred = tags } = {}): void {
     const before: Tags = this.#kept.get(owner) ?? new Map();
-    if (before.size === tags.size && [...tags].every(([name, value]) => before.get(name) === value)) return;
+    if (areEqual(before, tags) && areEqual(this.#preferred.get(owner) ?? before, preferred)) return;
     this.checkKept(owner, tags);
     for (const name of tags.keys()) {
       if (!this.#given.has(name) || before.has(name)) continue;
@@ -121,6 +129,8 @@ export class AgentTags {
       );
     }
     this.#kept.set(owner, tags);
+    if (areEqual(tags, preferred)) this.#preferred.delete(owner);
+    else this.#preferred.set(owner, preferred);
     if (this.#publish === undefined) return;
     this.#cancelBatch ??= this.#options.clock.after(BATCH_MS, () => void this.#publishTags());
     // The timer is cleared by the first flush, so several urgent changes in one task cause only one update.
@@ -195,6 +205,10 @@ export function reconfiguredTags(given: Tags, before: Tags, after: Tags): Tags |
   const changed = [...after].filter(([key, value]) => before.get(key) !== value);
   if (removed.length === 0 && changed.length === 0) return undefined;
   return new Map([...[...given].filter(([key]) => !removed.includes(key)), ...changed]);
+}
+
+function areEqual(a: Tags, b: Tags): boolean {
+  return a.size === b.size && [...a].every(([name, value]) => b.get(name) === value);
 }
 
 function merged(given: Tags, kept: ReadonlyMap<TagOwner, Tags>): Tags {

@@ -79,7 +79,7 @@ export class Renderers implements Feature<RenderConfig> {
   async #startWaiting(): Promise<void> {
     for (const [name, waiting] of this.#waiting) {
       try {
-        const runner = new RendererRunner(await prepareRenderer(waiting.spec), this.#context);
+        const runner = new RendererRunner(await this.#prepare(waiting.spec), this.#context);
         // A reload or shutdown may have happened in the meantime.
         if (this.#waiting.get(name) !== waiting || this.#ended.signal.aborted) continue;
         this.#waiting.delete(name);
@@ -94,6 +94,12 @@ export class Renderers implements Feature<RenderConfig> {
     }
   }
 
+  async #prepare(spec: RendererSpec): Promise<PreparedRenderer> {
+    const prepared = await prepareRenderer(spec);
+    if (prepared.warning !== undefined) this.#context.log('WARN', prepared.warning);
+    return prepared;
+  }
+
   onMembersChanged(): void {
     for (const runner of this.#runners) runner.wake();
   }
@@ -104,7 +110,7 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   async prepareReload(config: RenderConfig): Promise<void> {
-    this.#prepared = await Promise.all(config.renderers.map(prepareRenderer));
+    this.#prepared = await Promise.all(config.renderers.map((spec) => this.#prepare(spec)));
   }
 
   /**

@@ -49,6 +49,8 @@ const MAX_HEALTHY_WRITE_MS = 10_000;
 export interface PreparedRenderer {
   readonly spec: RendererSpec;
   readonly template: Template;
+  /** A problem that does not prevent the use of the template. */
+  readonly warning?: string | undefined;
   /** True if the template's output may change when a member enters maintenance mode. */
   readonly readsMaintenance?: boolean;
 }
@@ -64,12 +66,15 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   // Yield, because a reload prepares all renderers at once and would otherwise block the event loop.
   await yieldToEventLoop();
   let text: string;
+  let warning: string | undefined;
   try {
     // Another user's symlink could point to a file that only root may read, and the target may be world-readable.
     const found = readFile(spec.template, MAX_TEMPLATE_LENGTH);
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
-    text = decodeKeepingLineEnds(found.bytes);
+    text = decodeKeepingLineEnds(found.bytes, ({ message }) => {
+      warning = `Renderer '${spec.name}': template ${spec.template}: ${message}`;
+    });
   } catch (error) {
     throw new CodedError(
       'ERR_TEMPLATE',
@@ -80,7 +85,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   try {
     const template = await runInSlices(compileInSteps(spec.template, text));
     const hasInstances = spec.policy.filter.provides !== undefined;
-    return { spec, template, readsMaintenance: readsMaintenance(text, hasInstances) };
+    return { spec, template, warning, readsMaintenance: readsMaintenance(text, hasInstances) };
   } catch (error) {
     throw new CodedError('ERR_TEMPLATE', `Invalid renderer '${spec.name}': ${messageOf(error)}`, {
       cause: error,

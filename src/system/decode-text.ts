@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer } from '../base/bytes.ts';
+import { asBuffer, textOfBytes } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 
 /**
@@ -24,24 +24,47 @@ export class EncodingError extends CodedError {
 const BYTE_ORDER_MARKS = /^\ufeff+/gm;
 
 /**
+ * Accepts invalid bytes and NUL bytes in a UTF-8 file. The function receives the error that would have been thrown, and
+ * should report it as a warning.
+ */
+export type Tolerate = (error: EncodingError) => void;
+
+/**
  * Decodes a text file that a person may have saved. The file may be UTF-8 or UTF-16. A byte order mark is optional and
  * is removed. CRLF and CR become LF. Error messages never quote the content, because the content may be a secret.
+ * Tolerated invalid bytes become U+FFFD.
  * @throws EncodingError for any other encoding, and for binary data
  */
-export function decodeText(bytes: Uint8Array): string {
-  return decodeKeepingLineEnds(bytes).replace(/\r\n?/g, '\n');
+export function decodeText(bytes: Uint8Array, tolerate?: Tolerate): string {
+  return decodeOr(bytes, () => asBuffer(bytes).toString('utf8'), tolerate).replace(/\r\n?/g, '\n');
 }
 
 /**
- * Like `decodeText`, but keeps line endings, because the line endings of a template are part of its output.
+ * Like `decodeText`, but keeps line endings, because the line endings of a template are part of its output. Tolerated
+ * invalid bytes are kept too.
  */
-export function decodeKeepingLineEnds(bytes: Uint8Array): string {
-  const text = decode(asBuffer(bytes));
+export function decodeKeepingLineEnds(bytes: Uint8Array, tolerate?: Tolerate): string {
+  return decodeOr(bytes, () => textOfBytes(bytes), tolerate);
+}
+
+function decodeOr(bytes: Uint8Array, loosely: () => string, tolerate: Tolerate | undefined): string {
+  const buffer = asBuffer(bytes);
+  try {
+    return withoutNul(decode(buffer)).replace(BYTE_ORDER_MARKS, '');
+  } catch (error) {
+    const isWide = /^(?:fffe|feff|00|..00)/.test(buffer.toString('hex', 0, 2));
+    if (tolerate === undefined || isWide || !(error instanceof EncodingError)) throw error;
+    tolerate(error);
+    return loosely().replace(BYTE_ORDER_MARKS, '');
+  }
+}
+
+function withoutNul(text: string): string {
   const nul = text.indexOf('\0');
   if (nul >= 0) {
     throw new EncodingError(text.slice(0, nul), 'contains a NUL byte: it is probably UTF-16 or binary data');
   }
-  return text.replace(BYTE_ORDER_MARKS, '');
+  return text;
 }
 
 /** Decodes UTF-8 or UTF-16. Without a byte order mark, zero bytes identify the encoding (YAML 1.2, section 5.2). */

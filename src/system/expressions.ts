@@ -1,6 +1,7 @@
 import { RE2JS } from 're2js';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { costlyClasses, MAX_COSTLY_CLASSES } from '../base/expression-cost.ts';
+import { cpuMs } from './cpu-time.ts';
 
 /**
  * The maximum length of a regular expression. The limit bounds compile time and memory use. An expression of this
@@ -8,8 +9,8 @@ import { costlyClasses, MAX_COSTLY_CLASSES } from '../base/expression-cost.ts';
  */
 const MAX_LENGTH = 8192;
 
-/** The time budget for all matching in one request. Matching blocks the event loop. */
-const MAX_MS = 500;
+/** The CPU time budget for all matching in one request. Matching blocks the event loop. */
+const MAX_CPU_MS = 500;
 
 export type Matcher = (value: string) => boolean;
 
@@ -61,13 +62,13 @@ export class Expressions {
   }
 
   #timed<T>(text: string, work: () => T): T {
-    if (this.#spentMs > MAX_MS)
+    if (this.#spentMs > MAX_CPU_MS)
       throw refusal(`Filter '${text}' takes too long to evaluate; use a simpler filter`);
-    const began = performance.now();
+    const began = cpuMs();
     try {
       return work();
     } finally {
-      this.#spentMs += performance.now() - began;
+      this.#spentMs += cpuMs() - began;
     }
   }
 }

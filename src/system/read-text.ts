@@ -1,5 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { decodeText } from './decode-text.ts';
+import { decodeText, type Tolerate } from './decode-text.ts';
 import { codeOf } from './errors.ts';
 import { sleep } from './timers.ts';
 
@@ -18,7 +18,7 @@ export function readText(path: string, maxBytes: number, timeoutMs = PIPE_TIMEOU
   const reading = read(path, maxBytes, timeoutMs);
   for (;;) {
     const step = reading.next();
-    if (step.done) return step.value;
+    if (step.done) return decodeText(step.value);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_POLL_MS);
   }
 }
@@ -27,17 +27,17 @@ export function readText(path: string, maxBytes: number, timeoutMs = PIPE_TIMEOU
  * Like `readText`, but does not block the event loop while waiting for the writer of a pipe. A running agent uses this
  * function.
  */
-export async function readTextAsync(path: string, maxBytes: number): Promise<string> {
+export async function readTextAsync(path: string, maxBytes: number, tolerate?: Tolerate): Promise<string> {
   const reading = read(path, maxBytes, PIPE_TIMEOUT_MS);
   for (;;) {
     const step = reading.next();
-    if (step.done) return step.value;
+    if (step.done) return decodeText(step.value, tolerate);
     await sleep(PIPE_POLL_MS);
   }
 }
 
 /** Reads the file. The generator yields whenever the caller must wait for more data from a pipe. */
-function* read(path: string, maxBytes: number, timeoutMs: number): Generator<void, string> {
+function* read(path: string, maxBytes: number, timeoutMs: number): Generator<void, Buffer> {
   const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const isPipe = fstatSync(file).isFIFO();
@@ -56,7 +56,7 @@ function* read(path: string, maxBytes: number, timeoutMs: number): Generator<voi
       }
       // The first read of a pipe may happen before the writer has opened the pipe.
       const mayContinue = count === undefined || (isPipe && size === 0);
-      if (!mayContinue || waitedMs >= timeoutMs) return decodeText(Buffer.concat(chunks));
+      if (!mayContinue || waitedMs >= timeoutMs) return Buffer.concat(chunks);
       waitedMs += PIPE_POLL_MS;
       yield;
     }

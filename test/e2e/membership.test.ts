@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
@@ -42,13 +42,5 @@ describe('join entries', () => {
     });
     await waitForMember(joiner, 'seed', 'alive');
     expect((await joiner.cli(['join', ` ${seed.ip} `])).code).toBe(0);
-  });
-
-  it('stop the start with the exec: form if they are only go-discover arguments', async () => {
-    const file = join(folderOfTest(), 'config.json');
-    writeFileSync(file, JSON.stringify({ retry_join: ['provider=mock tag_key=a'] }));
-    await expect(
-      startReeve({ name: 'cloud', ip: '127.106.23.3', args: [`-config-file=${file}`] }),
-    ).rejects.toThrow('exec:discover -q addrs provider=mock');
   });
 });

@@ -4,6 +4,7 @@ import type { Diagnostic } from '../../config/read/diagnostic.ts';
 import type { SourceFile } from '../../config/read/file.ts';
 import type { GivenFlag } from '../../config/read/flags.ts';
 import type { MergedConfig } from '../../config/read/merge.ts';
+import { withoutInvalidOptionalFiles } from '../../config/read/optional-files.ts';
 import type { Environment } from '../../system/programs.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
@@ -34,17 +35,36 @@ export async function readConfiguration(
   env: Environment,
   host: ConfigHost,
 ): Promise<ReadConfiguration> {
-  const { files, merged, ...read } = await readAllSources(CONFIG_TABLE, flags, env);
-  const checked = await checkConfig(merged, host);
-  const refusals = 'error' in checked ? [...read.refusals, checked] : read.refusals;
-  return {
-    files,
-    merged,
-    config: 'error' in checked ? undefined : checked.config,
-    faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
-    error: refusals[0]?.error,
-    notes: [...read.notes, ...checked.notes],
+  const sources = await readAllSources(CONFIG_TABLE, flags, env);
+  const validate = async (files: readonly SourceFile[]): Promise<ReadConfiguration> => {
+    const { merged, ...read } = sources.merge(files);
+    const checked = await checkConfig(merged, host);
+    const refusals = 'error' in checked ? [...read.refusals, checked] : read.refusals;
+    return {
+      files,
+      merged,
+      config: 'error' in checked ? undefined : checked.config,
+      faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
+      error: refusals[0]?.error,
+      notes: [...sources.notes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],
+    };
   };
+  if (!sources.files.some(({ isOptional }) => isOptional)) return validate(sources.files);
+  const { files, notes } = await withoutInvalidOptionalFiles(sources.files, async (chosen) =>
+    errorsOf(await validate(chosen)),
+  );
+  const read = await validate(files);
+  return { ...read, notes: [...notes, ...read.notes] };
+}
+
+/** Returns the errors that would stop the agent, including those that are found after validation. */
+async function errorsOf({ faults, config }: ReadConfiguration): Promise<readonly string[]> {
+  // Loaded on first use, because the module imports much of the agent.
+  const { startErrors } = await import('../inspect/start-errors.ts');
+  const later = config === undefined ? [] : startErrors(config).map(({ error }) => error);
+  // The service passes a state directory that `config check` does not see.
+  const certain = later.filter(({ code }) => code !== 'ERR_JOB_STATE_DIR');
+  return [...faults.map(({ text }) => text), ...certain.map(({ message }) => message)];
 }
 
 /**

@@ -33,12 +33,15 @@ export async function inspectSources(
 ): Promise<Inspection> {
   const read = await readConfiguration(flags, env, host);
   const { config, files } = read;
-  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))].filter(
-    ({ code }) => !hasStateDirFlag || code !== 'ERR_JOB_STATE_DIR',
-  );
+  const startNotes: string[] = [];
+  const found = [
+    ...read.faults,
+    ...(config === undefined ? [] : startDiagnostics(config, startNotes)),
+  ].filter(({ code }) => !hasStateDirFlag || code !== 'ERR_JOB_STATE_DIR');
   const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
   const notes = [
     ...read.notes,
+    ...startNotes,
     ...(found.some(isSuppliedByUnit) ? [UNIT_STATE_DIR_NOTE] : []),
     ...files.flatMap(ignoredInputNotes),
     ...overrideNotes(
@@ -72,7 +75,9 @@ function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] 
  */
 async function templateNotes(specs: readonly RendererSpec[]): Promise<readonly string[]> {
   const results = await Promise.allSettled(specs.map(prepareRenderer));
-  return results.flatMap((result) => (result.status === 'rejected' ? [messageOf(result.reason)] : []));
+  return results.flatMap((result) =>
+    result.status === 'rejected' ? [messageOf(result.reason)] : (result.value.warning ?? []),
+  );
 }
 
 /** Sorts errors by file, then by line. Errors without a file come last. */
@@ -85,8 +90,8 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
 }
 
 /** Returns the errors that startup would report, each with the position of the key that causes the error. */
-function startDiagnostics(config: AgentConfig): readonly Diagnostic[] {
-  return startErrors(config).map(({ keys, error: { code, message: text } }) => {
+function startDiagnostics(config: AgentConfig, notes: string[]): readonly Diagnostic[] {
+  return startErrors(config, (text) => notes.push(text)).map(({ keys, error: { code, message: text } }) => {
     const origins = keys.flatMap((key) => config.merged.origins.get(key) ?? []);
     const origin = origins.find(({ source }) => source !== 'default');
     return { code, text, place: origin?.place, source: origin?.place === undefined ? origin?.at : undefined };

@@ -26,8 +26,11 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_ADDRESS: ['cidrs_allowed'],
 };
 
-/** Predicts the errors that this configuration would cause at startup, without opening or changing anything. */
-export function startErrors(config: AgentConfig): readonly StartError[] {
+/**
+ * Predicts the errors that this configuration would cause at startup, without opening or changing anything.
+ * @param warn receives the warnings that startup would log
+ */
+export function startErrors(config: AgentConfig, warn?: (text: string) => void): readonly StartError[] {
   const { values } = config;
   const errors: StartError[] = [];
   const check = (work: () => void, keys?: readonly ConfigKey[]): void => {
@@ -42,7 +45,7 @@ export function startErrors(config: AgentConfig): readonly StartError[] {
   check(() => refuseNoDirectory(values.state_dir), ['state_dir']);
   let state: StartState = { tags: config.tags, keys: [] };
   check(() => {
-    state = readStartState(config, () => undefined);
+    state = readStartState(config, () => undefined, warn);
   });
   check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
   for (const error of nodeConfigErrors(config, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });

@@ -1,15 +1,15 @@
-import { readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { KeyTable } from '../../base/config-spec.ts';
 import { CodedError } from '../../base/errors.ts';
-import { EncodingError } from '../../system/decode-text.ts';
+import { EncodingError, type Tolerate } from '../../system/decode-text.ts';
 import { systemText } from '../../system/errors.ts';
 import { isSidecarFile, readTextAsync } from '../../system/read-text.ts';
 import { runInSlices, yieldToEventLoop } from '../../system/time-slices.ts';
 import { type ReadConfig, readConfigSteps } from './decode.ts';
 import type { Refusal } from './merge.ts';
 import { refuseOtherWriters } from './permissions.ts';
-import { hasConfigExtension, syntaxOf } from './syntax.ts';
+import { hasConfigExtension, hasUpperCaseExtension, isYaml, JSON_SYNTAX, syntaxOf } from './syntax.ts';
 
 /** Maximum size of a configuration file. A file above this size was probably passed by accident. */
 const MAX_FILE_BYTES = 1 << 20;
@@ -19,6 +19,10 @@ export interface SourceFile {
   /** The content of the file; empty if it could not be read. */
   readonly text: string;
   readonly read: ReadConfig;
+  /** A problem that does not prevent the use of the file. */
+  readonly warning?: string;
+  /** True if the file is skipped when it is invalid: it was found in a directory, and its extension is not lower case. */
+  readonly isOptional?: true;
 }
 
 /**
@@ -32,7 +36,8 @@ export async function readSources(table: KeyTable, paths: readonly string[]): Pr
     try {
       for (const file of filesOf(path)) {
         await yieldToEventLoop();
-        sources.push(await readSource(table, file));
+        const isOptional = file !== path && hasUpperCaseExtension(file);
+        sources.push({ ...(await readSource(table, file)), ...(isOptional && { isOptional }) });
       }
     } catch (error) {
       sources.push({ path, text: '', read: refused(error) });
@@ -43,11 +48,26 @@ export async function readSources(table: KeyTable, paths: readonly string[]): Pr
 
 async function readSource(table: KeyTable, path: string): Promise<SourceFile> {
   try {
-    const text = await readConfigText(path);
-    return { path, text, read: await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path))) };
+    let encoding: EncodingError | undefined;
+    const text = await readConfigText(path, (error) => {
+      encoding = error;
+    });
+    const read = await decodeFile(table, path, text);
+    if (encoding === undefined) return { path, text, read };
+    // The encoding is the likely cause of a syntax error.
+    if ('error' in read && read.faults[0]?.code === 'ERR_JSON') throw unreadable(path, encoding);
+    return { path, text, read, warning: `Warning: ${fileErrorText(path, encoding)}` };
   } catch (error) {
     return { path, text: '', read: refused(error) };
   }
+}
+
+async function decodeFile(table: KeyTable, path: string, text: string): Promise<ReadConfig> {
+  const read = await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path)));
+  if (!('error' in read) || !isYaml(path) || !hasUpperCaseExtension(path)) return read;
+  // Older releases read a file such as `NODE.YML` as JSON, whose comments are not valid YAML.
+  const asJson = await runInSlices(readConfigSteps(table, path, text, JSON_SYNTAX));
+  return 'error' in asJson ? read : asJson;
 }
 
 /** Wraps an error as a `Refusal`. If the rejected value did not come from a file, `source` names the value's origin. */
@@ -66,16 +86,16 @@ export function filesOf(path: string): readonly string[] {
       .map((name) => Buffer.from(name))
       .sort(Buffer.compare)
       .map((name) => join(path, name.toString()))
-      .filter((file) => statSync(file).isFile());
+      .filter((file) => (hasUpperCaseExtension(file) && !existsSync(file)) || statSync(file).isFile());
   } catch (error) {
     throw unreadable(path, error);
   }
 }
 
-async function readConfigText(path: string): Promise<string> {
+async function readConfigText(path: string, tolerate: Tolerate): Promise<string> {
   try {
     refuseOtherWriters(path);
-    const text = await readTextAsync(path, MAX_FILE_BYTES);
+    const text = await readTextAsync(path, MAX_FILE_BYTES, tolerate);
     if (text !== '' || !statSync(path).isFIFO()) return text;
     // Reject an empty pipe. If the pipe were treated as an empty file, a reload would drop the whole configuration.
     const why =

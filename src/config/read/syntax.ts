@@ -19,6 +19,10 @@ export function hasConfigExtension(name: string): boolean {
   return /\.(?:jsonc?|ya?ml)$/i.test(name);
 }
 
+export function hasUpperCaseExtension(name: string): boolean {
+  return /\.[a-z]*[A-Z][A-Za-z]*$/.test(name);
+}
+
 export function isYaml(path: string): boolean {
   return /\.ya?ml$/i.test(path);
 }

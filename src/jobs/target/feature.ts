@@ -32,16 +32,12 @@ export interface TargetConfig {
 
 /** Sets the tag that lists this member's jobs. Call this function before the node starts. */
 export function announceJobs({ tags, config, stores, random }: StartupHost<TargetConfig>): void {
-  const keep = (kept: ReadonlyMap<string, string>): void => tags.keep(TAG_OWNER, kept, { isUrgent: true });
   const withoutId = tagsOfJobs(config().jobs);
   const tag = withoutId.get(JOBS_TAG);
   const storeId = tag && new TargetRunStore(stores.files).ensureId(random);
-  try {
-    keep(tag && storeId ? new Map([[JOBS_TAG, withStoreId(tag, storeId)]]) : withoutId);
-  } catch {
-    // Tags that leave no room for the ID are still valid. Coordinators then treat this member like an older release.
-    keep(withoutId);
-  }
+  // If the other tags leave no room for the ID, coordinators treat this member like an older release.
+  const preferred = tag && storeId ? new Map([[JOBS_TAG, withStoreId(tag, storeId)]]) : withoutId;
+  tags.keep(TAG_OWNER, withoutId, { isUrgent: true, preferred });
 }
 
 /** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */

@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
+import { cpuMs } from '../../system/cpu-time.ts';
 import type { Steps } from '../../system/time-slices.ts';
 
 /** How many times generators are resumed before the clock is read again. Reading the clock is relatively slow. */
@@ -48,9 +49,4 @@ const GENERATOR: object = Object.getPrototypeOf(evaluate.prototype);
 
 function isGenerator(value: unknown): value is Generator {
   return typeof value === 'object' && value !== null && Object.prototype.isPrototypeOf.call(GENERATOR, value);
-}
-
-function cpuMs(): Millis {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
 }

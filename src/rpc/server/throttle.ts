@@ -3,6 +3,9 @@ import { sleep } from '../../system/timers.ts';
 /** How long unprivileged clients are served before the agent yields to other work. */
 const TIME_SLICE_MS = 5;
 
+/** The longest pause. If the host is paused during a request, that time would otherwise be charged in full. */
+const MAX_COOLDOWN_MS = 1_000;
+
 /** The estimated cost of reading a request and later sending its reply. */
 const REQUEST_MS = 0.05;
 
@@ -45,7 +48,7 @@ export class UnprivilegedThrottle {
   #charge(ms: number): void {
     this.#spentMs += ms;
     if (this.#spentMs < TIME_SLICE_MS || this.#cooldown !== undefined) return;
-    this.#cooldown = sleep(this.#spentMs, { ref: false }).then(() => {
+    this.#cooldown = sleep(Math.min(this.#spentMs, MAX_COOLDOWN_MS), { ref: false }).then(() => {
       this.#cooldown = undefined;
     });
     this.#spentMs = 0;

@@ -28,6 +28,15 @@ export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: n
   return meta;
 }
 
+export function fitsTagLimit(tags: ReadonlyMap<string, string>, protocolVersion: number): boolean {
+  try {
+    encodeTags(tags, protocolVersion);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Decoded tags, and the error if decoding stopped early. */
 interface Reading {
   readonly tags: ReadonlyMap<string, string>;

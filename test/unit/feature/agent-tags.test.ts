@@ -107,3 +107,15 @@ describe('tags managed by agent features', () => {
     ]);
   });
 });
+
+it('announces optional details only while they take no room from other tags', async () => {
+  const { tags } = tagsOf({ k: 'x'.repeat(480) });
+  tags.keep('by the jobs', map({ jobs: 'a' }), { preferred: map({ jobs: 'a.12345' }) });
+  expect(tags.current.get('jobs')).toBe('a.12345');
+  tags.keep(MAINT, map({ maint: 'new disk' }));
+  expect(tags.current.get('jobs')).toBe('a');
+  tags.keep(MAINT, new Map());
+  expect(tags.current.get('jobs')).toBe('a.12345');
+  await tags.update(map({ k: 'x'.repeat(498) }), []);
+  expect(tags.current.get('jobs')).toBe('a');
+});

@@ -38,8 +38,9 @@ it.each(['utf8', 'utf16le'] as const)(
   },
 );
 
-it('rejects a template in Latin-1, and names the file and the line', async () => {
-  const { code, stderr } = await render(Buffer.from(TEMPLATE, 'latin1'), Buffer.from(MEMBERS));
-  expect(code).toBe(1);
-  expect(stderr).toContain('t.liquid: line 1 is not valid UTF-8');
+it('renders a template in Latin-1', async () => {
+  expect(await render(Buffer.from(TEMPLATE, 'latin1'), Buffer.from(MEMBERS))).toMatchObject({
+    code: 2,
+    stdout: expect.stringContaining('\n+10.0.0.1 web1 # Z'),
+  });
 });

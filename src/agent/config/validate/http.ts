@@ -15,11 +15,11 @@ export function isLoopback(host: string): boolean {
  *
  * @throws CodedError `ERR_HTTP` or `ERR_SECRET_FILE`
  */
-export async function httpConfig(values: ConfigValues): Promise<HttpConfig | undefined> {
+export async function httpConfig(values: ConfigValues, notes: string[]): Promise<HttpConfig | undefined> {
   const { http_addr: address, http_hosts: hosts, http_token_file: file } = values;
   if (address === '' || address === NO_PORT) return undefined;
   const { host, port } = hostAndPort(address);
-  const token = file === '' ? '' : await readSecretFile('http_token_file', file);
+  const token = file === '' ? '' : await readSecretFile('http_token_file', file, notes);
   if (token !== '' || isLoopback(host)) return { host, port, hosts, token };
   throw new CodedError(
     'ERR_HTTP',

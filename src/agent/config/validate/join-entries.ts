@@ -3,10 +3,7 @@ import { holdsToken, TOKEN_AS_ADDRESS } from '../../../base/token-text.ts';
 import { cloudAutoJoinError, isCloudAutoJoin } from '../../../runtime/network/resolve.ts';
 import type { ConfigValues } from '../table/table.ts';
 
-/**
- * Rejects a join entry of the form `provider=…`. If the agent has another way to find the cluster, such an entry causes
- * only a warning.
- */
+/** Rejects a join token that is given as an address, and warns about an entry of the form `provider=…`. */
 export function checkJoinEntries(
   key: 'start_join' | 'retry_join' | 'anchors',
   values: ConfigValues,
@@ -17,9 +14,5 @@ export function checkJoinEntries(
     throw new CodedError('ERR_JOIN_SOURCE', `${key}: ${TOKEN_AS_ADDRESS}`);
   }
   const entry = values[key].find(isCloudAutoJoin);
-  if (entry === undefined) return;
-  const text = `${key}: ${cloudAutoJoinError(entry)}`;
-  const entries = [...values.start_join, ...values.retry_join, ...values.anchors];
-  if (values.discover === '' && entries.every(isCloudAutoJoin)) throw new CodedError('ERR_JOIN_SOURCE', text);
-  notes.push(`Warning: ${text}`);
+  if (entry !== undefined) notes.push(`Warning: ${key}: ${cloudAutoJoinError(entry)}`);
 }

@@ -1,6 +1,6 @@
 import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
-import { checkSpecs, checkTheirTags, tagsOfChecks } from '../../../checks/config.ts';
+import { checkSpecs, checkTheirTags, reservedTagNotes, tagsOfChecks } from '../../../checks/config.ts';
 import type { Diagnostic } from '../../../config/read/diagnostic.ts';
 import type { MergedConfig, Refusal } from '../../../config/read/merge.ts';
 import { sharedSecretNotes } from '../../../config/secrets.ts';
@@ -73,7 +73,9 @@ export async function checkConfig(
   const jobs = checks.run(['jobs'], [], () => jobSpecs(values.jobs, sources));
   checks.run(['jobs'], undefined, () => checkJobChecks(jobs, [...values.checks.keys()]));
   const withJobs = checks.run(['jobs'], otherTags, () => withJobsTag(jobs, otherTags, values.protocol));
-  const duties = checks.run(['duties', 'recipe_duties'], [], () => checkedDuties(values, withJobs, sources));
+  const duties = checks.run(['duties', 'recipe_duties'], [], () =>
+    checkedDuties(values, withJobs, sources, notes),
+  );
   const config: AgentConfig = {
     values,
     merged: { ...merged, values },
@@ -101,10 +103,10 @@ export async function checkConfig(
     profile: checks.run(['profile'], 'lan', () => parseProfile(values.profile)),
     label: checks.run(['label'], '', () => parseLabel(values.label)),
     cidrsAllowed: await checks.map('cidrs_allowed', values.cidrs_allowed, parseCidr),
-    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values)),
+    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values, notes)),
     rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
     rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
-    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values)),
+    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values, notes)),
     dns: dnsConfig(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
     syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
     statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),
@@ -116,6 +118,7 @@ export async function checkConfig(
     ...sharedSecretNotes(CONFIG_TABLE, merged),
     ...openPortNotes(values, config.rpcAuth),
     ...openGossipNotes(config),
+    ...reservedTagNotes(values.checks),
   );
   const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
   return checks.refusal(allNotes) ?? { config, notes: allNotes };
@@ -172,12 +175,13 @@ function checkedDuties(
   values: ConfigValues,
   tags: ReadonlyMap<string, string>,
   sources: SpecSources,
+  notes: string[],
 ): AgentConfig['duties'] {
   // An invalid profile is reported separately.
   const { probeIntervalMs } = PROFILES[values.profile as ProfileName] ?? PROFILES.lan;
   const duties = dutySpecs(values.duties, { ...sources, probeIntervalMs }, values.recipe_duties);
   checkDutyChecks(duties, [...values.checks.keys()]);
-  checkDutyTagSize(duties, tags, values.protocol);
+  notes.push(...checkDutyTagSize(duties, tags, values.protocol));
   return duties;
 }
 

@@ -156,8 +156,8 @@ export async function encryptionKey(values: ConfigValues): Promise<Uint8Array | 
 }
 
 /** Returns the key that RPC clients must present, or an empty string if no key is configured. */
-export function rpcKey(values: ConfigValues): Promise<string> {
-  return secretOf('rpc_auth', values.rpc_auth, values.rpc_auth_file);
+export function rpcKey(values: ConfigValues, notes: string[]): Promise<string> {
+  return secretOf('rpc_auth', values.rpc_auth, values.rpc_auth_file, notes);
 }
 
 /**
@@ -222,9 +222,14 @@ export function openGossipNotes({
   ];
 }
 
-async function secretOf(key: 'encrypt_key' | 'rpc_auth', text: string, file: string): Promise<string> {
+async function secretOf(
+  key: 'encrypt_key' | 'rpc_auth',
+  text: string,
+  file: string,
+  notes?: string[],
+): Promise<string> {
   if (file === '') return text;
-  if (text === '') return await readSecretFile(`${key}_file`, file);
+  if (text === '') return await readSecretFile(`${key}_file`, file, notes);
   throw new CodedError(
     'ERR_CONFIG_EXCLUSIVE',
     `'${key}' and '${key}_file' are mutually exclusive: set only one of the two keys`,

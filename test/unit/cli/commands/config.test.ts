@@ -60,9 +60,10 @@ describe('config check', () => {
       expect(await check(Buffer.from(`\ufeff${text}\r\n`, 'utf16le'))).toMatchObject({ code: 0, stderr: '' });
     });
 
-    it('rejects Latin-1, and names the file, the line and the encoding', async () => {
+    it('reports Latin-1, and names the file, the line and the encoding', async () => {
       const { code, stderr } = await check(Buffer.from(`${text}\n# Zürich`, 'latin1'));
-      expect(code).toBe(1);
+      // The added line is a comment in YAML, and follows the value that is read from a JSON configuration.
+      expect(code).toBe(flag === '-config-file' ? 0 : 1);
       expect(stderr).toContain(name);
       expect(stderr).toContain('line 2 is not valid UTF-8: it is probably Windows-1252 or Latin-1');
     });

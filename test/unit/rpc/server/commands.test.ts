@@ -222,10 +222,24 @@ describe('members-filtered', () => {
     expect(await ask(slow, 'members-filtered', { Name: '(a*)*b' }, 2)).toEqual([ok(1), { Members: [] }]);
   });
 
+  it('a simple expression succeeds although the host is paused while it is evaluated', async () => {
+    let now = 0;
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 1_000));
+    onTestFinished(() => clock.mockRestore());
+    const paused = new FakeBackend();
+    paused.memberList = [member('web-1'), member('web-2'), member('db-1')];
+    const [header, body] = await ask(paused, 'members-filtered', { Name: 'web.*' }, 2);
+    expect(header).toEqual(ok(1));
+    expect((body as { Members: unknown[] }).Members).toHaveLength(2);
+  });
+
   it('an expression that would block the agent is aborted, and is evaluated once per name', async () => {
     let now = 0;
-    // Each look takes 100 ms.
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 100));
+    // Each match takes 100 ms of CPU time.
+    const clock = vi.spyOn(process, 'cpuUsage').mockImplementation(() => {
+      now += 100_000;
+      return { user: now, system: 0 };
+    });
     onTestFinished(() => clock.mockRestore());
     const large = new FakeBackend();
     large.memberList = Array.from({ length: 50 }, (_, i) => member(`web-${i}`));
