@@ -2,20 +2,26 @@ import { decodeBase64 } from '../../base/base64.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
 import { NAMESPACE } from './message.ts';
+import { matchesAnyName, matchesPatternList } from './patterns.ts';
 import { decodePublicKey, ED25519, malformed, type PublicKey } from './ssh-key.ts';
 
-/** Parses the ALLOWED SIGNERS format of ssh-keygen(1). Each line is `PRINCIPALS [OPTIONS] KEY-TYPE KEY [COMMENT]`. */
+/**
+ * Parses the ALLOWED SIGNERS format of ssh-keygen(1). Each line is `PRINCIPALS [OPTIONS] KEY-TYPE KEY [COMMENT]`. A line
+ * authorizes its key exactly if `ssh-keygen -Y verify` accepts the key for some identity.
+ */
 
-const MAX_LINE_LENGTH = 16_384;
-const MAX_PRINCIPALS_LENGTH = 256;
+/** Longer principals are shortened in the name that is reported as the signer. */
+const MAX_NAME_LENGTH = 256;
 
-/** A field ends at white space, unless the white space is inside double quotes. */
-const FIELD = /(?:[^\s"]|"(?:\\"|[^"])*"?)+/g;
-const KEY_TYPE = /^(?:sk-)?(?:ssh|ecdsa)-[\w@.-]+$/;
+/** The principals end at white space, or at the end of their first quoted part. */
+const PRINCIPALS = /^([^ \t\r"]*)(?:"([^"]*)"|[ \t\r])[ \t\r]*(.*)$/s;
+/** The options end at a space or tab outside double quotes. */
+const OPTIONS = /^((?:\\"|\\(?!")|[^ \t"\\]|"(?:\\"|\\(?!")|[^"\\])*")*)[ \t]+(.*)$/s;
 /** Every key starts with the length of its type, and the zero bytes of that length are `AAAA` in base64. */
-const KEY_START = 'AAAA';
-const OPTION = /(?:(cert-authority)|(namespaces|valid-after|valid-before)="([^"]*)")(?:,(?!$)|$)/giy;
-const TIMESTAMP = /^(\d{4})(\d\d)(\d\d)(?:(\d\d)(\d\d)(\d\d)?)?(Z|UTC)?$/i;
+const KEY = /^((?:sk-)?(?:ssh|ecdsa)-[\w@.-]+)[ \t]+(AAAA[^ \t\r]*)/;
+const OPTION =
+  /(?:(cert-authority)|(namespaces|valid-after|valid-before)="((?:\\"|\\(?!")|[^"\\])*)")?(?:,(?!$)|$)/giy;
+const TIMESTAMP = /^(\d{4})([ \d]\d)([ \d]\d)(?:([ \d]\d)([ \d]\d)([ \d]\d)?)?(Z|UTC)?$/i;
 
 interface Options {
   readonly isCertificateAuthority: boolean;
@@ -48,7 +54,8 @@ export function parseAllowedSigners(content: string): AllowedSigners {
   const signers: AllowedSigner[] = [];
   const invalid: InvalidLine[] = [];
   for (const [index, untrimmed] of content.split('\n').entries()) {
-    const text = untrimmed.trim();
+    // OpenSSH ignores the rest of a line after a NUL byte.
+    const text = (untrimmed.split('\0', 1)[0] ?? '').replace(/^[ \t\r]+/, '');
     if (text === '' || text.startsWith('#')) continue;
     try {
       signers.push(parseLine(text, index + 1));
@@ -76,34 +83,33 @@ export function restrictionOf(signer: AllowedSigner, now: Date): string | undefi
   if (validAfter !== undefined && now < validAfter) {
     return `the key is not valid until ${validAfter.toISOString()}`;
   }
-  if (validBefore !== undefined && now > validBefore) {
+  // The key is valid during the whole last second.
+  if (validBefore !== undefined && now.getTime() >= validBefore.getTime() + 1_000) {
     return `the key expired at ${validBefore.toISOString()}`;
   }
   return undefined;
 }
 
 function parseLine(text: string, line: number): AllowedSigner {
-  if (text.length > MAX_LINE_LENGTH) throw malformed(`the line is longer than ${MAX_LINE_LENGTH} characters`);
-  const fields: readonly string[] = text.match(FIELD) ?? [];
-  const typeAt = fields.findIndex(
-    (field, at) => KEY_TYPE.test(field) && fields[at + 1]?.startsWith(KEY_START),
-  );
-  if (typeAt < 0) throw malformed(`the line has no public key; write it as 'NAME ${ED25519} AAAA...'`);
-  if (typeAt === 0) throw malformed("the line has no principal; put the signer's name before the key");
-  const [first = '', second = ''] = fields;
-  if (typeAt > 2 || (typeAt === 2 && !/=|^cert-authority/i.test(second))) {
-    throw malformed(
-      'the line has too many fields before the key; separate principals and options with commas only, and put a principal that has spaces in double quotes',
-    );
+  const [, bare = '', quoted = '', rest = ''] = PRINCIPALS.exec(text) ?? [];
+  const [, options = '', keyText = ''] = KEY.test(rest) ? ['', '', rest] : (OPTIONS.exec(rest) ?? []);
+  const [, type, base64] = KEY.exec(keyText) ?? [];
+  if (base64 === undefined || !/^,*$|=|cert-authority/i.test(options)) throw malformed(layoutProblem(text));
+  const principals = bare + quoted;
+  if (!matchesAnyName(principals)) {
+    throw malformed("the principals match no name; add the signer's name, and do not negate it with '!'");
   }
-  const principals = first.replaceAll('"', '');
-  if (principals === '' || principals.length > MAX_PRINCIPALS_LENGTH) {
-    throw malformed(`the principals must have 1 to ${MAX_PRINCIPALS_LENGTH} characters`);
-  }
-  const key = parseKey(fields[typeAt + 1] ?? '');
-  if (key.type !== fields[typeAt])
-    throw malformed(`the key has the type ${key.type}, but the line names another type`);
-  return { line, principals, key, ...parseOptions(typeAt === 2 ? second : '') };
+  const key = parseKey(base64.replace(/[\v\f]/g, ''));
+  if (key.type !== type) throw malformed(`the key has the type ${key.type}, but the line names another type`);
+  return { line, principals: principals.slice(0, MAX_NAME_LENGTH), key, ...parseOptions(options) };
+}
+
+function layoutProblem(text: string): string {
+  if (KEY.test(text)) return "the line has no principal; put the signer's name before the key";
+  if (/[^\S \t\r]/.test(text))
+    return 'the line has a special space, such as a no-break space; separate the fields with plain spaces';
+  if (!/\sAAAA/.test(text)) return `the line has no public key; write it as 'NAME ${ED25519} AAAA...'`;
+  return 'the line has too many fields or an unclosed quote before the key; separate principals and options with commas only, and put the whole list of principals in double quotes if it has spaces';
 }
 
 function parseKey(base64: string): PublicKey {
@@ -119,8 +125,8 @@ function parseOptions(text: string): Options {
   let parsed = 0;
   for (const [option, flag, keyword, value = ''] of text.matchAll(OPTION)) {
     const name = (flag ?? keyword ?? '').toLowerCase();
-    if (values.has(name)) throw malformed(`the option ${name} appears twice`);
-    values.set(name, value);
+    if (keyword !== undefined && values.has(name)) throw malformed(`the option ${name} appears twice`);
+    values.set(name, value.replaceAll('\\"', '"'));
     parsed += option.length;
   }
   if (parsed < text.length) {
@@ -132,39 +138,37 @@ function parseOptions(text: string): Options {
     const value = values.get(name);
     return value === undefined ? undefined : parseTimestamp(name, value);
   };
+  const [validAfter, validBefore] = [timeOf('valid-after'), timeOf('valid-before')];
+  if (validAfter !== undefined && validBefore !== undefined && validBefore <= validAfter) {
+    throw malformed('valid-before must be later than valid-after');
+  }
   return {
     isCertificateAuthority: values.has('cert-authority'),
     namespaces: values.get('namespaces'),
-    validAfter: timeOf('valid-after'),
-    validBefore: timeOf('valid-before'),
+    validAfter,
+    validBefore,
   };
 }
 
-/** A timestamp is in the host's time zone unless it ends in `Z`. */
+/**
+ * A timestamp is in the host's standard time unless it ends in `Z`. As in OpenSSH, daylight saving time does not apply,
+ * and a date such as February 30 continues into the next month.
+ */
 function parseTimestamp(option: string, text: string): Date {
-  const [, year, month, day, hour = '00', minute = '00', second = '00', zone] = TIMESTAMP.exec(text) ?? [];
-  const local = `${year}-${month}-${day}T${hour}:${minute}:${second}`;
-  const utc = new Date(`${local}Z`);
-  // Date converts an impossible date such as February 30 to a date in the next month.
-  if (Number.isNaN(utc.getTime()) || !utc.toISOString().startsWith(local)) {
-    throw malformed(
-      `${option} is not a valid time; write YYYYMMDD or YYYYMMDDHHMM[SS], and append Z for UTC`,
-    );
-  }
-  return zone === undefined ? new Date(local) : utc;
+  const match = TIMESTAMP.exec(text);
+  const fields = (match?.slice(1, 7) ?? []).map((field) => Number(field ?? 0));
+  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = fields;
+  const isDate = year >= 1969 && month >= 1 && month <= 12 && day >= 1 && day <= 31;
+  const utc = Date.UTC(year, month - 1, day, hour, minute, second);
+  const time = match?.[7] === undefined ? utc + standardOffsetMs(new Date(utc)) : utc;
+  if (isDate && hour <= 23 && minute <= 59 && second <= 61 && time > 0) return new Date(time);
+  throw malformed(`${option} is not a valid time; write YYYYMMDD or YYYYMMDDHHMM[SS], and append Z for UTC`);
 }
 
-/** True if a pattern in the comma-separated list matches the name, and no pattern that starts with `!` does. */
-function matchesPatternList(name: string, list: string): boolean {
-  const matching = list.split(',').filter((pattern) => matchesPattern(name, pattern.replace(/^!/, '')));
-  return matching.length > 0 && !matching.some((pattern) => pattern.startsWith('!'));
-}
-
-function matchesPattern(name: string, pattern: string): boolean {
-  if (pattern.replaceAll('*', '').length > name.length) return false;
-  const source = pattern
-    .replace(/[^\w*?]/g, '\\$&')
-    .replace(/\*+/g, '.*')
-    .replaceAll('?', '.');
-  return new RegExp(`^${source}$`).test(name);
+/** How far the host's standard time is behind UTC around the given time. */
+function standardOffsetMs(at: Date): number {
+  const offsetIn = (month: number): number => new Date(at.getFullYear(), month).getTimezoneOffset();
+  // If the offset differs after a year, the zone has changed permanently rather than for the summer.
+  const minutes = offsetIn(0) === offsetIn(12) ? Math.max(offsetIn(0), offsetIn(6)) : at.getTimezoneOffset();
+  return minutes * 60_000;
 }

@@ -1,23 +1,36 @@
 import { spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { JobRequest } from '../../api/jobs.ts';
 import { CodedError } from '../../base/errors.ts';
-import { codeOf } from '../../system/errors.ts';
+import { codeOf, systemText } from '../../system/errors.ts';
 import { type Environment, exitOf, exitText } from '../../system/programs.ts';
+import { openTidyCopy } from './key-copy.ts';
 import { NAMESPACE, signedMessage } from './message.ts';
 import { ED25519 } from './ssh-key.ts';
 import { MAX_SIGNATURES, parseSignatures } from './sshsig.ts';
 
-/** Signs requests with OpenSSH's own programs, so that reeve never reads a private key or a passphrase. */
+/** Signs requests with OpenSSH's own programs, so that reeve never decodes a private key or reads a passphrase. */
 
 /**
  * The time limit for one run of an OpenSSH program. The limit includes the time that the operator needs to type a
  * passphrase.
  */
 const MAX_PROGRAM_MS = 120_000;
+
+/** The path under which an OpenSSH program finds the file descriptor that follows its standard streams. */
+const PASSED_FILE = '/dev/fd/3';
 
 export interface SigningOptions {
   /** The path of a private key, or of a public key whose private key is in ssh-agent. */
@@ -51,18 +64,43 @@ function cannotSign(reason: string): CodedError {
 
 async function signWithKey(message: string, path: string, env: Environment): Promise<string> {
   if (!existsSync(path)) throw cannotSign(`the key file '${path}' does not exist or is not accessible.`);
-  const { output, failure } = await signFile(message, path, env);
+  const { output, failure } = await signWithSavedKey(message, path, env);
   if (failure !== undefined) {
+    // If ssh-keygen cannot parse a key, it looks for a `.pub` file and reports that this file is missing.
+    const reason = /No such file|libcrypto/.test(failure)
+      ? "the file is damaged or is not in OpenSSH's key format"
+      : failure;
     const fix = /passphrase/.test(failure)
       ? "Enter the passphrase on a terminal, or add the key to ssh-agent with 'ssh-add'."
       : '-key must name a private key that only you can read, or a public key whose private key is in ssh-agent.';
-    throw cannotSign(`ssh-keygen cannot use '${path}': ${failure}. ${fix}`);
+    throw cannotSign(`ssh-keygen cannot use '${path}': ${reason}. ${fix}`);
   }
   const type = parseSignatures(output)[0]?.key.type;
   if (type === ED25519) return output;
   throw cannotSign(
     `'${path}' has the key type ${type}, and reeve supports only ${ED25519}. Create a key with 'ssh-keygen -t ed25519'.`,
   );
+}
+
+/** Signs with the key file. If OpenSSH cannot read the file as it was saved, signs with a tidy copy. */
+async function signWithSavedKey(message: string, path: string, env: Environment): Promise<Outcome> {
+  const direct = statSync(path).isFIFO() ? undefined : await signFile(message, path, env);
+  if (direct !== undefined && direct.failure === undefined) return direct;
+  let copy: number | undefined;
+  try {
+    copy = openTidyCopy(path, `${message}.key`);
+  } catch (error) {
+    throw cannotSign(`cannot read the key file '${path}': ${systemText(error)}.`);
+  }
+  if (copy === undefined) return direct as Outcome;
+  try {
+    const { output, failure } = await signFile(message, PASSED_FILE, env, [copy]);
+    return failure === undefined
+      ? { output }
+      : { output, failure: failure.replaceAll(PASSED_FILE, () => path) };
+  } finally {
+    closeSync(copy);
+  }
 }
 
 async function signWithAgent(message: string, env: Environment): Promise<string> {
@@ -104,20 +142,30 @@ interface Outcome {
  * Signs the file `message` with `ssh-keygen`. The returned output is the armored signature, or an empty string after a
  * failure.
  */
-async function signFile(message: string, key: string, env: Environment): Promise<Outcome> {
+async function signFile(
+  message: string,
+  key: string,
+  env: Environment,
+  files: readonly number[] = [],
+): Promise<Outcome> {
   const signatureFile = `${message}.sig`;
   rmSync(signatureFile, { force: true });
   const args = ['-q', '-Y', 'sign', '-n', NAMESPACE, '-f', key, message];
-  const { failure } = await runOpenSsh('ssh-keygen', args, env);
+  const { failure } = await runOpenSsh('ssh-keygen', args, env, files);
   return failure === undefined ? { output: readFileSync(signatureFile, 'utf8') } : { output: '', failure };
 }
 
 /** Unlike `runProgram`, leaves the program attached to the terminal, where the program may ask for a passphrase. */
-async function runOpenSsh(program: string, args: readonly string[], env: Environment): Promise<Outcome> {
+async function runOpenSsh(
+  program: string,
+  args: readonly string[],
+  env: Environment,
+  files: readonly number[] = [],
+): Promise<Outcome> {
   const terminal = openTerminal();
   const child = spawn(program, args, {
     env: { ...env },
-    stdio: [terminal ?? 'ignore', 'pipe', 'pipe'],
+    stdio: [terminal ?? 'ignore', 'pipe', 'pipe', ...files],
     timeout: MAX_PROGRAM_MS,
   });
   if (terminal !== undefined) closeSync(terminal);

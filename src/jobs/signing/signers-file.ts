@@ -1,5 +1,6 @@
+import { asBuffer } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { decodeText } from '../../system/decode-text.ts';
+import { decodeKeepingLineEnds } from '../../system/decode-text.ts';
 import { systemText } from '../../system/errors.ts';
 import { readFile } from '../../system/files.ts';
 import { writableByOthers } from '../../system/safe-path.ts';
@@ -18,11 +19,22 @@ export function readSignersFile(path: string): AllowedSigners {
     if (file === undefined) throw new Error('the file does not exist');
     const writer = writableByOthers(path);
     if (writer !== undefined) throw new Error(`${writer.who} can change '${writer.path}'; ${writer.remedy}`);
-    return parseAllowedSigners(decodeText(file.bytes));
+    return parseAllowedSigners(textOf(file.bytes));
   } catch (error) {
     const reason = error instanceof CodedError ? messageOf(error) : systemText(error);
     throw new CodedError('ERR_SIGNERS_FILE', `cannot use the signers file '${path}': ${reason}`, {
       cause: error,
     });
+  }
+}
+
+/** OpenSSH reads bytes, so a name or a comment in a legacy encoding does not invalidate the file. */
+function textOf(bytes: Uint8Array): string {
+  try {
+    return decodeKeepingLineEnds(bytes);
+  } catch {
+    return asBuffer(bytes)
+      .toString('utf8')
+      .replace(/^\ufeff+/gm, '');
   }
 }

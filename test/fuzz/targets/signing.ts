@@ -45,7 +45,10 @@ export const SIGNING_TARGETS: readonly Target[] = [
       for (const signer of parseAllowedSigners(text).signers) {
         if (restrictionOf(signer, new Date('2030-01-01')) !== undefined) continue;
         const line = text.split('\n')[signer.line - 1] ?? '';
-        hold(!/^\s*(?:#|[^\s"]+\s+cert-authority)/i.test(line), 'comments and authorities allow no key');
+        hold(
+          !/^[ \t\r]*(?:#|[^\s"]+[ \t]+cert-authority)/i.test(line),
+          'comments and authorities allow no key',
+        );
         hold(signer.principals !== '', 'every signer has a name');
       }
     },

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { JobRequest } from '../../../../src/api/jobs.ts';
@@ -152,8 +152,11 @@ describe.skipIf(NO_OPENSSH)('signed requests', () => {
       expect(isAcceptedByOpenSsh(signature)).toBe(problem === undefined);
     });
 
-    it('accepts a file from Windows, and spaces that were pasted from a web page', async () => {
-      const text = `\ufeffalice\u00a0${alice.publicKey}\r\n# Zoë\r\n`;
+    it('accepts a file from Windows, and names a space that was pasted from a web page', async () => {
+      expect(await verify(signature, REQUEST, `alice\u00a0${alice.publicKey}`)).toEqual(
+        refusal('no-break space'),
+      );
+      const text = `\ufeffalice ${alice.publicKey}\r\n# Zoë\r\n`;
       expect(await verify(signature, REQUEST, text)).toEqual(ALICE);
       expect(await verify(signature, REQUEST, Buffer.from(text, 'utf16le'))).toEqual(ALICE);
     });
@@ -191,11 +194,34 @@ describe.skipIf(NO_OPENSSH)('signed requests', () => {
       expect(await verify(await signRequest(REQUEST, { key: '~/alice', env }))).toEqual(ALICE);
     });
 
+    it.each<[string, (text: string) => string | Buffer]>([
+      ['no final newline', (text) => text.trimEnd()],
+      ['CR LF', (text) => text.replaceAll('\n', '\r\n')],
+      ['a byte order mark', (text) => `\ufeff${text}`],
+      ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+      ['indentation', (text) => `\n${text.replace(/^/gm, '  ')}`],
+      ['spaces for line breaks', (text) => text.replaceAll('\n', ' ')],
+      ['escaped line breaks', (text) => JSON.stringify(text)],
+    ])('signs with a private key that was saved with %s', async (_form, saved) => {
+      const key = join(folderOfTest(), 'key');
+      writeFileSync(key, saved(readFileSync(alice.path, 'utf8')), { mode: 0o600 });
+      expect(await verify(await signRequest(REQUEST, { key, env: SSH_ENV }))).toEqual(ALICE);
+      chmodSync(key, 0o644);
+      await expect(signRequest(REQUEST, { key, env: SSH_ENV })).rejects.toThrow(`'${key}' are too open`);
+    });
+
+    it('reports that a truncated key is damaged', async () => {
+      const key = join(folderOfTest(), 'key');
+      writeFileSync(key, readFileSync(alice.path).subarray(0, 99), { mode: 0o600 });
+      await expect(signRequest(REQUEST, { key, env: SSH_ENV })).rejects.toThrow('the file is damaged');
+    });
+
     it('asks for the passphrase of an encrypted key', async () => {
       const key = createSshKey(folder, 'encrypted', '-N', 'open sesame', '-a', '1');
       await expect(signRequest(REQUEST, { key: key.path, env: SSH_ENV })).rejects.toThrow('ssh-add');
       const askpass = join(folder, 'askpass');
       writeFileSync(askpass, '#!/bin/sh\necho open sesame\n', { mode: 0o755 });
+      writeFileSync(key.path, readFileSync(key.path, 'utf8').replaceAll('\n', '\r\n'));
       const text = await signRequest(REQUEST, { key: key.path, env: { ...SSH_ENV, SSH_ASKPASS: askpass } });
       expect(await verify(text, REQUEST, `alice ${key.publicKey}`)).toEqual(ALICE);
     });
