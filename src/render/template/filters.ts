@@ -22,6 +22,9 @@ function asInstance(value: object): InstanceValues | undefined {
 }
 
 export const FILTERS = {
+  /** The length of a string or list, or the number of keys. Liquid's own filter would read a key named `length`. */
+  size: (value: unknown): number =>
+    typeof value === 'string' || Array.isArray(value) ? value.length : Object.keys(value ?? {}).length,
   /** `fd00::7` → `[fd00::7]`; an IPv4 address or a name stays as it is. */
   bracket: (value: unknown): string => {
     const text = textOf(value);

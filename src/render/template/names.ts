@@ -64,8 +64,7 @@ export function keysRead({ properties }: NameUse, vars: ReadonlyMap<string, stri
     const path = TypeGuards.isPropertyAccessToken(property) ? property.props.map(literalOf) : [];
     const variable = path.length === 2 && path[0] === 'vars' ? path[1] : undefined;
     const key = variable === undefined ? literalOf(property) : (vars.get(variable) ?? '');
-    // Liquid's `size` property counts all keys.
-    if (key === undefined || key === 'size') return undefined;
+    if (key === undefined) return undefined;
     if (key !== '') keys.add(key);
   }
   return [...keys];

@@ -22,5 +22,10 @@ export function settingValues(
       },
     });
   }
-  return values;
+  return withoutKeyCount(values);
+}
+
+/** Makes `size` a key like any other. Liquid answers with the number of keys unless the object has that property. */
+export function withoutKeyCount<T extends object>(values: T): T {
+  return Object.hasOwn(values, 'size') ? values : Object.defineProperty(values, 'size', { value: undefined });
 }

@@ -12,7 +12,7 @@ import {
   type ViewEntry,
 } from '../../policy/entries.ts';
 import type { FieldRule } from './grammar.ts';
-import { settingValues } from './setting-values.ts';
+import { settingValues, withoutKeyCount } from './setting-values.ts';
 
 /**
  * The values that templates can use. These objects have no prototype, so a template cannot reach anything except these
@@ -73,7 +73,7 @@ export function templateValues(sources: ValueSources): TemplateValues {
   const { self, members, vars, hasInstances, settings = new Map(), settingRules = [] } = sources;
   return bare({
     self: memberValues(self, self.name),
-    vars: bare(Object.fromEntries(vars)),
+    vars: withoutKeyCount(bare(Object.fromEntries(vars))),
     settings: settingValues(settings, settingRules),
     ...(hasInstances === true
       ? serviceValues(members, self.name)

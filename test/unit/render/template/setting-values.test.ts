@@ -31,6 +31,30 @@ describe('cluster settings in a template', () => {
     expect(rendered(text, { color: 'green', 'app.version': '{{ v42 }}' })).toBe(expected);
   });
 
+  it.each(['size', 'first', 'last', 'length', 'constructor', '__proto__', 'toString', 'toLiquid', 'next'])(
+    'treats %s like any other key of settings, vars and tags',
+    (key) => {
+      const text = ['settings', 'vars', 'self.tags']
+        .map(
+          (map) =>
+            `{{ ${map}.${key} | default: 8 }}{% if ${map}["${key}"] %}!{% endif %}{% for p in ${map} %}.{% endfor %}`,
+        )
+        .join(' ');
+      const template = compileTemplate('test', text);
+      const withKey = (name: string) => {
+        const map = new Map([[name, 'x']]);
+        return template.render(
+          templateValues({ self: { ...host('a', 1), tags: map }, members, vars: map, settings: map }),
+        );
+      };
+      expect(rendered('{{ settings | size }}', { [key]: '7' })).toBe('1');
+      expect(withKey('other')).toBe('8. 8. 8.');
+      expect(withKey(key)).toBe('x!. x!. x!.');
+      expect(() => rendered(`{{ settings.${key} }}`, {})).toThrow(`setting set ${key} VALUE`);
+      expect(compileTemplate('test', `{{ settings.${key} }}`).settingKeys(vars)).toEqual([key]);
+    },
+  );
+
   it.each(['{{ settings.color }}', '{{ settings[vars.switch] }}'])('names the missing key of %s', (text) => {
     expect(() => rendered(text, {})).toThrow("run 'reeve setting set color VALUE'");
   });
