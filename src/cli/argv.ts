@@ -17,6 +17,8 @@ export interface SplitLine {
   readonly pending: string | undefined;
   /** True if no more flags can follow, because the line contains `--` or an argument that ends flag parsing. */
   readonly isPastFlags: boolean;
+  /** The number of arguments before the `--` that ended the flags. Undefined if no `--` did. */
+  readonly dashesAt: number | undefined;
 }
 
 /**
@@ -29,6 +31,7 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
   const args: string[] = [];
   let pending: string | undefined;
   let isPastFlags = false;
+  let dashesAt: number | undefined;
   const give = (name: string, value: string): void => {
     const known = table[name]?.type === 'array' ? -1 : given.findIndex((flag) => flag.name === name);
     if (known >= 0) given.splice(known, 1);
@@ -43,6 +46,7 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
       isPastFlags ||= !flagsAnywhere;
     } else if (word === '--') {
       isPastFlags = true;
+      dashesAt = args.length;
     } else {
       const { name, value } = flagOf(word);
       const flag = Object.hasOwn(table, name) ? table[name] : undefined;
@@ -52,7 +56,7 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
       else give(name, value ?? 'true');
     }
   }
-  return { given, args, pending, isPastFlags };
+  return { given, args, pending, isPastFlags, dashesAt };
 }
 
 /** Splits `-name=value` or `--name=value` into its parts. A third leading dash is treated as part of the name. */
@@ -144,10 +148,4 @@ export function parseFlags<F extends FlagTable>(tokens: string[], table: F): Arg
   });
   const isKnown = Object.keys(argv).every((name) => name === '_' || Object.hasOwn(table, name));
   return error === null && isKnown ? { ...Object.fromEntries(defaults(all)), ...argv } : undefined;
-}
-
-/** True if any word before `--` is one of `tokens`. Serf uses the same rule to find `-h` and `-v`. */
-export function mentions(argv: readonly string[], tokens: readonly string[]): boolean {
-  const end = argv.indexOf('--');
-  return (end < 0 ? argv : argv.slice(0, end)).some((word) => tokens.includes(word));
 }

@@ -45,8 +45,14 @@ export interface Command<F extends FlagTable = FlagTable> {
    * Returns the exit code. Throws errors from `usageError`, `failure` or `explained`, which `main` prints.
    *
    * @param given the flags as they were typed, for commands where their order matters
+   * @param dashesAt the number of arguments before `--`, if the command line has `--`
    */
-  handler(argv: Arguments<F>, context: CommandContext, given: readonly GivenFlag[]): Promise<number>;
+  handler(
+    argv: Arguments<F>,
+    context: CommandContext,
+    given: readonly GivenFlag[],
+    dashesAt?: number,
+  ): Promise<number>;
 }
 
 /** The parsed command line (`argv` in yargs): the value of each flag, and the arguments. */

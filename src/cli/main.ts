@@ -1,15 +1,13 @@
 import { basename } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { hideTokens } from '../base/token-text.ts';
-import { mentions, parseFlags, splitLine, yargsArgs } from './argv.ts';
+import { parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
+import { HELP_ARGS, requestedInfo, VERSION_ARGS } from './info-flags.ts';
 import type { Output } from './output.ts';
 
 /** Finds the command, parses its flags, runs the command and reports errors. */
-
-const HELP_ARGS = ['-h', '-help', '--help'];
-const VERSION_ARGS = ['-v', '--version'];
 
 /** The names that the program is installed under. The first name is the fallback, which is used in tests, for example. */
 const PROGRAM_NAMES = ['reeve', 'agent', 'serf'];
@@ -38,14 +36,15 @@ export async function main(argv: readonly string[], context: CommandContext): Pr
 }
 
 async function dispatch(argv: readonly string[], context: CommandContext): Promise<number> {
-  const asked = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
-  const args = (await asksForVersion(argv)) ? ['version'] : asked;
+  const isHelp = argv[0] === 'help';
+  const args = isHelp ? argv.slice(1) : argv;
   const name = nameOf(args);
   const rest = name === '' ? args : args.slice(name.split(' ').length);
   const command = await loadCommand(name);
-  if (command !== undefined) return runCommand(name, command, rest, context);
+  if (command !== undefined) return runCommand(name, command, isHelp ? ['--help'] : rest, context);
+  const [next = isHelp ? '--help' : '-'] = rest;
+  if (VERSION_ARGS.includes(next)) return dispatch(['version'], context);
   const { helpText, unknownCommand } = await import('./program.ts');
-  const [next = '-'] = rest;
   if (HELP_ARGS.includes(next)) {
     context.out.line(helpText(name, context));
     return EXIT.ok;
@@ -54,21 +53,6 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
     next.startsWith('-') ? helpText(name, context) : unknownCommand(name, hideTokens(next), context),
   );
   return EXIT.noCommand;
-}
-
-async function asksForVersion(argv: readonly string[]): Promise<boolean> {
-  if (!mentions(argv, VERSION_ARGS)) return false;
-  const name = nameOf(argv);
-  const command = await loadCommand(name);
-  return (
-    command === undefined || mentions(ownWords(command, argv.slice(name.split(' ').length)), VERSION_ARGS)
-  );
-}
-
-/** Returns the words after the command's name. Omits any arguments that the command forwards to another program. */
-function ownWords({ builder, forwardsArguments }: Command, words: readonly string[]): readonly string[] {
-  if (forwardsArguments === undefined) return words;
-  return words.slice(0, words.length - splitLine(words, builder, false).args.length);
 }
 
 async function runCommand(
@@ -83,12 +67,13 @@ async function runCommand(
     const { helpText } = await import('./program.ts');
     out.line(helpText(name, context, command));
   };
-  const own = ownWords(command, args);
-  if (mentions(own, HELP_ARGS)) {
-    await showHelp();
-    return EXIT.ok;
-  }
   try {
+    const info = requestedInfo(command, args);
+    if (info === 'version') return await dispatch(['version'], context);
+    if (info === 'help') {
+      await showHelp();
+      return EXIT.ok;
+    }
     const line = splitLine(args, builder, flagsAnywhere);
     const ready = yargsArgs(line, builder);
     const values = parseFlags(ready, builder);
@@ -97,8 +82,8 @@ async function runCommand(
       throw usageError(usageErrorIn(name, context, command, ready));
     }
     refuseStray(name, command, line.args, context);
-    if (own.at(-1) !== '--') command.forwardsArguments?.(line.args, context.program);
-    return await runLikeCalled(name, command.handler, [values, context, line.given]);
+    if (line.dashesAt === undefined) command.forwardsArguments?.(line.args, context.program);
+    return await runLikeCalled(name, command.handler, [values, context, line.given, line.dashesAt]);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(hideTokens(error.message));
@@ -124,11 +109,11 @@ type Handler = Command['handler'];
 async function runLikeCalled(
   name: string,
   handler: Handler,
-  [flags, context, given]: Parameters<Handler>,
+  [flags, context, ...line]: Parameters<Handler>,
 ): Promise<number> {
   const isForPeople = flags['watch'] === true;
   if (context.program !== 'serf' || !READ_BY_SCRIPTS.includes(name) || isForPeople) {
-    return handler(flags, context, given);
+    return handler(flags, context, ...line);
   }
   const notes: string[] = [];
   const out: Output = Object.create(context.out, {
@@ -137,7 +122,7 @@ async function runLikeCalled(
   const screen = { ...context.screen, interactive: false, showsErrors: false, colours: false };
   let code: number = EXIT.error;
   try {
-    code = await handler(flags, { ...context, out, screen }, given);
+    code = await handler(flags, { ...context, out, screen }, ...line);
   } finally {
     if (code !== EXIT.ok) for (const text of notes) context.out.error(text);
   }

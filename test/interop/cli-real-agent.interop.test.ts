@@ -17,7 +17,7 @@ describeWithSerf('commands that need no agent', () => {
       ['bogus'],
       ['members', '-h'],
       ['version'],
-      ['event', 'x', '-v'],
+      ['members', '-v'],
       ['keygen'],
     ]) {
       const [theirs, ours] = await Promise.all([serfCli(args), reeveCli(args)]);

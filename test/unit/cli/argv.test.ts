@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mentions, parseFlags, splitLine, yargsArgs } from '../../../src/cli/argv.ts';
+import { parseFlags, splitLine, yargsArgs } from '../../../src/cli/argv.ts';
 import type { FlagTable } from '../../../src/cli/flags.ts';
 
 const TABLE = {
@@ -105,14 +105,5 @@ describe('Go-style arguments', () => {
       ['name=x', 'detailed=true'],
       ['one', 'two', '-three'],
     ]);
-  });
-});
-
-describe('flags that are accepted in any position', () => {
-  it('are found among arguments and values, but not after --', () => {
-    expect(mentions(['x', '-v'], ['-v', '--version'])).toBe(true);
-    expect(mentions(['-name', '--version'], ['-v', '--version'])).toBe(true);
-    expect(mentions(['x', '--', '-v'], ['-v'])).toBe(false);
-    expect(mentions(['-v=3', 'v'], ['-v'])).toBe(false);
   });
 });

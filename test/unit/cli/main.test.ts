@@ -48,7 +48,7 @@ describe('the command line', () => {
     }
   });
 
-  it.each([[['-v']], [['--version']], [['version']], [['event', 'x', '-v']], [['run', '--version', '-h']]])(
+  it.each([[['-v']], [['--version']], [['version']], [['members', '-v']], [['run', '--version', '-h']]])(
     '%j prints the version',
     async (words) => {
       expect(await run(words)).toMatchObject({

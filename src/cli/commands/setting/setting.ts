@@ -23,6 +23,7 @@ import { positiveDuration } from '../../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { operatorName } from '../../operator.ts';
+import { readValue } from './stdin.ts';
 import { changeText, listText } from './text.ts';
 
 /** The arguments that each action takes. */
@@ -41,6 +42,7 @@ export const command = defineCommand({
     ['get color', 'Print the value'],
     ['list', 'List all settings, with the user who set each value and the time of the change'],
     ['delete color', 'Delete a setting on every member'],
+    ['set ca - <ca.pem', 'Read the value from standard input'],
     ['set -- flags -v', 'Set a value that starts with a dash'],
   ],
   describe: [
@@ -57,8 +59,8 @@ export const command = defineCommand({
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: args, ...flags }, context) => {
-    const [action = 'list', key = '', value] = args;
+  handler: async ({ _: args, ...flags }, context, _given, dashesAt = args.length) => {
+    const [action = 'list', key = '', word] = args;
     const expected = ACTIONS.get(action);
     if (expected === undefined) throw usageError(`unknown action '${action}'; use list, get, set or delete`);
     if (args.slice(1).length !== expected.length) {
@@ -72,6 +74,7 @@ export const command = defineCommand({
       return withAgent(context, flags, (client) => read(client, wanted, isJson, context));
     }
     const request = { key, by: operatorName(context.env), timeoutMs: timeoutOf(flags.timeout) };
+    const value = word === '-' && dashesAt === args.length ? await readValue(context) : word;
     return withAgent(context, flags, async (client) => {
       const change = await (value === undefined
         ? explained('Error deleting the setting', client.call('setting-delete', request))

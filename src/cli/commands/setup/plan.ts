@@ -8,6 +8,7 @@ import { startErrors } from '../../../agent/inspect/start-errors.ts';
 import { hostPort } from '../../../base/address.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { readKeyringFile } from '../../../config/keyring-file.ts';
+import { decodeText } from '../../../system/decode-text.ts';
 import { failure } from '../../command.ts';
 import { type JoinToken, MIGRATION } from '../../join-token.ts';
 import { type AgentState, type Host, invalidConfig } from './host.ts';
@@ -127,7 +128,7 @@ async function refuseUnusable(host: Host, path: string, tags: Wish['tags'], isKe
 function readFragment(path: string): Record<string, unknown> {
   if (!existsSync(path)) return {};
   try {
-    return { ...JSON.parse(readFileSync(path, 'utf8')) };
+    return { ...JSON.parse(decodeText(readFileSync(path))) };
   } catch {
     throw failure(
       `${path} is not plain JSON, and an update would lose its comments. Nothing was changed. Give the file another name that ends in .json, and repeat this command.`,

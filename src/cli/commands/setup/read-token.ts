@@ -40,5 +40,6 @@ async function tokenText(args: readonly string[], file: string, context: Command
   }
   if (text.trim() === '')
     throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
-  return text;
+  // A token is ASCII, so removing the zero bytes decodes a file that was saved as UTF-16.
+  return text.replaceAll('\0', '');
 }

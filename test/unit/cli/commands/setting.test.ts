@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import type { MissingReason } from '../../../../src/api/settings.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
@@ -6,13 +7,19 @@ import { run } from '../fake-context.ts';
 const RECORD = { key: 'color', value: 'a\nb', by: 'anna', node: 'lb', at: '2020-05-01T12:00:00Z' };
 const LIST = { node: 'lb', settings: [RECORD], bytes: 8, warnings: ['no state directory'] };
 
-async function setting(args: readonly string[], answer: object) {
+async function setting(args: readonly string[], answer: object, input: string | Buffer = '') {
   const asked: unknown[] = [];
   const call = async (...request: unknown[]) => {
     asked.push(request);
     return answer;
   };
-  return { ...(await run(['setting', ...args], { client: { call: call as AgentClient['call'] } })), asked };
+  return {
+    ...(await run(['setting', ...args], {
+      client: { call: call as AgentClient['call'] },
+      stdin: Readable.from([Buffer.from(input)]),
+    })),
+    asked,
+  };
 }
 
 function change(confirmed: number, ...reasons: MissingReason[]) {
@@ -55,6 +62,26 @@ describe('setting', () => {
     expect(result.code).toBe(code);
     expect(result.stdout).toContain(`Set color to green on ${answer.confirmed} of ${answer.members} member`);
     for (const { node } of answer.missing) expect(result.stdout).toContain(node);
+  });
+
+  it.each<[string, string | Buffer, string]>([
+    ['set ca -', 'one\ntwo\n', 'one\ntwo'],
+    ['set ca - -json', '\ufeffone\r\n\r\n', 'one\n'],
+    ['set ca - --', Buffer.from('\ufeffZoë', 'utf16le'), 'Zoë'],
+    ['set ca -- -', 'unread', '-'],
+    ['set -- ca -', 'unread', '-'],
+  ])('reads standard input for a dash unless it follows --: %s', async (line, input, value) => {
+    const { asked } = await setting(line.split(' '), change(1), input);
+    expect(asked).toEqual([['setting-set', expect.objectContaining({ key: 'ca', value })]]);
+  });
+
+  it.each([
+    ['is empty', ''],
+    ['not valid UTF-8', Buffer.from('Zoë!', 'latin1')],
+    ['exceeds the limit', 'x'.repeat(1 << 20)],
+  ])('changes nothing and reports "%s" for unusable input', async (problem, input) => {
+    const stderr = expect.stringContaining(problem);
+    expect(await setting(['set', 'ca', '-'], change(1), input)).toMatchObject({ code: 1, asked: [], stderr });
   });
 
   it.each(['', '-v', '007', '1e3'])('sends the value %j unchanged', async (value) => {
