@@ -1,4 +1,4 @@
-import { fchmodSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { fchmodSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readText } from '../../system/read-text.ts';
 
 const MAX_KEY_BYTES = 64 << 10;
@@ -15,9 +15,8 @@ const ARMOR = /(-----BEGIN OPENSSH PRIVATE KEY-----)([^-]*)(-----END OPENSSH PRI
  */
 export function openTidyCopy(path: string, scratch: string): number | undefined {
   const stats = statSync(path);
-  const text = readText(path, MAX_KEY_BYTES, MAX_PIPE_WAIT_MS);
-  const tidy = tidied(text);
-  if (stats.isFile() && tidy === text && stats.size === Buffer.byteLength(tidy)) return undefined;
+  const tidy = tidied(readText(path, MAX_KEY_BYTES, MAX_PIPE_WAIT_MS));
+  if (stats.isFile() && readFileSync(path, 'utf8') === tidy) return undefined;
   const copy = openSync(scratch, 'wx+', 0o600);
   rmSync(scratch);
   writeFileSync(copy, tidy);

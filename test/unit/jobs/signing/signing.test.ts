@@ -197,6 +197,7 @@ describe.skipIf(NO_OPENSSH)('signed requests', () => {
     it.each<[string, (text: string) => string | Buffer]>([
       ['no final newline', (text) => text.trimEnd()],
       ['CR LF', (text) => text.replaceAll('\n', '\r\n')],
+      ['CR', (text) => text.replaceAll('\n', '\r')],
       ['a byte order mark', (text) => `\ufeff${text}`],
       ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
       ['indentation', (text) => `\n${text.replace(/^/gm, '  ')}`],
