@@ -4,7 +4,6 @@ import { ipBytes, ipText, parseHostPort } from '../base/address.ts';
 import { decodeBase64 } from '../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import type { Address } from '../base/machine.ts';
-import { KEY_SIZES } from '../wire/keyring.ts';
 import { failure } from './command.ts';
 
 /**
@@ -15,6 +14,7 @@ import { failure } from './command.ts';
 const PREFIX = 'reeve1-';
 const CHECKSUM_BYTES = 4;
 const PORT_BYTES = 2;
+const KEY_SIZES = [16, 24, 32];
 
 export interface JoinToken {
   readonly key: Uint8Array;
