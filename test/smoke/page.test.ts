@@ -7,7 +7,8 @@ import type { MemberRecord } from '../../src/api/health.ts';
 import { type Daemon, startReeve, stopAll, waitForMember } from '../interop/helpers.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
-import { type FakeAgent, startFakeAgent } from '../support/page/fake-agent.ts';
+import { type FakeAgent, SUFFIX, startFakeAgent } from '../support/page/fake-agent.ts';
+import { layoutProblems } from '../support/page/layout.ts';
 
 /** The page in a real browser: once with real agents, and with made-up clusters that no test could run. */
 
@@ -213,6 +214,39 @@ describeWithChromium('the page', () => {
     }
     await page.getByText('half of the members are gone at once').waitFor();
     expect(complaints).toEqual([]);
+  });
+
+  it.each([1440, 390])('fits long names into every view at %d px', async (width) => {
+    const { url, jobs } = await standIn({ count: 40, hasLongNames: true });
+    const { page } = await visit(browser, url, { viewport: { width, height: 900 } });
+    for (const [hash, content] of [
+      ['find=role%3Ddb', '.duty'],
+      [`view=services&service=api${SUFFIX}`, '.instance .chip'],
+      [`view=jobs&run=${jobs.runs()[1]?.id}`, '.target'],
+      ['view=settings', '.setting-row'],
+      [`member=fra-db4${SUFFIX}`, '.verdict'],
+    ] as const) {
+      await page.goto(`${url}#${hash}`);
+      await page.locator(content).first().waitFor();
+      await expect.poll(() => layoutProblems(page), { message: hash }).toEqual([]);
+    }
+  });
+
+  it('shows names, duties and addresses in full at 1440 px, and stripes only the rows, in gray', async () => {
+    const { url, cluster } = await standIn({ count: 3 });
+    Object.assign(cluster.members[0] as MemberRecord, {
+      address: '192.168.100.200',
+      tags: { duties: 'db-primary,nightly-backup', 'duty.db-primary': '4', 'duty.nightly-backup': '2' },
+    });
+    const { page } = await visit(browser, url, { viewport: { width: 1440, height: 900 } });
+    await page.locator('.duty').first().waitFor();
+    const clipped = `[...document.querySelectorAll('.row :is(.name, .duty, .address)')]
+      .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`;
+    await expect.poll(() => page.evaluate(clipped)).toEqual([]);
+    const background = (selector: string): Promise<string> =>
+      page.evaluate(`getComputedStyle(document.querySelector('${selector}')).backgroundImage`);
+    expect(await background('.rows')).toBe('none');
+    expect(await background('.rows ul')).toMatch(/oklch\([\d.]+ 0 0\)/);
   });
 
   it("uses the agent's clock for all times, even if the browser's clock differs", async () => {

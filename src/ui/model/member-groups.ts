@@ -1,4 +1,6 @@
 import type { MemberRecord } from '../../api/health.ts';
+import { MAINT_TAG } from '../../api/service.ts';
+import { userTagsOf } from './search.ts';
 
 /** A group of members with low round-trip times to each other. The members are assumed to be at the same site. */
 export interface MemberGroup {
@@ -124,19 +126,23 @@ function spanningTree(placed: readonly Placed[]): Step[] {
 
 /** Location tags take precedence over other tags. */
 const LOCATION_TAGS = ['dc', 'datacenter', 'site', 'region', 'zone', 'az', 'location', 'rack'];
+/** The values of the tags that checks set. Like a maintenance reason, they describe a state and not a place. */
+const CHECK_RESULTS = ['passing', 'warning', 'failing'];
 
 function labelOf(members: readonly MemberRecord[], all: readonly MemberRecord[]): string {
   if (members.length === all.length) return '';
   const share = (list: readonly MemberRecord[], key: string, value: string): number =>
     list.filter(({ tags }) => tags[key] === value).length / Math.max(1, list.length);
   const others = all.filter((member) => !members.includes(member));
-  const keys = Object.keys(members[0]?.tags ?? {});
+  const keys = userTagsOf(members[0] ?? { tags: {} })
+    .map(([key]) => key)
+    .filter((key) => key !== MAINT_TAG);
   const rank = (key: string): number =>
     (LOCATION_TAGS.indexOf(key) + LOCATION_TAGS.length + 1) % (LOCATION_TAGS.length + 1);
   for (const key of keys.sort((a, b) => rank(a) - rank(b))) {
     const value = mostCommon(members.map(({ tags }) => tags[key]));
-    if (value !== undefined && share(members, key, value) >= 0.8 && share(others, key, value) <= 0.1)
-      return value;
+    if (!value || CHECK_RESULTS.includes(value)) continue;
+    if (share(members, key, value) >= 0.8 && share(others, key, value) <= 0.1) return value;
   }
   const prefix = commonPrefix(members.map(({ name }) => name));
   const isOwn = prefix.length >= 2 && !others.some(({ name }) => name.startsWith(prefix));

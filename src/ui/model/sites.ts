@@ -6,6 +6,8 @@ export interface Site extends MemberGroup {
   readonly x: number;
   readonly y: number;
   readonly radius: number;
+  /** The label, shortened to fit the map. */
+  readonly caption: string;
 }
 
 export interface Dot {
@@ -26,6 +28,8 @@ export interface Chart {
 
 const LABEL_HEIGHT = 32;
 const LABEL_HALF_WIDTH = 38;
+const LABEL_CHARACTER_WIDTH = 7.5;
+const MAX_CAPTION_LENGTH = 15;
 const EDGE = 5;
 
 const MIN_RADIUS = 0.8;
@@ -49,10 +53,18 @@ export function chartOf(members: readonly MemberRecord[], width: number, height:
   const bottom = Math.max(...discs.list.map((disc) => disc.y + disc.radius)) + LABEL_HEIGHT;
   const sites = places.map((place, index) => {
     const { x = 0, y = 0, radius: size = 0 } = discs.list[index] ?? {};
-    return { ...place, x, y: y - top, radius: size };
+    return { ...place, caption: captionOf(place), x, y: y - top, radius: size };
   });
   const dots = sites.flatMap((site) => dotsOf(site, radius));
   return { sites, dots, radius, height: Math.ceil(bottom - top), unplaced };
+}
+
+/** Omits the middle of a long label, because labels often differ only at the start or at the end. */
+function captionOf({ label }: MemberGroup): string {
+  const characters = [...label];
+  if (characters.length <= MAX_CAPTION_LENGTH) return label;
+  const kept = (MAX_CAPTION_LENGTH - 1) / 2;
+  return [...characters.slice(0, kept), '…', ...characters.slice(-kept)].join('');
 }
 
 interface Disc {
@@ -71,16 +83,19 @@ function spread(
 ): { list: readonly Disc[]; isTight: boolean } {
   const sizes = places.map(({ members }) => dot * SEED * Math.sqrt(members.length) + dot);
   const [largest = 0] = sizes;
+  const labels = places.map((place) =>
+    Math.max(LABEL_HALF_WIDTH, (captionOf(place).length * LABEL_CHARACTER_WIDTH) / 2),
+  );
   const [left, right] = boundsOf(places.map(({ at }) => at[0]));
   const [top, bottom] = boundsOf(places.map(({ at }) => at[1]));
   const scale = Math.min(
-    Math.max(1, width - 2 * Math.max(largest, LABEL_HALF_WIDTH)) / Math.max(1e-6, right - left),
+    Math.max(1, width - 2 * Math.max(largest, ...labels)) / Math.max(1e-6, right - left),
     Math.max(1, height - 2 * largest - LABEL_HEIGHT) / Math.max(1e-6, bottom - top),
   );
   const list = places.map(({ at: [x, y] }, index) => ({
     x: width / 2 + (x - (left + right) / 2) * scale,
     y: (height - LABEL_HEIGHT) / 2 + (y - (top + bottom) / 2) * scale,
-    halfWidth: Math.max((sizes[index] ?? 0) + EDGE, LABEL_HALF_WIDTH),
+    halfWidth: Math.max((sizes[index] ?? 0) + EDGE, labels[index] ?? 0),
     radius: sizes[index] ?? 0,
   }));
   for (let round = 0; round < 80; round += 1) {

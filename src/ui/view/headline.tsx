@@ -5,6 +5,9 @@ import { ahead, answer, health, link, members, services, stale } from '../data/s
 import { exactTimeOf, headlineOf } from '../model/format.ts';
 import { ThemeButton } from './theme.tsx';
 
+/** A headline with more characters than this uses a smaller font, to leave room for the lists. */
+const LONG = 160;
+
 export function Headline(): JSX.Element {
   const { problem, rest } = headlineOf(members.value, health.value?.problems, services.value);
   const isKnown = answer.value !== undefined;
@@ -19,7 +22,7 @@ export function Headline(): JSX.Element {
   }, [problem, rest, isKnown, isStale]);
   return (
     <header class="top">
-      <h1 data-stale={isStale}>
+      <h1 class={`${problem ?? ''}${rest}`.length > LONG ? 'long' : undefined} data-stale={isStale}>
         <span role="status">
           {isKnown && problem !== undefined && <strong>{problem} </strong>}
           {isKnown ? rest : link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.'}

@@ -99,13 +99,14 @@ function SiteLinks({ sites }: { sites: readonly Site[] }): JSX.Element | null {
 }
 
 function SiteView({ site }: { site: Site }): JSX.Element {
-  const { x, y, radius, label, members: inside, rttMs } = site;
+  const { x, y, radius, label, caption, members: inside, rttMs } = site;
   const below = y + radius + 14;
   return (
     <g class={rttMs === undefined ? 'site home' : 'site'}>
+      {caption !== label && <title>{label}</title>}
       <circle cx={x} cy={y} r={radius + 3} />
       <text x={x} y={below}>
-        <tspan class="label">{label || countOf(inside.length, 'member')}</tspan>
+        <tspan class="label">{caption || countOf(inside.length, 'member')}</tspan>
         <tspan x={x} dy="13">
           {label && inside.length.toLocaleString('en')}
           {label && ' · '}

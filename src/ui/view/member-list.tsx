@@ -1,9 +1,10 @@
 import type { JSX, RefObject } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../api/health.ts';
 import { MAINT_TAG } from '../../api/service.ts';
 import { failingServices, members, now, selected, shown, stale } from '../data/state.ts';
-import { dutiesOf } from '../model/duties.ts';
+import { columnWidthsOf } from '../model/columns.ts';
+import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
 import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
 import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
 import { Cursor } from './cursor.tsx';
@@ -16,15 +17,23 @@ import { useVisibleRows } from './visible-rows.ts';
 
 /** One row per member, with its recent states next to its name. */
 export function MemberList(): JSX.Element {
+  const rows = shown.value;
+  const { name, address } = useMemo(() => columnWidthsOf(rows), [rows]);
   return (
-    <section class="roll" id="members" aria-labelledby="members-title" data-stale={stale.value}>
+    <section
+      class="roll"
+      id="members"
+      aria-labelledby="members-title"
+      data-stale={stale.value}
+      style={{ '--name': `${name}rem`, '--address': `${address}rem` }}
+    >
       <h2 class="hidden" id="members-title">
         Members
       </h2>
       <Filters />
       <Timeline />
       <Cursor />
-      {shown.value.length === 0 ? <EmptyList /> : <Rows rows={shown.value} />}
+      {rows.length === 0 ? <EmptyList /> : <Rows rows={rows} />}
     </section>
   );
 }
@@ -128,8 +137,14 @@ function Reason({ text }: { text: string }): JSX.Element {
   );
 }
 
-function failingLabelOf(services: readonly string[]): string {
-  return services.length === 1 ? `${services[0]} fails` : `${services.length} services fail`;
+/** The verb is a separate element, so that it stays visible if the name of the service is truncated. */
+function failingLabelOf(services: readonly string[]): JSX.Element | string {
+  if (services.length > 1) return `${services.length} services fail`;
+  return (
+    <>
+      <span>{services[0]}</span> fails
+    </>
+  );
 }
 
 interface RowProps {
@@ -159,22 +174,30 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
       }}
     >
       <StatusIcon shape={failing === undefined ? (unfit ?? state) : 'failing'} />
-      <span class="name">
-        {name}
-        {duties.map((duty) => (
-          <span key={duty} class="chip duty" title={`Owns ${listOf(duties, duties.length)}`}>
-            <span class="hidden"> owns duty </span>
-            {duty}
+      <span class="who">
+        <span class="name" title={name}>
+          {name}
+        </span>
+        {(duties.length > 0 || unfit === 'maintenance') && (
+          <span class="notes">
+            {dutyLabelsOf(duties).map((duty) => (
+              <span key={duty} class="chip duty" title={`Owns ${listOf(duties, duties.length)}`}>
+                <span class="hidden"> owns duty </span>
+                {duty}
+              </span>
+            ))}
+            {unfit === 'maintenance' && <Reason text={tags[MAINT_TAG] ?? ''} />}
           </span>
-        ))}
-        {unfit === 'maintenance' && <Reason text={tags[MAINT_TAG] ?? ''} />}
+        )}
       </span>
       <span class="state" title={failing && `Failing: ${failing.join(', ')}`}>
         {state === 'alive' ? <span class="hidden">alive</span> : state}
         {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
         {state === 'alive' && (problem ?? (self ? 'this node' : rtt !== undefined && rttOf(rtt)))}
       </span>
-      <span class="address">{address}</span>
+      <span class="address" title={address}>
+        {address}
+      </span>
       <LaneView member={member} />
     </button>
   );

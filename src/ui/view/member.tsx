@@ -108,9 +108,9 @@ function Why({ answer: { why } }: { answer: MemberDetail }): JSX.Element {
 }
 
 function Facts({ member }: { member: MemberRecord }): JSX.Element {
-  const { address, port, agent, rtt_ms: rtt, since, reported_by: by, status } = member;
+  const { agent, rtt_ms: rtt, since, reported_by: by, status } = member;
   const facts: readonly (readonly [string, string | undefined])[] = [
-    ['address', `${address}:${port}`],
+    ['address', endpointOf(member)],
     ['round trip', rtt === undefined ? undefined : rttOf(rtt)],
     [status, since === undefined ? undefined : `since ${timeOf(Date.parse(since), now.value)}`],
     ['told by', by],

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { answer, health } from '../data/state.ts';
 import { sentence } from '../model/format.ts';
+import { endpointOf } from '../model/services.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
@@ -33,7 +34,7 @@ export function ThisNode(): JSX.Element {
       ))}
       {self !== undefined && (
         <p class="quiet facts">
-          {self.address}:{self.port} {self.agent}
+          {endpointOf(self)} {self.agent}
         </p>
       )}
     </section>

@@ -32,16 +32,31 @@ const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; connect-src 'self'; " +
   "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
+/** The names of members, sites, services, duties, jobs, settings, users and tags that `hasLongNames` extends. */
+const NAMES =
+  /\b(?:(?:fra|ams|nyc|sin)(?:-[a-z]+\d+)?|api|postgres|haproxy|db-primary|backup|deploy|color|green)\b/g;
+/** The suffix has no character at which a browser breaks a line. */
+export const SUFFIX = '_production_eu_central_1_payments_7f9c4d6b8e2a';
+
 export async function startFakeAgent(
-  options: FakeClusterOptions & { readonly port?: number; readonly aheadMs?: number },
+  options: FakeClusterOptions & {
+    readonly port?: number;
+    readonly aheadMs?: number;
+    readonly hasLongNames?: boolean;
+  },
 ): Promise<FakeAgent> {
+  const toJson = (value: unknown): string =>
+    JSON.stringify(value).replace(NAMES, options.hasLongNames ? `$&${SUFFIX}` : '$&');
+  const send = (response: ServerResponse, entry: HistoryEntry): void => {
+    response.write(`id: ${entry.id}\ndata: ${toJson(entry)}\n\n`);
+  };
   const cluster = fakeCluster(options);
   const events = [...cluster.events];
   const webServers = cluster.members.filter(({ tags }) => tags['role'] === 'web').map(({ name }) => name);
   const jobs = new FakeJobs(cluster.node, webServers);
   const listeners = new Set<ServerResponse>();
   const server = createServer((request, response) => {
-    const url = new URL(request.url ?? '/', 'http://stand-in');
+    const url = new URL((request.url ?? '/').replace(SUFFIX, ''), 'http://stand-in');
     if (url.pathname === '/v1/events' && request.headers.accept === 'text/event-stream') {
       response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':\n\n');
       const after = Number(url.searchParams.get('after'));
@@ -52,7 +67,7 @@ export async function startFakeAgent(
     }
     const answer = answerTo(url, { cluster, jobs }, events, options.aheadMs);
     if (answer === undefined) file(request, response, url.pathname);
-    else response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer));
+    else response.writeHead(200, { 'content-type': 'application/json' }).end(toJson(answer));
   });
   await new Promise<void>((resolve) => server.listen(options.port ?? 0, '127.0.0.1', resolve));
   return {
@@ -70,10 +85,6 @@ export async function startFakeAgent(
         server.closeAllConnections();
       }),
   };
-}
-
-function send(response: ServerResponse, entry: HistoryEntry): void {
-  response.write(`id: ${entry.id}\ndata: ${JSON.stringify(entry)}\n\n`);
 }
 
 function answerTo(

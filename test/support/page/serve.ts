@@ -1,8 +1,13 @@
 import { startFakeAgent } from './fake-agent.ts';
 
-/** `npm run page -- 3000 [cut-off]`: the page with a made-up cluster, where something happens every few seconds. */
+/** `npm run page -- 3000 [cut-off|long-names]`: the page with a made-up cluster, where something happens every few seconds. */
 const [count = '40', state] = process.argv.slice(2);
-const fakeAgent = await startFakeAgent({ count: Number(count), isCutOff: state === 'cut-off', port: 7380 });
+const fakeAgent = await startFakeAgent({
+  count: Number(count),
+  isCutOff: state === 'cut-off',
+  hasLongNames: state === 'long-names',
+  port: 7380,
+});
 process.stdout.write(`${fakeAgent.url}\n`);
 const { members, failing } = fakeAgent.cluster;
 for (let round = 1; ; round += 1) {

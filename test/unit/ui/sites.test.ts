@@ -35,6 +35,31 @@ describe('the map', () => {
     expect(sites(chartOf(bare, 400, 300))).toEqual(['fra-web 12', 'ams-web 5', 'sin-web 3']);
   });
 
+  it.each([
+    ['reeve.services', '1x8f2k'],
+    ['reeve.jobs', '9qa3'],
+    ['duties', 'vip:3'],
+    ['duty.vip', '12'],
+    ['maint', 'new disk'],
+    ['health', 'failing'],
+    ['disk', 'passing'],
+    ['dc', ''],
+  ])('does not name a site after the tag %s=%s', (key, value) => {
+    const tagged = three.map((each) => ({
+      ...each,
+      tags: each.name.startsWith('sin') ? { [key]: value } : {},
+    }));
+    expect(sites(chartOf(tagged, 400, 300))).toEqual(['fra-web 12', 'ams-web 5', 'sin-web 3']);
+  });
+
+  it('omits the middle of a long label', () => {
+    const members = [...around('fra', 2, [0, 0]), ...around('production-eu-central-1', 1, [90, 0])];
+    expect(chartOf(members, 400, 300).sites.map(({ caption }) => caption)).toEqual([
+      'fra',
+      'product…ntral-1',
+    ]);
+  });
+
   it('finds one site if all hosts are close, and one per host if all are far apart', () => {
     expect(sites(chartOf(around('fra', 40, [5, 5]), 400, 300))).toEqual([' 40']);
     const far = [...around('a', 1, [0, 0]), ...around('b', 1, [90, 0]), ...around('c', 1, [0, 99])];
