@@ -12,6 +12,8 @@ export const REGISTER_REQUEST = s.request({
   address: s.optional(s.text),
   tags: s.optional(s.texts),
   weight: s.optional(s.count),
+  /** The same as `"fallback": false`. The field is negated, because RPC reads an absent flag as false. */
+  noFallback: s.optional(s.flag),
   /** The names of checks from the agent's configuration. */
   checks: s.optional(s.texts),
   /**

@@ -8,6 +8,9 @@ import type { MemberInfo } from '../events/event.ts';
 /** The tag whose value is a `Verdict`. Only `failing` takes a member out of service. */
 export const HEALTH_TAG = 'health';
 
+/** The tag that is set while the health tag is `failing` because of a check that has never passed. */
+export const NEVER_PASSED_TAG = 'reeve.never_passed';
+
 /** The tag that is set only in maintenance mode. The tag's value is the reason for the maintenance. */
 export const MAINT_TAG = 'maint';
 

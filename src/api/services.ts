@@ -3,6 +3,7 @@ import type { MemberInfo } from '../events/event.ts';
 import { isDutyTag } from './duties.ts';
 import { JOBS_TAG } from './jobs.ts';
 import * as s from './schema.ts';
+import { NEVER_PASSED_TAG } from './service.ts';
 
 /** Services, their instances, and the records that `reeve services -json` prints (docs/protocol/services.md). */
 
@@ -11,7 +12,7 @@ export const SERVICES_TAG = 'reeve.services';
 
 /** True for the tags that reeve uses to store its internal state. */
 export function isInternalTag(name: string): boolean {
-  return name === SERVICES_TAG || name === JOBS_TAG || isDutyTag(name);
+  return name === SERVICES_TAG || name === NEVER_PASSED_TAG || name === JOBS_TAG || isDutyTag(name);
 }
 
 /** The maximum number of services of one member. */
@@ -36,6 +37,8 @@ export interface ServiceDefinition {
   readonly address: string;
   readonly tags: readonly string[];
   readonly weight: number;
+  /** False if the instance must not be listed while it fails, even if no instance is healthy. Default: true. */
+  readonly fallback?: boolean;
 }
 
 /** Returns why other members would reject the definition, or undefined if the definition is valid. */
@@ -88,13 +91,24 @@ export const SERVICE_INSTANCE = s.object({
   status: s.oneOf(INSTANCE_STATUSES),
   /** True if the status is `passing` or `warning`. */
   healthy: s.flag,
+  /** Present, and false, only if the service is defined with `"fallback": false`. */
+  fallback: s.optional(s.flag),
+  /** Present, and true, only if the status is `failing` and a check of the service or its host has never passed. */
+  never_passed: s.optional(s.flag),
 });
 export type ServiceInstance = s.Infer<typeof SERVICE_INSTANCE>;
+
+/** True for a failing instance that is listed anyway if its service has no healthy instance. */
+export function isFallback({ status, fallback, never_passed }: ServiceInstance): boolean {
+  return status === 'failing' && fallback !== false && never_passed !== true;
+}
 
 /** A service of this member, with the service's current health. */
 export interface LocalService {
   readonly definition: ServiceDefinition;
   readonly health: ServiceHealth;
+  /** True if one of the service's own checks has never passed. */
+  readonly hasNeverPassed?: boolean;
 }
 
 /** This node's view of the service instances of all members. A member that is leaving or has left has no instances. */

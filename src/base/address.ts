@@ -117,6 +117,13 @@ function v6Bytes(text: string): Uint8Array | undefined {
   return out;
 }
 
+/** True for every spelling of `0.0.0.0` and `::`. */
+export function isWildcardIp(text: string): boolean {
+  const bytes = ipBytes(text);
+  const ip = bytes && ipText(bytes);
+  return ip === '0.0.0.0' || ip === '::';
+}
+
 /** Formats an address as `1.2.3.4:7946` or `[::1]:7946`. */
 export function hostPort(address: Address): string {
   return address.ip.includes(':') ? `[${address.ip}]:${address.port}` : `${address.ip}:${address.port}`;

@@ -1,6 +1,6 @@
 import * as s from '../api/schema.ts';
 import { definitionProblem, MAX_SERVICES, type ServiceDefinition } from '../api/services.ts';
-import { ipBytes, ipText } from '../base/address.ts';
+import { ipBytes, ipText, isWildcardIp } from '../base/address.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
@@ -24,7 +24,15 @@ export const NO_TAGS: readonly string[] = Object.freeze([]);
 
 const DOCUMENT = s.object({
   services: s.list(
-    s.object({ id: s.text, name: s.text, port: s.number, address: s.text, tags: s.texts, weight: s.number }),
+    s.object({
+      id: s.text,
+      name: s.text,
+      port: s.number,
+      address: s.text,
+      tags: s.texts,
+      weight: s.number,
+      fallback: s.optional(s.flag),
+    }),
   ),
 });
 
@@ -72,15 +80,25 @@ function listProblem(definitions: readonly ServiceDefinition[]): string | undefi
   return undefined;
 }
 
-function canonical({ id, name, port, address, tags, weight }: ServiceDefinition): ServiceDefinition {
+function canonical({
+  id,
+  name,
+  port,
+  address,
+  tags,
+  weight,
+  fallback,
+}: ServiceDefinition): ServiceDefinition {
   const ip = ipBytes(address);
   return {
     id,
     name: /[A-Z]/.test(name) ? name.toLowerCase() : name,
     port,
-    address: (ip && ipText(ip)) ?? address,
+    // A service that listens on all addresses is reached at the member's address.
+    address: isWildcardIp(address) ? '' : ((ip && ipText(ip)) ?? address),
     // Copy the array to save memory, because the parser's array has unused capacity.
     tags: tags.length === 0 ? NO_TAGS : tags.slice(),
     weight,
+    ...(fallback === false && { fallback }),
   };
 }

@@ -88,7 +88,16 @@ function positionOf(sorted: readonly ServiceInstance[], { node, id }: ServiceIns
   return low;
 }
 
-const COMPARED_FIELDS = ['status', 'name', 'address', 'port', 'weight', 'source'] as const;
+const COMPARED_FIELDS = [
+  'status',
+  'name',
+  'address',
+  'port',
+  'weight',
+  'source',
+  'fallback',
+  'never_passed',
+] as const;
 
 function isSame(a: ServiceInstance, b: ServiceInstance): boolean {
   return (

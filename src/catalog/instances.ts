@@ -1,4 +1,4 @@
-import { HEALTH_TAG, outOfService } from '../api/service.ts';
+import { HEALTH_TAG, NEVER_PASSED_TAG, outOfService } from '../api/service.ts';
 import {
   INSTANCE_STATUSES,
   type InstanceStatus,
@@ -8,12 +8,13 @@ import {
 import { ipText } from '../base/address.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { NO_TAGS } from './document.ts';
-import { healthAt } from './tag.ts';
+import { hasNeverPassedAt, healthAt } from './tag.ts';
 
 /** What a member announces about its services: the service definitions, and the encoded health of each service. */
 export interface Statement {
   readonly definitions: readonly ServiceDefinition[];
   readonly health: string;
+  readonly neverPassed?: string;
 }
 
 /** The statement of a member that defines no services. */
@@ -46,20 +47,48 @@ export function buildInstances(member: MemberInfo, statement: Statement): readon
   if (!isListed(member) || memberAddress === undefined) return NO_INSTANCES;
   const host = hostStatus(member);
   const instance = (
-    { id, name, address, port, tags, weight }: ServiceDefinition,
+    { id, name, address, port, tags, weight, fallback }: ServiceDefinition,
     source: ServiceInstance['source'],
     own: InstanceStatus,
+    hasNeverPassed = false,
   ): ServiceInstance => {
     const status = INSTANCE_STATUSES.indexOf(own) > INSTANCE_STATUSES.indexOf(host) ? own : host;
     const healthy = status === 'passing' || status === 'warning';
     const node = member.name;
-    return { id, name, node, address: address || memberAddress, port, tags, weight, source, status, healthy };
+    return {
+      id,
+      name,
+      node,
+      address: address || memberAddress,
+      port,
+      tags,
+      weight,
+      source,
+      status,
+      healthy,
+      ...fallbackFields(member, status, fallback, hasNeverPassed),
+    };
   };
-  const { definitions, health } = statement;
-  const instances = definitions.map((one, index) => instance(one, 'service', healthAt(health, index)));
+  const { definitions, health, neverPassed = '' } = statement;
+  const instances = definitions.map((one, index) =>
+    instance(one, 'service', healthAt(health, index), hasNeverPassedAt(neverPassed, index)),
+  );
   const role = roleDefinition(member, definitions);
   if (role === undefined) return instances;
   return [...instances, instance(role, 'role', 'passing')].sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+/** The optional fields that exclude an instance from the fallback to failing instances. */
+export function fallbackFields(
+  { tags }: MemberInfo,
+  status: InstanceStatus,
+  fallback: boolean | undefined,
+  hasNeverPassed: boolean,
+): Pick<ServiceInstance, 'fallback' | 'never_passed'> {
+  return {
+    ...(fallback === false && { fallback }),
+    ...(status === 'failing' && (hasNeverPassed || tags.has(NEVER_PASSED_TAG)) && { never_passed: true }),
+  };
 }
 
 function hostStatus(member: MemberInfo): InstanceStatus {

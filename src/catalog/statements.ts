@@ -57,7 +57,11 @@ export class Statements {
     if (announced === undefined) return NO_SERVICES;
     const document = this.document(announced.digest);
     if (document === undefined) return this.#announcers.get(member.name)?.statement;
-    return { definitions: document.definitions, health: announced.health };
+    return {
+      definitions: document.definitions,
+      health: announced.health,
+      neverPassed: announced.neverPassed,
+    };
   }
 
   /**
@@ -165,6 +169,7 @@ export class Statements {
     announcer.statement = document && {
       definitions: document.definitions,
       health: announcer.announced.health,
+      neverPassed: announcer.announced.neverPassed,
     };
   }
 

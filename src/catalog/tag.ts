@@ -2,18 +2,21 @@ import { type LocalService, SERVICE_HEALTHS, SERVICES_TAG, type ServiceHealth } 
 import type { MemberInfo } from '../events/event.ts';
 import type { ServiceDocument } from './document.ts';
 
-/** The value of the services tag, which is `DIGEST.HEALTH` (docs/protocol/services.md). */
+/** The value of the services tag, which is `DIGEST.HEALTH[.NEVER_PASSED]` (docs/protocol/services.md). */
 
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 /** One character holds six bits, and the health of a service takes two bits. */
 const SERVICES_PER_CHAR = 3;
-/** Matches the tag's value. Any fields after a second dot are reserved for later releases. */
-const TAG_VALUE = /^([\w-]{22})\.([\w-]{1,43})(?:\.|$)/;
+const FLAGS_PER_CHAR = 6;
+/** Matches the tag's value. Any further fields are reserved for later releases. */
+const TAG_VALUE = /^([\w-]{22})\.([\w-]{1,43})(?:\.([\w-]{1,22}))?(?:\.|$)/;
 
 export interface Announcement {
   readonly digest: string;
   /** The encoded health of each service, in the order of the document. */
   readonly health: string;
+  /** One bit for each service, which is set if a check of the service has never passed. Empty if no bit is set. */
+  readonly neverPassed: string;
 }
 
 /**
@@ -34,11 +37,30 @@ export function tagValue(
   return `${digest}.${health}`;
 }
 
+/** Encodes the optional last field of the tag. The result is empty if the checks of all services have passed before. */
+export function neverPassedField(
+  { definitions }: ServiceDocument,
+  services: readonly LocalService[],
+): string {
+  const ids = new Set(services.filter((one) => one.hasNeverPassed).map(({ definition }) => definition.id));
+  let field = '';
+  for (let at = 0; at < definitions.length; at += FLAGS_PER_CHAR) {
+    const group = definitions.slice(at, at + FLAGS_PER_CHAR);
+    field += BASE64URL[group.reduce((bits, { id }, bit) => bits | (Number(ids.has(id)) << bit), 0)];
+  }
+  return field.replace(/A+$/, '');
+}
+
+export function hasNeverPassedAt(field: string, index: number): boolean {
+  const char = field[Math.floor(index / FLAGS_PER_CHAR)] ?? 'A';
+  return ((BASE64URL.indexOf(char) >> (index % FLAGS_PER_CHAR)) & 1) === 1;
+}
+
 /** Reads a member's services tag. Returns undefined if the tag is missing or malformed. */
 export function announcementOf({ tags }: Pick<MemberInfo, 'tags'>): Announcement | undefined {
   const value = tags.get(SERVICES_TAG);
-  const [, digest, health] = (value === undefined ? null : TAG_VALUE.exec(value)) ?? [];
-  return digest === undefined || health === undefined ? undefined : { digest, health };
+  const [, digest, health, neverPassed = ''] = (value === undefined ? null : TAG_VALUE.exec(value)) ?? [];
+  return digest === undefined || health === undefined ? undefined : { digest, health, neverPassed };
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { CheckRecord } from '../api/checks.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
-import { HEALTH_TAG, VERDICTS, type Verdict } from '../api/service.ts';
+import { HEALTH_TAG, NEVER_PASSED_TAG, VERDICTS, type Verdict } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { StartupHost } from '../feature/host.ts';
@@ -18,6 +18,11 @@ const MAX_CLOCK_CORRECTION_MS = 60_000;
 
 const TAG_OWNER = "by the checks of this agent: see 'reeve checks'";
 
+interface SavedChecks {
+  readonly verdicts: ReadonlyMap<string, Verdict>;
+  readonly passed: readonly string[];
+}
+
 /**
  * The agent's checks. The checks are created before the node starts, so that the node's first announcement includes the
  * status of the checks. Probing begins when the node starts.
@@ -29,8 +34,11 @@ export class AgentChecks implements Feature<unknown> {
   readonly #checks: Checks;
   readonly #host: StartupHost<unknown>;
   /** Stores each check's last verdict, which the agent announces after a restart. */
-  readonly #store: Store<Map<string, Verdict>>;
+  readonly #store: Store<SavedChecks>;
   readonly #verdicts: Map<string, Verdict>;
+  /** The names of the checks that have had a verdict other than `failing` since the host booted. */
+  readonly #passed: Set<string>;
+  #specs: readonly CheckSpec[];
   #probe: Probe = async () => ({ verdict: 'failing', text: 'the agent is still starting', output: '' });
   #runs: Pick<RunHistory, 'note'> | undefined;
   #onChange: (() => void) | undefined;
@@ -46,15 +54,17 @@ export class AgentChecks implements Feature<unknown> {
       subject: 'the results of the checks',
       consequence: 'after a crash, this node would announce outdated results until its checks have run',
       ifUnreadable: 'The checks count as failing until they have run.',
-      parse: (json) => verdictsIn(json, clock),
+      parse: (json) => savedChecksIn(json, clock),
       current: () =>
         this.#verdicts.size === 0
           ? undefined
-          : { at: clock.wall(), verdicts: Object.fromEntries(this.#verdicts) },
+          : { at: clock.wall(), verdicts: Object.fromEntries(this.#verdicts), passed: [...this.#passed] },
     });
-    const before = this.#store.initial;
+    const before = this.#store.initial?.verdicts;
     const names = new Set(specs.map(({ name }) => name));
     this.#verdicts = new Map([...(before ?? [])].filter(([name]) => names.has(name)));
+    this.#passed = new Set(this.#store.initial?.passed.filter((name) => names.has(name)));
+    this.#specs = specs;
     let announcedHealth: string | undefined;
     this.#checks = new Checks(
       {
@@ -66,7 +76,7 @@ export class AgentChecks implements Feature<unknown> {
             // The health tag decides whether the services of this host receive traffic, so tag changes are not delayed.
             const isUrgent = kept.get(HEALTH_TAG) !== announcedHealth;
             announcedHealth = kept.get(HEALTH_TAG);
-            host.tags.keep(TAG_OWNER, kept, { isUrgent });
+            host.tags.keep(TAG_OWNER, kept, { isUrgent, preferred: this.#withNeverPassed(kept) });
           } catch (error) {
             host.log.write('ERR', 'agent', oneLine(messageOf(error)));
           }
@@ -102,7 +112,14 @@ export class AgentChecks implements Feature<unknown> {
   replace(specs: readonly CheckSpec[]): void {
     const names = new Set(specs.map(({ name }) => name));
     for (const name of this.#verdicts.keys()) if (!names.has(name)) this.#verdicts.delete(name);
+    for (const name of this.#passed) if (!names.has(name)) this.#passed.delete(name);
+    this.#specs = specs;
     this.#checks.replace(specs);
+  }
+
+  /** True if the check has passed or warned since the host booted. A changed check keeps its history. */
+  hasPassed(name: string): boolean {
+    return this.#passed.has(name);
   }
 
   /**
@@ -132,10 +149,20 @@ export class AgentChecks implements Feature<unknown> {
     return this.#checks.stop();
   }
 
+  #withNeverPassed(tags: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+    const hasNeverPassed = this.#specs.some(
+      ({ name, tag }) => tag?.name === HEALTH_TAG && !this.hasPassed(name),
+    );
+    return hasNeverPassed && tags.get(HEALTH_TAG) === 'failing'
+      ? new Map(tags).set(NEVER_PASSED_TAG, '1')
+      : tags;
+  }
+
   #changed(name: string, verdict: Verdict, text: string): void {
     const { log, history } = this.#host;
     const former = this.#verdicts.get(name);
     this.#verdicts.set(name, verdict);
+    if (verdict !== 'failing') this.#passed.add(name);
     if (verdict === former) return;
     void this.#store.save();
     const level = verdict === 'failing' ? 'WARN' : 'INFO';
@@ -148,15 +175,19 @@ export class AgentChecks implements Feature<unknown> {
  * Parses the saved verdicts. Verdicts from before the host's last boot are ignored, because the services have restarted
  * since then. So are verdicts from the future, whose age is unknown.
  */
-function verdictsIn(json: unknown, clock: Clock): Map<string, Verdict> | undefined {
-  const { at, verdicts } = (json ?? {}) as Readonly<Record<string, unknown>>;
+function savedChecksIn(json: unknown, clock: Clock): SavedChecks | undefined {
+  const { at, verdicts, passed } = (json ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number') return undefined;
   const ageMs = clock.wall() - at;
-  if (ageMs < -MAX_CLOCK_CORRECTION_MS || ageMs > clock.uptime()) return new Map();
-  return new Map(
+  if (ageMs < -MAX_CLOCK_CORRECTION_MS || ageMs > clock.uptime()) return { verdicts: new Map(), passed: [] };
+  const saved = new Map(
     Object.entries(verdicts ?? {}).flatMap(([name, text]): [string, Verdict][] => {
       const verdict = VERDICTS.find((one) => one === text);
       return verdict === undefined ? [] : [[name, verdict]];
     }),
   );
+  // Older releases do not save `passed`.
+  const passing = [...saved].flatMap(([name, verdict]) => (verdict === 'failing' ? [] : [name]));
+  const earlier = Array.isArray(passed) ? passed.filter((name) => typeof name === 'string') : [];
+  return { verdicts: saved, passed: [...passing, ...earlier] };
 }

@@ -140,6 +140,12 @@ export class AgentTags {
     });
   }
 
+  /** True if the preferred value of this tag is not announced, because the other tags leave no room for it. */
+  lacksRoomFor(name: string): boolean {
+    const value = this.current.get(name);
+    return [...this.#preferred.values()].some((tags) => tags.has(name) && tags.get(name) !== value);
+  }
+
   /** A dry run of `keep`. Throws `ERR_TAGS_SIZE` if the tags would exceed the size limit, and changes nothing. */
   checkKept(owner: TagOwner, tags: Tags): void {
     const kept = new Map(this.#kept).set(owner, tags);

@@ -1,7 +1,7 @@
 import { type LocalService, SERVICES_TAG } from '../api/services.ts';
 import { CodedError } from '../base/errors.ts';
 import { encodeDocument, type ServiceDocument } from '../catalog/document.ts';
-import { tagValue } from '../catalog/tag.ts';
+import { neverPassedField, tagValue } from '../catalog/tag.ts';
 import { type AgentTags, SERVICES_TAG_OWNER } from './agent-tags.ts';
 
 /**
@@ -38,7 +38,9 @@ export class LocalServices {
    */
   publish(services: readonly LocalService[]): void {
     const { document, tags } = this.#encode(services);
-    this.#tags.keep(SERVICES_TAG_OWNER, tags, { isUrgent: true });
+    const field = document && neverPassedField(document, services);
+    const preferred = field ? new Map([[SERVICES_TAG, `${tags.get(SERVICES_TAG)}.${field}`]]) : tags;
+    this.#tags.keep(SERVICES_TAG_OWNER, tags, { isUrgent: true, preferred });
     this.#document = document;
     this.#serve?.(document);
   }

@@ -1,7 +1,7 @@
 import { uptime } from 'node:os';
 import { type RunRecord, shownHandler } from '../api/handlers.ts';
 import type { HistoryEntry } from '../api/history.ts';
-import type { Verdict } from '../api/service.ts';
+import { HEALTH_TAG, NEVER_PASSED_TAG, type Verdict } from '../api/service.ts';
 import { SERVICES_TAG, type ServiceCatalog } from '../api/services.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
@@ -210,6 +210,8 @@ export class HistoryRecorder {
       case 'update': {
         const { before } = finding;
         const names = new Set([...before.tags.keys(), ...member.tags.keys()]);
+        // This tag only qualifies the health tag, so a change of both is recorded as a change of health.
+        if (before.tags.get(HEALTH_TAG) !== member.tags.get(HEALTH_TAG)) names.delete(NEVER_PASSED_TAG);
         const changed = [...names].filter((tag) => before.tags.get(tag) !== member.tags.get(tag)).sort();
         const hasMoved = before.port !== member.port || before.addr.join() !== member.addr.join();
         this.#add({

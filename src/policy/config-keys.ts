@@ -46,7 +46,7 @@ const GUARD_FIELDS = {
   trust_checks: {
     type: 'bool',
     default: false,
-    doc: 'Members that are removed because of a failing check do not count towards `max_removed`. If all members fail their checks, they all stay listed. Requires `members.service: "in"`. `trust_checks` is always on if `members.provides` is set.',
+    doc: 'Members that are removed because of a failing check do not count towards `max_removed`. If all members fail their checks, those that have passed before stay listed. Requires `members.service: "in"`. `trust_checks` is always on if `members.provides` is set.',
   },
   min_members: {
     type: 'int',

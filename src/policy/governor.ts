@@ -290,7 +290,7 @@ export class Governor {
       cluster: this.#cluster,
       size: this.#view.members.length,
       failing: this.#builder.failing,
-      hasContent: this.#hasContent,
+      hasContent: this.#hasContent && !this.#builder.mayBeEmpty,
       appliedSize: this.#baseline.nodes.length,
       removedNow: removed.length,
       suspected,

@@ -34,6 +34,8 @@ export class ViewBuilder {
   damped: ReadonlySet<string> = new Set();
   /** The number of entries that are left out of the view because their checks fail. */
   failing = 0;
+  /** See `Selection.mayBeEmpty`. */
+  mayBeEmpty = false;
   readonly #baseline: Baseline;
   readonly #flaps = new FlapDamping();
   readonly #catalogWait = new CatalogWait();
@@ -53,8 +55,14 @@ export class ViewBuilder {
 
   build(now: Millis, facts: ClusterFacts, options: GovernorOptions, mode: BuildMode): BuiltView {
     const { filter, guards, wait, self } = options;
-    const { members, failing, excused, ...rest } = select(facts.members, filter, self, facts.services);
+    const { members, failing, mayBeEmpty, excused, ...rest } = select(
+      facts.members,
+      filter,
+      self,
+      facts.services,
+    );
     this.failing = failing;
+    this.mayBeEmpty = mayBeEmpty;
     this.#excused = excused;
     this.damped = guards.flap
       ? this.#flaps.observe(now, new Map(members.map(placeOf)), guards.flap)

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import type { LeftOut } from '../api/renderers.ts';
-import { MAINT_TAG, outOfService } from '../api/service.ts';
-import type { ServiceCatalog, ServiceInstance } from '../api/services.ts';
+import { MAINT_TAG, NEVER_PASSED_TAG, outOfService } from '../api/service.ts';
+import { isFallback, type ServiceCatalog, type ServiceInstance } from '../api/services.ts';
 import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { byName, compareText } from '../base/text.ts';
@@ -130,6 +130,8 @@ function matching(field: string, text: string): (value: string) => boolean {
 export interface Selection extends Required<Omit<View, 'generation' | 'settings'>> {
   /** The number of entries that are left out because their checks fail. */
   readonly failing: number;
+  /** True if a failing instance has `"fallback": false`. The guards then accept an empty view, which removes it. */
+  readonly mayBeEmpty: boolean;
   /**
    * The members that have taken themselves or one of their instances out of service. The guards do not count the
    * removal of these members.
@@ -161,20 +163,21 @@ export function select(
       refusal: filter.refuse?.(entry),
     }));
   const valid = candidates.filter(({ refusal }) => refusal === undefined);
-  const servicesWith = (state: Unfit): Set<string> =>
-    new Set(valid.filter(({ unfit }) => unfit === state).map(({ service }) => service));
-  const healthy = servicesWith(undefined);
+  const healthy = new Set(valid.filter(({ unfit }) => unfit === undefined).map(({ service }) => service));
+  const failingEntries = valid.filter(({ unfit }) => unfit === 'failing');
   // If every instance of a service fails, a broken check is more likely than an outage of the whole service.
-  const allFailing = new Set(
-    filter.keepsAllFailing === true ? [...servicesWith('failing')].filter((name) => !healthy.has(name)) : [],
+  const fallbacks = failingEntries.filter(
+    ({ entry, service }) => filter.keepsAllFailing === true && !healthy.has(service) && mayFallBackTo(entry),
   );
+  const allFailing = new Set(fallbacks.map(({ service }) => service));
   const members: ViewEntry[] = [];
   const leftOut: LeftOut[] = [];
   const excused = new Set<string>();
   const placeholders = new Map<string, ViewEntry>();
   let failing = 0;
   for (const { entry, service, unfit: reported, refusal } of candidates) {
-    const unfit = reported === 'failing' && allFailing.has(service) ? undefined : reported;
+    const unfit =
+      reported === 'failing' && allFailing.has(service) && mayFallBackTo(entry) ? undefined : reported;
     if (unfit === 'maintenance' || (unfit === 'failing' && filter.trustsChecks === true))
       excused.add(nodeOf(entry));
     if (unfit === 'failing') failing += 1;
@@ -188,6 +191,7 @@ export function select(
     members: members.sort(byName),
     leftOut,
     failing,
+    mayBeEmpty: failingEntries.some(({ entry }) => entry.instance?.fallback === false),
     excused,
     placeholders: [...placeholders.values()].map((entry) => ({ ...entry, isPlaceholder: true })),
     warnings: [...allFailing].sort(compareText).map(allFailingText),
@@ -213,6 +217,10 @@ function unfitness(entry: ViewEntry): Unfit {
   if (status === undefined) return outOfService(entry);
   if (status === 'failed') return 'gone';
   return status === 'maintenance' || status === 'failing' ? status : undefined;
+}
+
+function mayFallBackTo({ instance, tags }: ViewEntry): boolean {
+  return instance === undefined ? !tags.has(NEVER_PASSED_TAG) : isFallback(instance);
 }
 
 function outOfServiceText(why: Unfit, { tags }: MemberInfo): string | undefined {

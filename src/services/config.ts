@@ -27,7 +27,7 @@ const SERVICE_FIELDS = {
   address: {
     type: 'string',
     defaultText: "this member's address",
-    doc: 'The IPv4 or IPv6 address of the service.',
+    doc: "The IPv4 or IPv6 address of the service. `0.0.0.0` and `::` mean this member's address.",
   },
   tags: { type: 'strings', doc: 'Labels that select a subset of the instances, such as `blue`.' },
   weight: {
@@ -40,6 +40,11 @@ const SERVICE_FIELDS = {
   checks: {
     type: 'strings',
     doc: 'Names of the checks that belong to this service. By default, such a check affects only its services, and not the health of the host.',
+  },
+  fallback: {
+    type: 'bool',
+    default: true,
+    doc: 'If no instance is healthy, list this instance while it fails, provided that its checks have passed before. Set to `false` for a primary.',
   },
 } as const satisfies BlockFields;
 
@@ -99,8 +104,19 @@ export function withServicesTag(
 }
 
 function specOf(id: string, block: Block): ServiceSpec {
-  const { name = id, port = 0, address = '', tags = [], weight, checks = [] } = stated(SERVICE_FIELDS, block);
-  return { definition: { id, name, port, address, tags, weight }, checks: [...new Set(checks)] };
+  const {
+    name = id,
+    port = 0,
+    address = '',
+    tags = [],
+    weight,
+    fallback,
+    checks = [],
+  } = stated(SERVICE_FIELDS, block);
+  return {
+    definition: { id, name, port, address, tags, weight, ...(!fallback && { fallback }) },
+    checks: [...new Set(checks)],
+  };
 }
 
 /**

@@ -21,7 +21,8 @@ const MAX_BODY_WAIT_MS = 250;
 const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 const UNTRUSTED_ISSUER = /SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/;
 
-export type HttpSpec = Pick<CheckSpec, 'timeoutMs' | 'warning'> & HttpOptions;
+export type HttpSpec = Pick<CheckSpec, 'timeoutMs' | 'warning'> &
+  HttpOptions & { readonly memberIp?: string | undefined };
 
 /** Passes if the final status is from 200 to 399. The timeout covers all redirects together. */
 export function httpProbe(spec: HttpSpec, trust: TrustStore, until: AbortSignal): Promise<CheckResult> {
@@ -53,7 +54,7 @@ export function httpProbe(spec: HttpSpec, trust: TrustStore, until: AbortSignal)
 function open({ url }: Request, spec: HttpSpec, trust: TrustStore): Socket {
   const isTls = url.protocol === 'https:';
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  const options = connectOptions(host, Number(url.port || (isTls ? 443 : 80)), spec.timeoutMs);
+  const options = connectOptions(host, Number(url.port || (isTls ? 443 : 80)), spec.timeoutMs, spec.memberIp);
   if (!isTls) return connect(options);
   const name = (spec.tlsServerName ?? host).replace(/\.$/, '');
   return connectTls({

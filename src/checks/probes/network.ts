@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns';
-import { connect, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
+import { connect, isIP, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
 import type { CheckResult } from '../../api/checks.ts';
+import { isWildcardIp } from '../../base/address.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import { systemText } from '../../system/errors.ts';
 import { repeat, startTimeout } from '../../system/timers.ts';
@@ -18,10 +19,14 @@ const LOOPBACK = [
 const resolveName = withLoopback(shared(lookup));
 
 /** Passes if `host:port` accepts a connection. */
-export function tcpProbe({ target, timeoutMs }: CheckSpec, until: AbortSignal): Promise<CheckResult> {
+export function tcpProbe(
+  { target, timeoutMs }: CheckSpec,
+  until: AbortSignal,
+  memberIp?: string,
+): Promise<CheckResult> {
   const { host, port } = splitHostPort(target);
   return withTimeout(timeoutMs, until, (signal) => {
-    const socket = connect(connectOptions(host, readPort(port), timeoutMs));
+    const socket = connect(connectOptions(host, readPort(port), timeoutMs, memberIp));
     return new Promise<CheckResult>((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason), { once: true });
       socket.once('connect', () =>
@@ -32,16 +37,32 @@ export function tcpProbe({ target, timeoutMs }: CheckSpec, until: AbortSignal): 
   });
 }
 
-/** Returns socket options that make Node.js try each IP address of `host` in turn. */
-export function connectOptions(host: string, port: number, timeoutMs: number): TcpNetConnectOpts {
+/**
+ * Returns socket options that make Node.js try each IP address of `host` in turn. A wildcard address means `memberIp`.
+ * The wildcard itself, which reaches loopback, is tried next, because a member behind NAT may not reach its own address.
+ */
+export function connectOptions(
+  host: string,
+  port: number,
+  timeoutMs: number,
+  memberIp?: string,
+): TcpNetConnectOpts {
+  const addresses = memberIp !== undefined && isWildcardIp(host) ? [memberIp, host] : undefined;
   return {
     host,
     port,
     lookup: resolveName,
+    // Node.js calls `lookup` only for a name.
+    ...(addresses && { host: 'localhost', lookup: resolveTo(addresses) }),
     autoSelectFamily: true,
     // Node.js abandons an address after this timeout. The default timeout, 250 ms, is too short for a distant server.
     autoSelectFamilyAttemptTimeout: Math.round(Math.min(Math.max(250, timeoutMs / 3), 2_000)),
   };
+}
+
+function resolveTo(addresses: readonly string[]): LookupFunction {
+  const found = addresses.map((address) => ({ address, family: isIP(address) }));
+  return (_host, _options, done) => queueMicrotask(() => done(null, found));
 }
 
 /** While a probe runs, the agent measures the delay of a timer with this interval. */

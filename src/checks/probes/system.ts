@@ -24,10 +24,11 @@ export function systemProbe(parts: SystemProbeParts): Probe {
   const trust = new TrustStore(parts.env);
   return async (spec, until) => {
     try {
-      if (spec.http !== undefined) return await httpProbe({ ...spec, ...spec.http }, trust, until);
+      const memberIp = ipText(parts.self().addr);
+      if (spec.http !== undefined) return await httpProbe({ ...spec, ...spec.http, memberIp }, trust, until);
       switch (spec.kind) {
         case 'tcp':
-          return await tcpProbe(spec, until);
+          return await tcpProbe(spec, until, memberIp);
         case 'unit':
           return await unitProbe(spec, commandEnvironment(parts.env), until);
         default:

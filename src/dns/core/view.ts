@@ -1,4 +1,4 @@
-import type { ServiceInstance } from '../../api/services.ts';
+import { isFallback, type ServiceInstance } from '../../api/services.ts';
 
 /** What the DNS zone needs to know about the cluster. */
 
@@ -25,10 +25,10 @@ export interface ClusterView {
 
 /**
  * Selects the instances that DNS lists for a service. Normally these are the healthy instances. If no instance is
- * healthy, the instances with the status `failing` are selected, because a broken check is more likely than an outage
- * of every instance.
+ * healthy, the failing instances that `isFallback` accepts are selected, because a broken check is more likely than an
+ * outage of every instance.
  */
 export function listedInstances(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
   const healthy = instances.filter((instance) => instance.healthy);
-  return healthy.length > 0 ? healthy : instances.filter(({ status }) => status === 'failing');
+  return healthy.length > 0 ? healthy : instances.filter(isFallback);
 }

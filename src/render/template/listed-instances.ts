@@ -1,9 +1,9 @@
 import * as s from '../../api/schema.ts';
 import { outOfService } from '../../api/service.ts';
 import { INSTANCE_STATUSES, type ServiceInstance } from '../../api/services.ts';
-import { ipText } from '../../base/address.ts';
+import { ipText, isWildcardIp } from '../../base/address.ts';
 import type { CodedError } from '../../base/errors.ts';
-import { buildInstances, isListed, NO_SERVICES } from '../../catalog/instances.ts';
+import { buildInstances, fallbackFields, isListed, NO_SERVICES } from '../../catalog/instances.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { InstanceSource } from '../../policy/view.ts';
 
@@ -20,6 +20,8 @@ const LISTED_INSTANCE = s.object({
   weight: s.optional(s.count),
   source: s.optional(s.oneOf(['service', 'role'])),
   status: s.optional(s.oneOf(INSTANCE_STATUSES)),
+  fallback: s.optional(s.flag),
+  never_passed: s.optional(s.flag),
 });
 type ListedInstance = s.Infer<typeof LISTED_INSTANCE>;
 
@@ -58,7 +60,8 @@ function instanceOf(member: MemberInfo, listed: ListedInstance): ServiceInstance
   const reason = outOfService(member) ?? 'passing';
   const host = reason === 'gone' ? 'failed' : reason;
   const status = INSTANCE_STATUSES.indexOf(own) > INSTANCE_STATUSES.indexOf(host) ? own : host;
-  const address = listed.address || (ipText(member.addr) ?? '');
+  const address =
+    listed.address && !isWildcardIp(listed.address) ? listed.address : (ipText(member.addr) ?? '');
   const healthy = status === 'passing' || status === 'warning';
   return {
     id: listed.id ?? name,
@@ -71,5 +74,6 @@ function instanceOf(member: MemberInfo, listed: ListedInstance): ServiceInstance
     source: 'service',
     status,
     healthy,
+    ...fallbackFields(member, status, listed.fallback, listed.never_passed === true),
   };
 }

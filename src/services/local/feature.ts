@@ -9,7 +9,8 @@ import {
 } from '../../api/local-services.ts';
 import { type MaintRecord, unsavedMaintNotes } from '../../api/maintenance.ts';
 import type { OperationHandlers } from '../../api/operations.ts';
-import type { LocalService } from '../../api/services.ts';
+import { NEVER_PASSED_TAG } from '../../api/service.ts';
+import { type LocalService, SERVICES_TAG } from '../../api/services.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { CheckConfig } from '../../checks/config.ts';
 import { AgentChecks } from '../../checks/feature.ts';
@@ -22,7 +23,7 @@ import { answerMaintQuery } from '../../maintenance/feature.ts';
 import type { Cancel } from '../../platform/clock.ts';
 import { MAX_EXPIRY_WAIT_MS } from '../../platform/expiry.ts';
 import { withServicesTag } from '../config.ts';
-import { checkProblem, serviceProblems, worstCheck } from './health.ts';
+import { checkProblem, NO_ROOM_PROBLEM, serviceProblems, worstCheck } from './health.ts';
 import { type ConfiguredServices, expiryOf, ServiceRegistry } from './registry.ts';
 import { assignCheck, type ServiceSpec } from './spec.ts';
 import { ServiceStore } from './store.ts';
@@ -128,6 +129,8 @@ export class HostServices implements Feature<ServicesConfig> {
     );
     const ids = new Set(failing.map(({ definition }) => definition.id));
     const problems = this.#list().flatMap((service) => serviceProblems(service, ids.has(service.id)));
+    if ([SERVICES_TAG, NEVER_PASSED_TAG].some((name) => this.#host.tags.lacksRoomFor(name)))
+      problems.push(NO_ROOM_PROBLEM);
     if (this.#publishError === undefined) return problems;
     const text = `the other members have outdated information about the services of this host: ${this.#publishError}`;
     const next = 'make the tags of this node smaller, and then reload the agent';
@@ -145,7 +148,8 @@ export class HostServices implements Feature<ServicesConfig> {
     const previousCheck = ownCheck();
     const result = this.#registry.register(request, (services) => {
       const { protocol } = this.#host.config().values;
-      withServicesTag(services, this.#host.tags.current, protocol);
+      const tags = [...this.#host.tags.current].filter(([name]) => name !== NEVER_PASSED_TAG);
+      withServicesTag(services, new Map(tags), protocol);
     });
     if (result.outcome === 'renewed') {
       if (result.expires !== undefined) this.#store.saveSoon();
@@ -243,6 +247,7 @@ export class HostServices implements Feature<ServicesConfig> {
       health: this.#registry.maintenanceOf(service.definition.id)
         ? 'maintenance'
         : worstCheck(service, verdicts).verdict,
+      hasNeverPassed: !service.checks.every((name) => this.checks.hasPassed(name)),
     }));
   }
 

@@ -6,6 +6,13 @@ import type { ServiceSpec } from './spec.ts';
 
 /** Derives the health of this host's services from their checks. */
 
+export const NO_ROOM_PROBLEM: HealthProblem = {
+  what: 'service',
+  severity: 'warning',
+  text: 'the tags have no room to announce that a check has never passed, so DNS and renderers may fall back to this host',
+  next: 'make the tags of this node smaller',
+};
+
 type Verdicts = ReadonlyMap<string, Verdict | undefined>;
 
 /**

@@ -23,7 +23,15 @@ export interface RegisteredService extends ServiceSpec {
 /** @throws CodedError `ERR_SERVICE` or `ERR_CHECK` */
 export function registeredService(request: RegisterRequest): RegisteredService {
   const { name, id = name, port, address = '', tags = [], weight = DEFAULT_WEIGHT, checks = [] } = request;
-  const definition = { id, name, port, address, tags, weight };
+  const definition = {
+    id,
+    name,
+    port,
+    address,
+    tags,
+    weight,
+    ...(request.noFallback === true && { fallback: false }),
+  };
   // The name is validated first, because the ID is often only a copy of the name.
   const problem =
     definitionProblem({ ...definition, id: 'id' }) ?? definitionProblem(definition) ?? optionProblem(request);

@@ -1,6 +1,7 @@
 import type { HealthProblem, MemberRecord } from '../../api/health.ts';
 import type { HistoryEntry } from '../../api/history.ts';
 import { JOBS_TAG } from '../../api/jobs.ts';
+import { NEVER_PASSED_TAG } from '../../api/service.ts';
 import { isInternalTag, SERVICES_TAG, type ServiceRecord } from '../../api/services.ts';
 import { describeServiceChange, serviceStatusOf } from './service-status.ts';
 import { failingByMember } from './services.ts';
@@ -123,6 +124,7 @@ function serviceProblems(services: readonly ServiceRecord[], failingHosts: reado
 function changedNames(changed: readonly string[]): string[] {
   const names = new Map([
     [SERVICES_TAG, 'its services'],
+    [NEVER_PASSED_TAG, 'its checks'],
     [JOBS_TAG, 'its jobs'],
   ]);
   const nameOf = (tag: string): string => names.get(tag) ?? 'its duties';

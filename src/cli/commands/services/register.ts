@@ -28,7 +28,8 @@ export const command = defineCommand({
     address: {
       type: 'string',
       value: 'ip',
-      describe: "The IP address of the service. Default: this member's address.",
+      describe:
+        "The IP address of the service. Default: this member's address, which 0.0.0.0 and :: also mean.",
     },
     tag: { type: 'array', value: 'tag', describe: 'A tag of the instance. The flag may be repeated.' },
     weight: {
@@ -37,6 +38,12 @@ export const command = defineCommand({
       range: COUNT,
       default: 1,
       describe: 'The share of traffic, relative to the other instances. Default: 1.',
+    },
+    fallback: {
+      type: 'boolean',
+      default: true,
+      describe:
+        'With -fallback=false, the instance is not listed while it fails, even if no instance is healthy. Use this for a primary.',
     },
     check: {
       type: 'array',
@@ -84,6 +91,7 @@ export const command = defineCommand({
       address,
       tags: tag,
       weight,
+      ...(!flags.fallback && { noFallback: true }),
       checks: check,
       checkHttp,
       checkTcp,
