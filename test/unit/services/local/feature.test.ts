@@ -99,7 +99,7 @@ describe('the services key', () => {
     [{ services: manyServices(129) }, /129 services, but the limit is 128/],
     [{ services: manyServices(1), tags: { big: 'x'.repeat(480) } }, /no room for the tag 'reeve.services'/],
     [{ services: manyServices(1), protocol: 2 }, /protocol 2/],
-    [{ checks: { up: { ...UP, tag: 'reeve.services' } } }, /reserved/],
+    [{ checks: { up: { ...UP, tag: 'maint' } } }, /reserved/],
   ])('rejects invalid configuration %#', async (config, message) => {
     await expect(configOf(config)).rejects.toThrow(message);
   });
