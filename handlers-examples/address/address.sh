@@ -1,9 +1,16 @@
 #!/bin/sh
 # Keeps a virtual IP on this host while it owns a duty. Usage: address.sh 192.0.2.10/32 eth0
 # Use it as both the `command` and the `verify` of the duty (docs/duties.md). It is idempotent.
-set -eu
+set -euf
 address=$1 device=$2
 vip=${address%/*}
+case $vip in *:*) family=-6 bits=128 ;; *) family=-4 bits=32 ;; esac
+case $address in */*) prefix=${address#*/} ;; *) prefix=$bits ;; esac
+# This metric marks the address and the route that the script owns. It is high, so that the host's routes take precedence.
+# It ends with the last part of the address, so that each virtual IP in a subnet has its own route.
+metric=$((1900000000 + 0x0${vip##*[.:]}))
+newline='
+'
 
 # Prints the interface's flags and the address, or nothing if the interface does not have the address.
 show() { ip address show dev "$device" to "$vip"; }
@@ -20,8 +27,34 @@ require_link() {
   esac
 }
 
-# Adds the address, or renews its lifetime. Any arguments are passed to `ip`.
+# True if the address in `$state` is the virtual IP, and not an address that the host needs for itself. Without the
+# metric, it must look like an additional address that an operator or an older version of this script has added.
+is_virtual() {
+  case $state in
+    *" metric $metric "*) return 0 ;;
+    *"/$prefix "*) ;;
+    *) return 1 ;;
+  esac
+  case $state in *' secondary '* | *' dadfailed '* | *' nodad '*'preferred_lft 0sec'* | *'valid_lft '?sec*) return 0 ;; esac
+  [ "$prefix" = "$bits" ] || return 1
+  case $(ip "$family" -o address show dev "$device" scope global) in *"$newline"*) ;; *) return 1 ;; esac
+}
+
+# Deletes the virtual IP with the given prefix length. An address that has just expired is not an error.
+delete() {
+  error=$(ip address del "$vip/$1" dev "$device" 2>&1) || [ -z "$(show)" ] || fail "Cannot remove $vip: $error"
+}
+
+# Adds the address, or renews its lifetime. The address never gets the subnet's prefix. With that prefix, an IPv6 address
+# would pass its lifetime on to the host's route. An IPv4 address could become the subnet's primary address, which is
+# the source of outgoing traffic, and whose removal also removes the host's address and routes.
 assign() {
+  case $state in
+    # `ip address replace` neither repairs an address that failed duplicate address detection, nor changes a prefix.
+    *' dadfailed '*) delete "$prefix" ;;
+    *"/$bits "*) ;;
+    *"/$prefix "*) delete "$prefix" ;;
+  esac
   lifetime=forever
   if [ -n "${REEVE_DUTY_LEASE_MS:-}" ]; then
     # The kernel counts whole seconds. A lifetime of one second could expire between two renewals on a busy host.
@@ -31,23 +64,48 @@ assign() {
   case $vip in
     # Duplicate address detection takes a second, and disables the address if the previous owner still has it.
     # With a preferred lifetime of 0, the kernel does not choose the address as the source of outgoing traffic.
-    *:*) set -- "$@" nodad preferred_lft 0 ;;
-    *) set -- "$@" preferred_lft "$lifetime" ;;
+    *:*) set -- nodad noprefixroute preferred_lft 0 ;;
+    *) set -- preferred_lft "$lifetime" ;;
   esac
-  ip address replace "$address" dev "$device" "$@" valid_lft "$lifetime"
+  ip address replace "$vip/$bits" dev "$device" metric "$metric" "$@" valid_lft "$lifetime"
 }
 
-# Removes the address before it checks anything, because the next owner is waiting. A missing address is not an error.
-remove() {
-  error=$(ip address del "$address" dev "$device" 2>&1) || [ -z "$(show)" ] || fail "Cannot remove $vip: $error"
-}
+# Prints the subnet of the virtual IP. The kernel clears the host bits of an IPv6 route, but not of an IPv4 route.
+subnet() (
+  [ "$family" = -4 ] || { echo "$address" && exit; }
+  IFS=.
+  set -- $vip
+  net=$((($1 << 24 | $2 << 16 | $3 << 8 | $4) >> (32 - prefix) << (32 - prefix)))
+  echo "$((net >> 24)).$((net >> 16 & 255)).$((net >> 8 & 255)).$((net & 255))/$prefix"
+)
 
-# True if the IPv4 prefix is a part of a larger subnet of the interface. A route for that prefix would take precedence
-# over the subnet's route, and make the virtual IP the source of outgoing traffic.
-is_inside_subnet() {
-  case $address in *:* | */32 | */0) return 1 ;; */*) ;; *) return 1 ;; esac
-  [ -n "$(ip route show to match "$vip/$((${address#*/} - 1))" dev "$device" scope link)" ]
-}
+has_subnet() { [ "$prefix" != "$bits" ] && [ "$prefix" != 0 ]; }
+
+delete_route() { ip "$family" route del "$(subnet)" dev "$device" metric "$metric" 2>/dev/null || true; }
+
+# Keeps a route to the virtual IP's subnet, unless the interface is already in a subnet that contains the virtual IP.
+update_route() (
+  has_subnet || exit 0
+  IFS=$newline is_on_link=false has_route=false
+  for route in $(ip "$family" route show table all to match "$vip" dev "$device"); do
+    case "$route " in
+      *" metric $metric "*) has_route=true ;;
+      *' metric 19000'?????' '* | *' via '* | *' expires -'*) ;;
+      *) case ${route%% *} in */*) is_on_link=true ;; esac ;;
+    esac
+  done
+  if $is_on_link; then
+    if $has_route; then delete_route; fi
+    exit
+  fi
+  # The route must not outlive the address. The kernel removes an IPv4 route together with its source address.
+  case $family$lifetime in
+    -4*) set -- src "$vip" ;;
+    -6forever) set -- ;;
+    *) set -- expires "$lifetime" ;;
+  esac
+  ip "$family" route replace "$(subnet)" dev "$device" metric "$metric" "$@"
+)
 
 # Sends a gratuitous ARP request (RFC 5227) or an unsolicited neighbour advertisement (RFC 4861, section 7.2.6).
 # Neither iproute2 nor the kernel sends them when an address is added in this way. Perl is tried first, because every
@@ -108,11 +166,13 @@ repeat_announcement() {
 
 case $SERF_EVENT in
   duty-acquired)
-    # `ip address replace` does not repair an address that failed duplicate address detection.
-    case $vip in *:*) case $(show) in *' dadfailed '*) remove ;; esac ;; esac
-    if is_inside_subnet; then assign noprefixroute; else assign; fi
+    state=$(show)
+    [ -z "$state" ] || is_virtual ||
+      fail "$vip is this host's own address on $device, so it cannot be a virtual IP. Choose an unused address, or remove it from $device."
+    assign
     link=$(ip -o link show dev "$device")
     require_link "$link"
+    update_route
     if announce; then
       repeat_announcement &
     else
@@ -126,6 +186,14 @@ case $SERF_EVENT in
     [ -n "$state" ] || fail "$vip is missing from $device."
     assign
     require_link "$state"
+    update_route
     ;;
-  duty-lost) remove ;;
+  duty-lost)
+    # The interface may no longer exist.
+    state=$(show 2>/dev/null) || true
+    if is_virtual; then
+      case $state in *"/$bits "*) delete "$bits" ;; *) delete "$prefix" ;; esac
+    fi
+    if has_subnet; then delete_route; fi
+    ;;
 esac

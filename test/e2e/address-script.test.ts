@@ -101,6 +101,86 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
     },
   );
 
+  /** The host's addresses and routes, without link-local addresses and the remaining lifetimes, which both change. */
+  const network = (): readonly string[] =>
+    net
+      .shell('lb', 'ip -o address show scope global; ip -4 route; ip -6 route')
+      .replace(/\b\d{4,}sec/g, 'long')
+      .split('\n')
+      .filter((line) => !line.startsWith('fe80:'));
+  const sourceFor = (ip: string) => /src (\S+)/.exec(net.shell('lb', `ip route get ${ip}`))?.[1];
+
+  it.each([`${V4}/24`, `${V4}/25`, `${V4}/16`, `${V6}/64`, `${V6}/112`, `${V6}/128`])(
+    "leaves the host's addresses and routes unchanged while it holds and releases %s",
+    (address) => {
+      const lifetime = 'valid_lft 86400 preferred_lft 86400';
+      net.shell(
+        'lb',
+        `ip address del fd78::1/64 dev eth0; ip address add fd78::1/64 dev eth0 nodad ${lifetime}`,
+      );
+      const before = network();
+      for (const event of ['acquired', 'verify'])
+        expect(run(event, address, { leaseMs: '10000' })).toEqual(OK);
+      expect(network().filter((line) => !/^\d+: .*100\//.test(line))).toEqual(before);
+      expect(run('lost', address)).toEqual(OK);
+      expect(network()).toEqual(before);
+    },
+  );
+
+  it("does not become the primary address if the host's address arrives later", () => {
+    net.shell('lb', 'echo 0 | tee /proc/sys/net/ipv4/conf/*/promote_secondaries');
+    const before = network();
+    net.shell('lb', 'ip -4 address flush dev eth0');
+    expect(run('acquired', `${V4}/24`)).toEqual(OK);
+    net.shell('lb', 'ip address add 10.78.0.1/24 dev eth0');
+    expect(sourceFor('10.78.0.2')).toBe('10.78.0.1');
+    expect(run('lost', `${V4}/24`)).toEqual(OK);
+    expect(network()).toEqual(before);
+  });
+
+  it.each([
+    ['10.79.1.100/23', '10.79.0.2'],
+    ['fd79::100/64', 'fd79::2'],
+  ])('has a route to the subnet of %s only while it holds the address', async (address, peer) => {
+    const before = network();
+    const hasRoute = () => net.shell('lb', `ip route get ${peer} 2>&1 || true`).includes('dev eth0');
+    for (const event of ['acquired', 'verify']) expect(run(event, address)).toEqual(OK);
+    expect(hasRoute()).toBe(true);
+    expect(run('lost', address)).toEqual(OK);
+    expect(network()).toEqual(before);
+    expect(run('acquired', address)).toEqual(OK);
+    expect(run('verify', address, { leaseMs: '1000' })).toEqual(OK);
+    // The kernel may keep using an expired IPv6 route until its next garbage collection.
+    if (address.includes(':')) expect(net.shell('lb', 'ip -6 route show fd79::/64')).toContain('expires');
+    else await waitFor('the route to expire', () => !hasRoute());
+  });
+
+  it.each(['10.78.0.1/24', '10.78.0.1/32', 'fd78::1/64', 'fd78::1/128'])(
+    "neither takes over nor removes the host's own address %s",
+    (address) => {
+      const before = network();
+      expect(run('acquired', address, { leaseMs: '2000' })).toEqual({
+        status: 1,
+        stderr: expect.stringContaining("this host's own address"),
+      });
+      expect(run('lost', address)).toEqual(OK);
+      expect(network()).toEqual(before);
+    },
+  );
+
+  it.each([
+    [`${V4}/24`, ''],
+    [`${V4}/32`, ''],
+    [`${V6}/64`, 'nodad preferred_lft 0'],
+  ])('renews and removes %s that an older script has added', (address, flags) => {
+    const before = network();
+    for (const events of [['lost'], ['verify', 'lost'], ['acquired', 'lost']]) {
+      net.shell('lb', `ip address add ${address} dev eth0 ${flags}`);
+      for (const event of events) expect(run(event, address)).toEqual(OK);
+      expect(network()).toEqual(before);
+    }
+  });
+
   it('repeats the announcement after the run has ended', async () => {
     expect(run('acquired', `${V4}/32`)).toEqual(OK);
     net.shell('client', `ip neighbour add ${V4} dev eth0 lladdr ${STALE_MAC} nud reachable`);
