@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { hostname, networkInterfaces } from 'node:os';
+import { hostname } from 'node:os';
 import type { ProgramUser } from '../../process/spec.ts';
+import { addressesOf } from '../../runtime/network/interfaces.ts';
 import { resolveHost } from '../../runtime/network/resolve.ts';
 import type { Lookup } from './validate/address.ts';
 
@@ -21,8 +22,8 @@ export interface ConfigHost {
 export const systemHost: ConfigHost = {
   hostName: hostname,
   interfaceAddresses: (name) => {
-    const found = networkInterfaces()[name];
-    if (found !== undefined) return found.map((entry) => entry.address);
+    const found = addressesOf(name);
+    if (found !== undefined) return found;
     // Node.js does not list interfaces that have no address, so check sysfs.
     return /^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`) ? [] : undefined;
   },

@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram';
-import { networkInterfaces } from 'node:os';
 import { CodedError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { addressesOf } from '../../runtime/network/interfaces.ts';
 
 /** The sockets of multicast DNS. */
 
@@ -47,9 +47,9 @@ export function systemNetwork(interfaceName: string): MdnsNetwork {
 /** Node.js identifies an interface by one of its IPv4 addresses, or by an IPv6 zone. */
 function interfaceHandle(name: string, family: Family): string {
   if (family === 'IPv6') return `::%${name}`;
-  const found = networkInterfaces()[name]?.find((entry) => entry.family === 'IPv4');
+  const found = addressesOf(name)?.find((ip) => !ip.includes(':'));
   if (found === undefined) throw new CodedError('ERR_INTERFACE', `interface '${name}' has no IPv4 address`);
-  return found.address;
+  return found;
 }
 
 function bind(

@@ -142,6 +142,30 @@ export function configuredIps(): readonly string[] {
   return [...(configuredV4() ?? []), ...v6.flatMap((hex) => ipText(Buffer.from(hex, 'hex')) ?? [])];
 }
 
+/**
+ * The addresses of an interface, or undefined if it has none. If the interface has no carrier, they are the host's
+ * otherwise unlisted IPv4 addresses in the interface's subnets.
+ */
+export function addressesOf(name: string): readonly string[] | undefined {
+  const listed = hostAddresses();
+  const own = listed.filter((each) => each.name === name).map(({ ip }) => ip);
+  if (own.length > 0) return own;
+  const routes = (readNetTable('route') ?? '').split('\n').map((line) => line.trim().split(/\s+/));
+  const isInSubnet = (ip: string): boolean => {
+    // The routing table shows addresses in the host's byte order.
+    const [value = 0] = new Uint32Array(Uint8Array.from(ip.split('.'), Number).buffer);
+    return routes.some(
+      ([device, destination, gateway, , , , , mask]) =>
+        device === name &&
+        gateway === ANY &&
+        mask !== ANY &&
+        (value & Number(`0x${mask}`)) >>> 0 === Number(`0x${destination}`),
+    );
+  };
+  const idle = configuredV4()?.filter((ip) => isInSubnet(ip) && !listed.some((each) => each.ip === ip));
+  return idle?.length ? [...new Set(idle)] : undefined;
+}
+
 function configuredV4(): readonly string[] | undefined {
   return readNetTable('fib_trie')
     ?.split('|-- ')
