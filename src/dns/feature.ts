@@ -11,8 +11,12 @@ import type { DnsServer, ServerHost } from './server/server.ts';
 
 type DnsFeatureConfig = ClusterFactsConfig & {
   readonly dns: DnsConfig | undefined;
+  readonly renderers: readonly { readonly target: string }[];
   readonly values: { readonly disable_coordinates: boolean };
 };
+
+/** The file that the systemd-resolved recipe writes. */
+const RESOLVED_CONFIG = /\/resolved\.conf(\.d\/[^/]+)?$/;
 
 /** Runs the DNS server while `dns_addr` is set. The server's code is loaded only when it is first needed. */
 export function dnsFeature(
@@ -26,12 +30,13 @@ export function dnsFeature(
   let wasReadyAtStop = false;
   // After `reeve restart`, the new process has the member list of the previous process.
   const wasReady = host.stores.carry('dns', () => (wasReadyAtStop ? 'ready' : undefined)) === 'ready';
-  const apply = async ({ dns }: DnsFeatureConfig): Promise<void> => {
+  const apply = async ({ dns, renderers }: DnsFeatureConfig): Promise<void> => {
     if (server === undefined && dns === undefined) return;
     const module = await import('./server/server.ts');
     if (isStopped) return;
     server ??= new module.DnsServer(serverHost(host, started, ownerReports, wasReady));
-    await server.configure(dns);
+    const isGlobalServer = renderers.some(({ target }) => RESOLVED_CONFIG.test(target));
+    await server.configure(dns && { ...dns, isGlobalServer });
   };
   const feature = {
     operations: {},

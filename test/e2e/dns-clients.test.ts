@@ -162,16 +162,23 @@ forward-zone:
       host.write('systemd/resolved.conf', '[Resolve]\nFallbackDNS=\nLLMNR=no\nMulticastDNS=no\nDNSSEC=no\n');
       startForTest(RESOLVED ?? '');
       await expectResolution('127.0.0.53', 'after-resolved');
+
+      // systemd-resolved asks both servers about an address in another subnet, and only the agent has a name for it.
+      await register('elsewhere', '10.8.0.7');
+      expect(await dig('-x', '10.8.0.7')).toEqual(['elsewhere.service.reeve.']);
+      expect(await host.getent('hosts', '10.8.0.7')).toEqual([]);
     },
   );
 
-  it('the systemd-resolved recipe refuses a host that has another global DNS server', async () => {
+  it('the systemd-resolved recipe refuses a host that has another global DNS server or domain', async () => {
     const check = () =>
       host.run('/etc/reeve1/systemd-resolved.sh', '/etc/systemd/resolved.conf.d/reeve.conf');
     host.write('systemd/resolved.conf.d/other.conf', '[Resolve]\n#DNS=192.0.2.1\nDNS=\n');
     expect(await check()).toMatchObject({ code: 0 });
     host.write('systemd/resolved.conf.d/other.conf', `[Resolve]\nDNS=${UPSTREAM_IP}\n`);
     expect(await check()).toMatchObject({ code: 1, stderr: expect.stringContaining('other.conf sets') });
+    host.write('systemd/resolved.conf.d/other.conf', '[Resolve]\nDomains=example.org\n');
+    expect(await check()).toMatchObject({ code: 1, stderr: expect.stringContaining('a global domain') });
     host.write('systemd/resolved.conf.d/other.conf', '');
   });
 

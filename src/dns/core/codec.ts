@@ -37,6 +37,7 @@ export const Flag = {
   authoritative: 0x0400,
   truncated: 0x0200,
   recursionDesired: 0x0100,
+  authenticData: 0x0020,
   checkingDisabled: 0x0010,
 } as const;
 export const CLASS_IN = 1;

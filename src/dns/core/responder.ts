@@ -45,7 +45,7 @@ export class Responder {
   readonly #writer: ResponseWriter;
   readonly #cache = new Map<string, { readonly answer: Answer; readonly until: Millis }>();
   #cachedRecords = 0;
-  #state: { readonly zone: Zone; readonly ttlSeconds: number; readonly isReady: boolean } | undefined;
+  #state: { readonly zone: Zone; readonly config: ZoneConfig; readonly isReady: boolean } | undefined;
   #soa: Uint8Array | undefined;
 
   constructor(random: Random, counters: Counters) {
@@ -58,7 +58,7 @@ export class Responder {
    * zone get SERVFAIL.
    */
   update(view: ClusterView, config: ZoneConfig, isReady: boolean): void {
-    this.#state = { zone: new Zone(view, config), ttlSeconds: config.ttlSeconds, isReady };
+    this.#state = { zone: new Zone(view, config), config, isReady };
     this.#soa = undefined;
     this.#clearCache();
   }
@@ -92,14 +92,27 @@ export class Responder {
     const { name, type } = question;
     if (question.class !== CLASS_IN && question.class !== CLASS_ANY) return failure('refused');
     if (type === DnsType.axfr || type === DnsType.ixfr) return failure('refused');
+    if (this.#isForSiteServer(name, flags)) return failure('refused');
     const key = `${type} ${name}`;
     const cached = this.#cache.get(key);
     return cached !== undefined && now < cached.until ? cached.answer : this.#lookUp(now, key, question);
   }
 
+  /**
+   * systemd-resolved sends reverse lookups to both its global server and the site's server, and returns the first
+   * positive answer. No setting prevents that, so the agent must refuse them. Its queries have the RD bit without the AD
+   * bit, whereas `dig` sets both.
+   */
+  #isForSiteServer(name: string, flags: number): boolean {
+    const config = this.#state?.config;
+    if (config?.isGlobalServer !== true || `.${name}`.endsWith(`.${config.domain}`)) return false;
+    return (flags & (Flag.recursionDesired | Flag.authenticData)) === Flag.recursionDesired;
+  }
+
   #lookUp(now: Millis, key: string, { name, type }: Question): Answer {
     if (this.#state === undefined) return failure('servfail');
-    const { zone, ttlSeconds, isReady } = this.#state;
+    const { zone, config, isReady } = this.#state;
+    const { ttlSeconds } = config;
     const apex = zone.apexOf(name);
     if (apex === undefined) return failure('refused');
     if (!isReady) return failure('servfail');

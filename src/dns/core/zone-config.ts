@@ -7,4 +7,6 @@ export interface ZoneConfig {
   /** An optional label before the domain, such as `dc1` in Consul's `web.service.dc1.consul`. */
   readonly datacenter: string;
   readonly ttlSeconds: number;
+  /** True if this agent is the global DNS server of systemd-resolved, and therefore also receives the site's queries. */
+  readonly isGlobalServer?: boolean;
 }

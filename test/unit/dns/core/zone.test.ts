@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { Flag } from '../../../../src/dns/core/codec.ts';
 import { reverseNameOf } from '../../../../src/dns/core/names.ts';
 import { dnsQuery, instance, responderOf, summary, type TypeName, viewOf } from '../../../support/dns.ts';
 
@@ -168,6 +169,18 @@ it('gives NODATA or records for every ancestor of a name that exists (RFC 8020)'
 it.each(['dc', 'dc.dc'])('resolves web.service.%s if the datacenter is named dc', (suffix) => {
   const query = dnsQuery(`web.service.${suffix}.reeve`, 'aaaa');
   expect(summary(responderOf(VIEW, { datacenter: 'dc' }).respond(0, query, 'tcp'))).toBe('fd00::3');
+});
+
+it.each([
+  ['1.0.0.10.in-addr.arpa', Flag.recursionDesired, 'refused'],
+  [reverseNameOf('fd00::3'), Flag.recursionDesired | Flag.checkingDisabled, 'refused'],
+  ['99.0.0.10.in-addr.arpa', Flag.recursionDesired, 'refused'],
+  ['1.0.0.10.in-addr.arpa', Flag.recursionDesired | Flag.authenticData, 'n1.node.reeve'],
+  ['1.0.0.10.in-addr.arpa', 0, 'n1.node.reeve'],
+  ['n1.node.reeve', Flag.recursionDesired, 'nodata'],
+])('as the global server of systemd-resolved, answers %s with flags %i with %s', (name, flags, expected) => {
+  const global = responderOf(VIEW, { isGlobalServer: true });
+  expect(summary(global.respond(0, dnsQuery(name, 'ptr', { flags }), 'tcp'))).toBe(expected);
 });
 
 it('splits a long tag into strings of at most 255 bytes', () => {
