@@ -22,6 +22,8 @@ MAX_PEER_REPLY_WAIT=1
 MAX_DRAIN_WAIT=5
 MAX_STARTUP_WAIT=15
 MAX_LAST_PRIMARY_WAIT=120
+MAX_ATTEMPTS=3
+MAX_PRIORITY=2147483647
 
 fail() {
   echo "$*" >&2
@@ -42,9 +44,29 @@ cli() {
   fi
 }
 
+# retrying COMMAND...: repeats a command whose connection was closed. Every change of role disconnects all clients,
+# including other runs of this script.
+retrying() {
+  attempt=1
+  while output=$("$@") || true; [ "$attempt" -lt "$MAX_ATTEMPTS" ]; do
+    case $output in
+      *'Error: '* | *'I/O error'*) attempt=$((attempt + 1)) ;;
+      *) break ;;
+    esac
+  done
+  printf '%s\n' "$output"
+}
+
+# send HOST LINE...: runs several commands over one connection.
+send() {
+  server=$1
+  shift
+  printf '%s\n' "$@" | cli "$server"
+}
+
 # must HOST COMMAND...: runs a command, and fails unless the server replies with OK.
 must() {
-  reply=$(cli "$@" | tail -n 2 | tr -d '\n')
+  reply=$(retrying cli "$@" | tail -n 2 | tr -d '\n')
   case $reply in
     OK* | *OK) ;;
     *) fail "Redis at $1 rejected '$2 $3': ${reply:-no reply}" ;;
@@ -53,12 +75,12 @@ must() {
 
 # setting HOST NAME: prints the value of a configuration parameter.
 setting() {
-  cli "$1" CONFIG GET "$2" | awk -v name="$2" 'found { print; exit } $0 == name { found = 1 }'
+  retrying cli "$1" CONFIG GET "$2" | awk -v name="$2" 'found { print; exit } $0 == name { found = 1 }'
 }
 
 # in_marker_database HOST COMMAND: a server with fewer databases rejects SELECT, and keeps the marker in database 0.
 in_marker_database() {
-  printf 'SELECT %s\n%s\n' "$MARKER_DATABASE" "$2" | cli "$1"
+  retrying send "$1" "SELECT $MARKER_DATABASE" "$2"
 }
 
 # ---- Server status ----
@@ -71,6 +93,7 @@ in_marker_database() {
 #   last_primary        the server that wrote the marker
 #   promoted            1 if this script promoted the running process
 #   restarted           1 if the process has not taken part in replication since it started
+#   disk                `rdb` or `aof` if the last attempt to write that file failed
 status() {
   reply=$(in_marker_database "$1" "GET $MARKER
 INFO") || true
@@ -81,29 +104,39 @@ GET $MARKER
 CONFIG SET replica-serve-stale-data no
 INFO") || true ;;
   esac
-  printf '%s\n' "$reply" | tr -d '\r' | awk -F: -v host="$1" '
+  printf '%s\n' "$reply" | tr -d '\r' | awk -F: -v host="$1" -v port="$port" '
     /^marker [0-9a-f]+ [0-9]+ [0-9a-f]+ [0-9a-f]+ [0-9]+ [0-9a-f.:]+$/ { marked = 1; split($0, marker, " "); next }
-    /^(LOADING|NOAUTH|NOPERM|DENIED|BUSY|MASTERDOWN|Could not connect)/ && !error { error = substr($0, 1, 120) }
+    /^(LOADING|NOAUTH|NOPERM|DENIED|BUSY|MASTERDOWN|ERR max number|Could not connect)/ && !error { error = substr($0, 1, 120) }
+    /^(Error: |I\/O error)/ { closed = $0 }
     /^db[0-9]+:keys=/ { keys += substr($2, 6) }
     /^slave[0-9]+:.*state=online/ { replicas++ }
     { info[$1] = substr($0, length($1) + 2) }
     END {
+      if (!error) error = closed
       if (error || !info["run_id"]) {
         print "host=" host, "error=" (error ~ /refused/ ? "refused" : "other"), (error ? error : "no reply")
         exit
       }
       # If the server restarted without its replication ID, its offset means nothing, and the offset in the marker
       # is used. Among such servers, the last primary has the most data.
-      if (!marked || marker[5] == info["master_replid"]) position = info["master_repl_offset"]
+      # The process that wrote the marker keeps its offset. After `repl-backlog-ttl` without a replica, it changes its
+      # ID and stops counting writes, so it is ahead of a replica with the same offset.
+      same_id = marker[5] == info["master_replid"]
+      author = marker[4] == info["run_id"]
+      if (author) position = info["master_repl_offset"] + !(same_id && info["repl_backlog_active"] + 0)
+      else if (!marked || same_id) position = info["master_repl_offset"]
       else position = marker[6] + (marker[7] == host)
       printf "host=%s role=%s run=%s uptime=%d ", host, info["role"], info["run_id"], info["uptime_in_seconds"]
       printf "id=%s offset=%s ", info["master_replid"], info["master_repl_offset"]
       printf "parent=%s fork=%s ", info["master_replid2"], info["second_repl_offset"]
       printf "origin=%s term=%.0f position=%.0f keys=%.0f ", marker[2], marker[3], position, keys - marked
-      printf "last_primary=%s promoted=%d ", marker[7], (info["role"] == "master" && marker[4] == info["run_id"])
+      printf "last_primary=%s promoted=%d ", marker[7], (info["role"] == "master" && author)
       synchronized = info["role"] == "slave" ? info["repl_backlog_active"] : info["repl_backlog_histlen"]
-      printf "restarted=%d priority=%s ", (synchronized + 0 == 0), info["slave_priority"]
-      printf "upstream=%s ", (info["master_port"] + 0 ? info["master_host"] : "")
+      printf "restarted=%d priority=%s ", (!author && synchronized + 0 == 0), info["slave_priority"]
+      printf "upstream=%s ", (info["master_port"] + 0 == port + 0 ? info["master_host"] : "")
+      if (info["rdb_last_bgsave_status"] == "err") disk = "rdb"
+      if (info["aof_enabled"] + 0 && info["aof_last_write_status"] == "err") disk = "aof"
+      printf "disk=%s maxmemory=%s ", disk, info["maxmemory"]
       printf "link=%s replicas=%d ", info["master_link_status"], replicas
       printf "good_replicas=%s\n", info["min_slaves_good_slaves"]
     }'
@@ -130,6 +163,29 @@ describe_error() {
   echo "Cannot use Redis at $(get "$1" host) port $port: ${1#* error=* }"
 }
 
+# True if the server has reached `maxclients`. It still serves the clients that are connected.
+is_full() {
+  case $1 in *'ERR max number of clients'*) ;; *) return 1 ;; esac
+}
+
+# True if the server rejects writes with MISCONF, or would do so as a primary. A replica of Redis 6 still answers PING.
+cannot_save() {
+  if is "$1" disk=aof; then return 0; fi
+  is "$1" disk=rdb || return 1
+  set -- "$(get "$1" host)"
+  case $(retrying cli "$1" PING) in *MISCONF*) return 0 ;; esac
+  [ "$(setting "$1" stop-writes-on-bgsave-error)" = yes ] && [ -n "$(setting "$1" save)" ]
+}
+
+fail_as_unable_to_save() {
+  fail "Redis at $1 cannot write to its disk (MISCONF), so it rejects writes and cannot be the primary." \
+    "Repair the disk, then run 'BGSAVE' on that server."
+}
+
+is_promotable() {
+  ! is "$1" priority=0 && ! cannot_save "$1"
+}
+
 # Sets `mine` to the status of the local server. The loopback address is tried if the host's address does not work.
 read_mine() {
   mine=$(status "$self")
@@ -143,6 +199,11 @@ read_mine() {
 
 require_mine() {
   read_mine
+  require_usable
+}
+
+require_usable() {
+  if is_full "$mine"; then fail "$(describe_error "$mine"). Close some connections, or raise 'maxclients'."; fi
   is_usable "$mine" || fail "$(describe_error "$mine"). Start the server, or correct 'port' or 'password_file'."
 }
 
@@ -200,12 +261,21 @@ fail_as_unrelated() {
     "'REPLICAOF NO ONE' and 'FLUSHALL' on the other server."
 }
 
-fail_as_stale() {
-  fail "Redis at $(get "$newest" host) has newer data than Redis at $self, so that server must become the primary."
+# Fails if a server with newer data can be promoted. The data of any other server has to be copied instead.
+require_no_better_server() {
+  yield_if_better "$newest"
+  each_peer yield_if_better
+}
+
+yield_if_better() {
+  if supersedes "$mine" "$1" || ! is_promotable "$1"; then return 0; fi
+  fail "Redis at $(get "$1" host) has newer data than Redis at $self, so that server must become the primary."
 }
 
 keep_if_newer() {
   if ! supersedes "$newest" "$1" && supersedes "$1" "$newest"; then newest=$1; fi
+  # Among servers with the same data, prefer a source that can serve replicas.
+  if ! is "$newest" "host=$self" && ! is "$newest" disk= && is "$1" disk= && supersedes "$1" "$newest"; then newest=$1; fi
 }
 
 require_superseded() {
@@ -242,7 +312,11 @@ require_fit() {
   if [ -n "$use_loopback" ] && [ -n "$candidates" ]; then
     fail "$address_error. Other servers could not replicate from it; check 'bind' and 'protected-mode' in redis.conf."
   fi
-  ! is "$mine" priority=0 || fail "Redis at $self has 'replica-priority 0', so it is never promoted."
+  # Only a replica reports its priority. A primary that has data, or has been promoted, keeps its role regardless.
+  priority=$(get "$mine" priority)
+  if [ -z "$priority" ] && is "$mine" keys=0 && is "$mine" promoted=0; then priority=$(setting "$self" replica-priority); fi
+  [ "$priority" != 0 ] || fail "Redis at $self has 'replica-priority 0', so it is never promoted."
+  if cannot_save "$mine"; then fail_as_unable_to_save "$self"; fi
   # The last primary is included, because its agent may be dead while its server still accepts writes.
   # shellcheck disable=SC2046,SC2086 # lists of addresses
   survey $candidates $(get "$mine" upstream) $(get "$mine" last_primary)
@@ -251,15 +325,29 @@ require_fit() {
   if is "$newest" "host=$self"; then return 0; fi
   # A replica that merely lags can catch up quickly. Any other server would need a full synchronization.
   if is "$mine" restarted=1 || ! is "$mine" "origin=$(get "$newest" origin)"; then
-    fail_as_stale
+    require_no_better_server
   fi
 }
 
 # ---- Changing roles ----
 
+# Clients look up the primary only when they connect, so they must reconnect after a change of role.
+disconnect_clients() {
+  reply=$(retrying send "$1" 'CLIENT KILL TYPE normal' 'CLIENT KILL TYPE pubsub' | tr '\n' ' ')
+  case $reply in
+    [0-9]*' '[0-9]*) ;;
+    *) echo "Cannot disconnect the clients of Redis at $1, so they may keep using the wrong server: $reply" >&2 ;;
+  esac
+}
+
 detach() {
   # shellcheck disable=SC2086 # a host and a port
   must "$1" REPLICAOF $NOWHERE
+}
+
+# True if replication would crash the server: since Redis 7, a replica that cannot save exits at the first write.
+cannot_replicate() {
+  cannot_save "$1" && [ "$(setting "$(get "$1" host)" replica-ignore-disk-write-errors)" = no ]
 }
 
 # replicate HOST PRIMARY
@@ -270,6 +358,7 @@ replicate() {
     printf %s "$REDISCLI_AUTH" | cli "$1" -x CONFIG SET masterauth >/dev/null || true
   fi
   must "$1" REPLICAOF "$2" "$port"
+  case $reply in *'Already connected'*) ;; *) disconnect_clients "$1" ;; esac
 }
 
 # marker_of STATUS ORIGIN TERM
@@ -312,11 +401,12 @@ start_term() {
 step_down() {
   primary=$1
   shift
-  cli "$primary" CLIENT PAUSE "$((2 * MAX_DRAIN_WAIT * 1000))" WRITE >/dev/null || true
+  retrying cli "$primary" CLIENT PAUSE "$((2 * MAX_DRAIN_WAIT * 1000))" WRITE >/dev/null || true
   paused=$(status "$primary") deadline=$(($(date +%s) + MAX_DRAIN_WAIT))
   while is_usable "$paused" && [ "$(date +%s)" -lt "$deadline" ] && is_draining "$@"; do sleep 0.02; done
   detach "$primary"
-  cli "$primary" CLIENT UNPAUSE >/dev/null || true
+  disconnect_clients "$primary"
+  retrying cli "$primary" CLIENT UNPAUSE >/dev/null || true
 }
 
 # True if some of these servers are connected to the paused primary, and none of them has caught up yet.
@@ -341,13 +431,32 @@ detach_if_replica() {
 
 # A failure is not fatal here, because the check on the replica's own host tries again.
 attach() {
-  (replicate "$(get "$1" host)" "$self") || true
+  if cannot_replicate "$1"; then
+    disconnect_clients "$(get "$1" host)"
+  else
+    (replicate "$(get "$1" host)" "$self") || true
+  fi
 }
 
 # Copies the missing writes from the server `newest`. It is promoted briefly, because a detached server sends no data.
 catch_up() {
   source=$(get "$newest" host)
   echo "Copying newer data from Redis at $source."
+  if ! cannot_save "$newest"; then
+    copy_from_source
+    return
+  fi
+  # A server that answers PING with MISCONF cannot serve replicas. Only for snapshots can that be suspended safely.
+  is "$newest" disk=rdb || fail_as_unable_to_save "$source"
+  must "$source" CONFIG SET stop-writes-on-bgsave-error no
+  trap 'retrying cli "$source" CONFIG SET stop-writes-on-bgsave-error yes >/dev/null' EXIT
+  trap 'exit 1' TERM
+  copy_from_source
+  must "$source" CONFIG SET stop-writes-on-bgsave-error yes
+  trap - EXIT TERM
+}
+
+copy_from_source() {
   promote "$source"
   replicate "$self" "$source"
   until is "$(status "$self")" link=up; do
@@ -362,7 +471,9 @@ catch_up() {
 
 rank() {
   require_fit
-  printf '%s.%016d\n' "$(get "$mine" term)" "$(get "$mine" position)"
+  # As in Sentinel, a lower priority counts before the offset. `acquired` copies the writes that the winner lacks.
+  [ -n "$priority" ] || priority=$(setting "$self" replica-priority)
+  printf '%s.%010d%016d\n' "$(get "$mine" term)" "$((MAX_PRIORITY - ${priority:-100}))" "$(get "$mine" position)"
 }
 
 acquired() {
@@ -380,6 +491,7 @@ acquired() {
     is "$newest" "host=$self" || fail "Redis at $(get "$newest" host) still has newer data than Redis at $self."
   fi
   promote "$self"
+  is "$mine" role=master || disconnect_clients "$self"
   each_peer attach
   echo "Redis at $self is the primary."
 }
@@ -400,7 +512,9 @@ is_promoted() {
 }
 
 verify() {
-  require_mine
+  read_mine
+  if is_full "$mine" && has_replica; then return 0; fi
+  require_usable
   is_promoted || fail "Redis at $self has restarted, or is no longer the primary."
   if [ -n "${REEVE_DUTY_VOTERS:-}" ] && is "$mine" good_replicas= && [ "$(setting "$self" min-replicas-to-write)" = 0 ]; then
     fail "Redis at $self has 'min-replicas-to-write 0', but a duty with voters needs at least 1."
@@ -414,6 +528,15 @@ verify() {
     survey $candidates
     each_peer yield_to_data
   fi
+}
+
+# True if another server replicates from the local server, which shows that the local server still works.
+has_replica() {
+  for host in $candidates; do
+    replica=$(status "$host")
+    if is "$replica" "upstream=$self" && is "$replica" link=up; then return 0; fi
+  done
+  return 1
 }
 
 # An empty primary gives way to a server with data that was down, or had no agent yet, during the election.
@@ -433,8 +556,12 @@ lost() {
   if [ "${REEVE_DUTY_REASON:-}" = handover ]; then
     # shellcheck disable=SC2086 # a list of addresses
     step_down "$self" ${REEVE_DUTY_SUCCESSOR:-$candidates}
+  elif cannot_save "$mine"; then
+    # shellcheck disable=SC2086 # a list of addresses
+    step_down "$self" $candidates
   else
     detach "$self"
+    disconnect_clients "$self"
   fi
 }
 
@@ -448,12 +575,24 @@ listed() {
 # Fails if the local server is unusable, or if this host owns the duty and its server has restarted with less data.
 # The agent then gives up the duty at once, instead of retrying `acquired`.
 check_server() {
-  require_mine
+  read_mine
+  # Like Sentinel, stop a script that blocks the server. Redis refuses if the script has already written.
+  case $mine in
+    *BUSY*'SCRIPT KILL'*) cli "$self" SCRIPT KILL >/dev/null || true ;;
+    *BUSY*'FUNCTION KILL'*) cli "$self" FUNCTION KILL >/dev/null || true ;;
+  esac
+  # A full primary could not be demoted, so a failover would leave two primaries. The other check reports the problem.
+  if is_full "$mine" && [ "$(listed primary)" = "$self" ]; then
+    describe_error "$mine"
+    return
+  fi
+  require_usable
+  if cannot_save "$mine"; then fail_as_unable_to_save "$self"; fi
   if is "$mine" restarted=1 && is "$mine" promoted=0 && [ "$(listed primary)" = "$self" ]; then
     # shellcheck disable=SC2046 # a list of addresses
     survey $(listed replica)
     find_newest
-    is "$newest" "host=$self" || fail_as_stale
+    is "$newest" "host=$self" || require_no_better_server
   fi
 }
 
@@ -472,6 +611,10 @@ follow() {
     return
   fi
   if is "$theirs" role=master && supersedes "$theirs" "$mine"; then
+    if cannot_replicate "$mine"; then
+      if is "$mine" role=master; then step_down "$self"; fi
+      fail_as_unable_to_save "$self"
+    fi
     is "$mine" "upstream=$owner" || replicate "$self" "$owner"
     fail "Redis at $self is not synchronized with $owner yet. If this persists, see the log of Redis."
   fi
@@ -487,6 +630,11 @@ follow() {
 check_primary() {
   is_promoted || fail "This host owns the duty, but Redis at $self has not been promoted."
   ! is "$mine" good_replicas=0 || fail "Redis at $self rejects writes until a replica is connected."
+  if cannot_save "$mine"; then fail_as_unable_to_save "$self"; fi
+  # Writing an empty string changes nothing, but is rejected like any other write.
+  if ! is "$mine" maxmemory=0 && in_marker_database "$self" "SETRANGE $MARKER 0 ''" | grep -q '^OOM'; then
+    fail "Redis at $self has reached 'maxmemory' and rejects writes. Delete keys, or raise the limit."
+  fi
   connected=$(get "$mine" replicas) expected=$(($(listed replica | wc -l)))
   [ "$connected" -ge "$expected" ] ||
     fail "Only $connected of $expected replicas are connected to Redis at $self. Run 'reeve checks' on their hosts."

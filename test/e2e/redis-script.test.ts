@@ -177,7 +177,8 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
 
   it('loses no write during a planned move', async () => {
     await set.startReplicating();
-    const writer = a.run('-r', '3000', 'INCR', 'count');
+    // The client exits with an error when it is disconnected.
+    const writer = a.run('-r', '3000', 'INCR', 'count').catch((error: { stdout: string }) => error.stdout);
     await waitFor('the first write', async () => (await a.run('EXISTS', 'count')) === '1');
     const planned = { REEVE_DUTY_REASON: 'handover', REEVE_DUTY_SUCCESSOR: b.address };
     expect(await set.event(a, 'lost', planned)).toMatchObject({ ok: true });
@@ -214,5 +215,128 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
     expect(await a.run('-n', '15', 'EXISTS', 'reeve:primary')).toBe('1');
     await set.follow(c, a);
     await waitFor('the replica to be empty', async () => (await c.run('DBSIZE')) === '0');
+  });
+});
+
+describe.skipIf(NO_REDIS !== undefined)('clients of the redis recipe', () => {
+  const connectTo = (...servers: readonly RedisServer[]) =>
+    Promise.all(servers.flatMap((one) => [one.connect('PING'), one.connect('SUBSCRIBE', 'news')]));
+  const countOpen = async (clients: readonly (() => Promise<boolean>)[]) =>
+    (await Promise.all(clients.map((isOpen) => isOpen()))).filter(Boolean).length;
+
+  it.each(['handover', 'lost'])('are disconnected at every change of role after %s', async (reason) => {
+    await set.startReplicating();
+    const first = await connectTo(a);
+    await set.event(a, 'lost', { REEVE_DUTY_REASON: reason });
+    expect(await countOpen(first)).toBe(0);
+    // A client that reconnects at once still finds the former primary.
+    const second = await connectTo(a, b, c);
+    await set.promote(b);
+    expect(await countOpen(second)).toBe(0);
+  });
+
+  it('stay connected while no role changes', async () => {
+    await set.startReplicating();
+    const clients = await connectTo(a, b);
+    await set.promote(a);
+    await set.event(b, 'lost');
+    await set.follow(b, a);
+    expect(await countOpen(clients)).toBe(4);
+  });
+});
+
+describe.skipIf(NO_REDIS !== undefined)('error replies and the redis recipe', () => {
+  it.each(['current', 'lagging'])('replaces a primary that cannot save with a %s replica', async (state) => {
+    await set.startReplicating();
+    if (state === 'lagging') await Promise.all([detach(b), detach(c)]);
+    await set.write(a, 'second');
+    await a.breakDisk();
+    expect(await set.check('server', a, a)).toEqual(failure('MISCONF'));
+    await set.event(a, 'lost');
+    expect(await set.event(a, 'rank')).toEqual(failure('MISCONF'));
+    await set.promote(b);
+    await set.replicated('second', b, c);
+    await set.write(b, 'third', c);
+    await set.follow(a, b);
+    expect(await a.run('CONFIG', 'GET', 'stop-writes-on-bgsave-error')).toMatch(/yes$/);
+    await a.repairDisk();
+    await set.follow(a, b);
+    await set.replicated('third', a);
+  });
+
+  it('keeps a primary that accepts writes although it cannot save', async () => {
+    await set.startReplicating('stop-writes-on-bgsave-error no');
+    await a.breakDisk();
+    expect(await set.check('server', a, a)).toMatchObject({ ok: true });
+  });
+
+  it('stops a script that blocks the server', async () => {
+    await a.start('lua-time-limit 10');
+    const script = a.run('EVAL', 'while true do end', '0');
+    await waitFor('the script to block', async () => (await a.run('PING')).includes('BUSY'));
+    expect(await set.check('server', a, a)).toEqual(failure('BUSY'));
+    expect(await script).toContain('killed');
+  });
+
+  it.each([
+    ['maxmemory', 'maxmemory'],
+    ['maxclients', 'max number of clients'],
+  ])('reports a primary that has reached %s, but keeps it', async (limit, text) => {
+    await set.startReplicating();
+    await a.run('CONFIG', 'SET', limit, '1');
+    expect(await set.follow(a, a)).toEqual(failure(text));
+    expect(await set.check('server', a, a)).toMatchObject({ ok: true });
+    expect(await set.event(a, 'verify')).toMatchObject({ ok: true });
+  });
+});
+
+describe.skipIf(NO_REDIS !== undefined)('replicas of the redis recipe', () => {
+  it('attaches a replica that was away for longer than repl-backlog-ttl', async () => {
+    await set.startReplicating();
+    await b.run('SAVE');
+    await Promise.all([b.kill(), c.kill()]);
+    await a.run('CONFIG', 'SET', 'min-replicas-to-write', '1');
+    await a.expireBacklog();
+    await b.start(DETACHED);
+    expect(await set.follow(b, a)).toEqual(failure('not synchronized'));
+    await set.write(a, 'second', b);
+  });
+
+  it('keeps the writes that a primary accepted after its backlog expired', async () => {
+    await set.startReplicating('repl-ping-replica-period 3600');
+    await Promise.all([detach(b), detach(c)]);
+    await a.expireBacklog();
+    await set.write(a, 'second');
+    await set.event(a, 'verify');
+    await set.promote(b);
+    expect(await b.run('GET', 'second')).toBe('1');
+  });
+
+  it('prefers the lower replica-priority, even if that replica lags', async () => {
+    await set.startReplicating();
+    await b.run('CONFIG', 'SET', 'replica-priority', '10');
+    await detach(b);
+    await set.write(a, 'second', c);
+    await a.kill();
+    expect(await rank(b)).toBeGreaterThan(await rank(c));
+  });
+
+  it('copies the data of a server with replica-priority 0 if no other server has it', async () => {
+    await set.startReplicating();
+    await c.run('CONFIG', 'SET', 'replica-priority', '0');
+    await detach(c);
+    await Promise.all([a.kill(), b.kill()]);
+    await b.start(DETACHED);
+    expect(await set.event(c, 'rank')).toEqual(failure('replica-priority 0'));
+    expect(await set.check('server', b, b)).toMatchObject({ ok: true });
+    await set.promote(b);
+    expect(await b.run('GET', 'first')).toBe('1');
+  });
+
+  it('corrects a replica that uses the wrong port of the primary', async () => {
+    await set.startReplicating();
+    await b.run('REPLICAOF', a.address, '6398');
+    await set.follow(b, a);
+    expect(await b.info('master_port')).toBe(REDIS_PORT);
   });
 });

@@ -82,11 +82,15 @@ export class ScriptedServers {
 
   /** Runs the replication check on a server, as if `owner` owned the duty. */
   follow(server: RedisServer, owner: RedisServer): Promise<ScriptRun> {
+    return this.check('follow', server, owner);
+  }
+
+  check(name: 'follow' | 'server', server: RedisServer, owner: RedisServer): Promise<ScriptRun> {
     const lines = this.candidates.map(
       (one) => `# ${one === owner ? 'primary' : 'replica'}: ${one.address}\n`,
     );
     writeFileSync(this.#targetOf(server), lines.join(''));
-    return this.#run(server, 'follow', {});
+    return this.#run(server, name, {});
   }
 
   async close(): Promise<void> {

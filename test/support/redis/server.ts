@@ -14,6 +14,7 @@ export const NO_REDIS =
 
 export const REDIS_PORT = '6397';
 const MAX_OUTPUT_BYTES = 64 << 20;
+let nextClient = 1;
 
 export interface ServerOptions {
   readonly address: string;
@@ -33,6 +34,7 @@ export async function kill(child: ChildProcess | undefined): Promise<void> {
 export class RedisServer {
   readonly address: string;
   readonly #options: ServerOptions;
+  readonly #clients: ChildProcess[] = [];
   #process: ChildProcess | undefined;
 
   constructor(options: ServerOptions) {
@@ -42,25 +44,74 @@ export class RedisServer {
 
   /** @param lines additional lines for redis.conf */
   async start(...lines: readonly string[]): Promise<void> {
-    const { address, directory, enter = [], password } = this.#options;
-    mkdirSync(join(directory, 'data'), { recursive: true });
+    const { address, directory, password } = this.#options;
+    mkdirSync(directory, { recursive: true });
     const file = join(directory, 'redis.conf');
     const common = [`bind ${address}`, `port ${REDIS_PORT}`, 'protected-mode no', 'save ""', 'hz 50'];
     const files = [`dir ${directory}/data`, `logfile ${directory}/redis.log`, 'repl-diskless-sync-delay 0'];
     const secret = password === undefined ? [] : [`requirepass ${JSON.stringify(password)}`];
     writeFileSync(file, [...common, ...files, ...secret, ...lines, ''].join('\n'));
-    const [program = '', ...args] = [...enter, 'redis-server', file];
+    await this.startAgain();
+  }
+
+  /** Starts the server with its existing redis.conf, which CONFIG REWRITE may have changed. */
+  async startAgain(): Promise<void> {
+    const { address, directory, enter = [] } = this.#options;
+    mkdirSync(join(directory, 'data'), { recursive: true });
+    const [program = '', ...args] = [...enter, 'redis-server', join(directory, 'redis.conf')];
     this.#process = spawn(program, args, { stdio: 'ignore' });
     await waitFor(`Redis at ${address} to start`, async () => (await this.info('loading')) === '0');
   }
 
-  kill(): Promise<void> {
-    return kill(this.#process);
+  async kill(): Promise<void> {
+    await Promise.all([this.#process, ...this.#clients.splice(0)].map(kill));
   }
 
   /** Deletes the snapshot and the append-only file. */
   erase(): void {
     rmSync(join(this.#options.directory, 'data'), { recursive: true, force: true });
+  }
+
+  /** Makes snapshots fail, as a full disk does, so that the server rejects writes. */
+  async breakDisk(): Promise<void> {
+    rmSync(this.#snapshot, { force: true });
+    mkdirSync(this.#snapshot);
+    await this.run('CONFIG', 'SET', 'save', '3600 1');
+    await this.run('BGSAVE', 'SCHEDULE');
+    await waitFor('the snapshot to fail', async () => (await this.info('rdb_last_bgsave_status')) === 'err');
+  }
+
+  async repairDisk(): Promise<void> {
+    rmSync(this.#snapshot, { recursive: true });
+    await waitFor('a snapshot', async () => (await this.run('SAVE')) === 'OK');
+    await this.run('CONFIG', 'SET', 'save', '');
+  }
+
+  get #snapshot(): string {
+    return join(this.#options.directory, 'data/dump.rdb');
+  }
+
+  /** Waits until this primary, which has no replicas, has discarded its backlog and changed its replication ID. */
+  async expireBacklog(): Promise<void> {
+    await this.run('CONFIG', 'SET', 'repl-backlog-ttl', '1');
+    await waitFor('the backlog to expire', async () => (await this.info('repl_backlog_active')) === '0');
+    await this.run('CONFIG', 'SET', 'repl-backlog-ttl', '3600');
+  }
+
+  /** Opens a connection that sends one command and then idles. Returns a function that tells whether it is still open. */
+  async connect(...command: readonly string[]): Promise<() => Promise<boolean>> {
+    const { address, enter = [] } = this.#options;
+    const name = `idle-${nextClient++}`;
+    const [program = '', ...args] = [...enter, 'redis-cli', '-h', address, '-p', REDIS_PORT];
+    const client = spawn(program, args, { stdio: ['pipe', 'pipe', 'ignore'] });
+    let replies = '';
+    client.stdout.on('data', (chunk) => {
+      replies += chunk;
+    });
+    this.#clients.push(client);
+    client.stdin.write(`CLIENT SETNAME ${name}\n${command.join(' ')}\n`);
+    await waitFor('two replies', () => /\n./.test(replies));
+    return async () => (await this.run('CLIENT', 'LIST')).includes(` name=${name} `);
   }
 
   /** Runs a command and returns the reply, which may be an error message. */
