@@ -107,7 +107,7 @@ const BENCHMARKS = {
     needsBuild: true,
   },
   'redis-faults': {
-    summary: 'Acknowledged Redis writes that survive 50 random faults',
+    summary: 'Outages and lost writes of Redis during 50 faults, compared with Sentinel',
     file: 'test/bench/redis-faults.ts',
     needsBuild: true,
   },

@@ -1,5 +1,5 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -7,11 +7,15 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { reeveCommand, waitFor } from '../../interop/helpers.ts';
 import { type HostNetwork, namespaceNetwork } from '../host/network.ts';
+import { askSentinel, isSentinelReady, sentinelConfiguration } from './sentinel.ts';
 import { kill, REDIS_PORT, RedisServer } from './server.ts';
 
 const NAMES = ['db1', 'db2', 'db3'];
 const WRITER = fileURLToPath(new URL('writer.mjs', import.meta.url));
 const MAX_RECOVERY_MS = 90_000;
+
+/** The program that manages failover. With Sentinel, a host's "agent" is its Sentinel process. */
+export type Manager = 'reeve' | 'Sentinel';
 
 /** A host in its own network namespace, with an agent, the redis recipe and a Redis server. */
 export class RedisHost {
@@ -19,9 +23,11 @@ export class RedisHost {
   readonly server: RedisServer;
   readonly #network: HostNetwork;
   readonly #directory: string;
+  readonly #manager: Manager;
   #agent: ChildProcess | undefined;
 
-  constructor(name: string, network: HostNetwork, directory: string) {
+  constructor(name: string, network: HostNetwork, directory: string, manager: Manager) {
+    this.#manager = manager;
     this.name = name;
     this.#network = network;
     this.#directory = directory;
@@ -31,6 +37,7 @@ export class RedisHost {
   async install(lease: string): Promise<void> {
     const at = this.#directory;
     mkdirSync(at);
+    if (this.#manager === 'Sentinel') return this.#installSentinel();
     const flags = [
       `-config-dir=${at}/conf`,
       `-target=${at}/reeve.conf`,
@@ -44,11 +51,21 @@ export class RedisHost {
       () => existsSync(`${at}/reeve.conf`),
       MAX_RECOVERY_MS,
     );
-    await this.startRedis();
+    await this.server.start(`include ${at}/reeve.conf`);
+  }
+
+  async #installSentinel(): Promise<void> {
+    const primary = this.#network.address(NAMES[0] ?? '');
+    const { address } = this.server;
+    const role = address === primary ? [] : [`replicaof ${primary} ${REDIS_PORT}`];
+    // The recipe sets the same minimum.
+    await this.server.start('min-replicas-to-write 1', ...role);
+    writeFileSync(join(this.#directory, 'sentinel.conf'), sentinelConfiguration(address, primary));
+    this.startAgent();
   }
 
   startRedis(): Promise<void> {
-    return this.server.start(`include ${this.#directory}/reeve.conf`);
+    return this.server.startAgain();
   }
 
   startAgent(): void {
@@ -56,16 +73,37 @@ export class RedisHost {
     const flags = [`-node=${this.name}`, `-bind=${this.server.address}`, '-retry-interval=1s'];
     const joins = NAMES.map((name) => `-retry-join=${this.#network.address(name)}`);
     const paths = [`-config-dir=${at}/conf`, `-state-dir=${at}/state`];
-    const [program = '', ...args] = [...this.#network.enter(this.name), ...reeveCommand()];
+    const command =
+      this.#manager === 'Sentinel'
+        ? ['redis-server', `${at}/sentinel.conf`, '--sentinel']
+        : [...reeveCommand(), 'run', ...flags, ...joins, ...paths];
+    const [program = '', ...args] = [...this.#network.enter(this.name), ...command];
     const log = openSync(join(at, 'agent.log'), 'a');
-    this.#agent = spawn(program, [...args, 'run', ...flags, ...joins, ...paths], {
-      stdio: ['ignore', log, log],
-    });
+    this.#agent = spawn(program, args, { stdio: ['ignore', log, log] });
     closeSync(log);
   }
 
   killAgent(): Promise<void> {
     return kill(this.#agent);
+  }
+
+  /** Starts a planned move away from this host. Sentinel chooses the successor itself. */
+  async handOver(successor: RedisHost): Promise<void> {
+    if (this.#manager === 'reeve') await this.reeve('duty', 'move', 'redis', successor.name);
+    else {
+      const request = () => askSentinel(this.#network.enter(this.name), 'FAILOVER');
+      await waitFor('Sentinel to start a failover', async () => (await request()).startsWith('OK'));
+    }
+  }
+
+  /** True if the manager regards this host as a primary with two healthy replicas. */
+  async isSettledPrimary(): Promise<boolean> {
+    if (this.#manager === 'Sentinel') {
+      const ready = NAMES.map((name) => isSentinelReady(this.#network.enter(name), this.server.address));
+      return (await Promise.all(ready)).every(Boolean);
+    }
+    const passing = await this.reeve('members', '-status=alive', '-tag=redis-replication=passing');
+    return NAMES.every((name) => passing.includes(name));
   }
 
   /** Runs a reeve command on this host. Rejects if the command fails. */
@@ -87,13 +125,13 @@ export class RedisCluster {
   #lastWriteAt = 0;
   #longestGapMs = 0;
 
-  private constructor(network: HostNetwork) {
+  private constructor(network: HostNetwork, manager: Manager) {
     this.network = network;
-    this.hosts = NAMES.map((name) => new RedisHost(name, network, join(this.folder, name)));
+    this.hosts = NAMES.map((name) => new RedisHost(name, network, join(this.folder, name), manager));
   }
 
-  static async create(): Promise<RedisCluster> {
-    return new RedisCluster(await namespaceNetwork(NAMES));
+  static async create(manager: Manager = 'reeve'): Promise<RedisCluster> {
+    return new RedisCluster(await namespaceNetwork(NAMES), manager);
   }
 
   async start(lease: string): Promise<void> {
@@ -136,8 +174,7 @@ export class RedisCluster {
       if (primary === undefined || links.filter((link) => link === 'up').length !== 2) return false;
       if ((await primary.server.info('connected_slaves')) !== '2' || this.acknowledged.length === from)
         return false;
-      const passing = await primary.reeve('members', '-status=alive', '-tag=redis-replication=passing');
-      return NAMES.every((name) => passing.includes(name)) && primary;
+      return (await primary.isSettledPrimary()) && primary;
     };
     return waitFor('one primary with two replicas', probe, MAX_RECOVERY_MS);
   }
