@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findProgram } from '../../src/recipes/checker.ts';
 import { reeveCommand, stopAll, waitFor } from '../interop/helpers.ts';
@@ -177,8 +177,18 @@ forward-zone:
     expect(await check()).toMatchObject({ code: 0 });
     host.write('systemd/resolved.conf.d/other.conf', `[Resolve]\nDNS=${UPSTREAM_IP}\n`);
     expect(await check()).toMatchObject({ code: 1, stderr: expect.stringContaining('other.conf sets') });
-    host.write('systemd/resolved.conf.d/other.conf', '[Resolve]\nDomains=example.org\n');
+    host.write('systemd/resolved.conf.d/other.conf', '[Resolve]\nDomains=~reeve service.Reeve.\n');
+    expect(await check()).toMatchObject({ code: 0 });
+    host.write('systemd/resolved.conf.d/other.conf', '[Resolve]\nDomains=~reeve example.org\n');
     expect(await check()).toMatchObject({ code: 1, stderr: expect.stringContaining('a global domain') });
+    const checkWith = async (domains: string) => {
+      const resolvectl = host.write('mock/resolvectl', `#!/bin/sh\necho 'Global: example.org\n${domains}'\n`);
+      await host.run('chmod', '+x', resolvectl);
+      const path = `PATH=${dirname(resolvectl)}:/usr/bin:/bin`;
+      return host.run('env', path, '/etc/reeve1/systemd-resolved.sh', '/none', 'reeve');
+    };
+    expect(await checkWith('Link 2 (eth0): lan ~example.org')).toMatchObject({ code: 0 });
+    expect(await checkWith('Link 2 (eth0): org')).toMatchObject({ code: 1 });
     host.write('systemd/resolved.conf.d/other.conf', '');
   });
 
