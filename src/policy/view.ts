@@ -231,7 +231,7 @@ function outOfServiceText(why: Unfit, { tags }: MemberInfo): string | undefined 
 
 function allFailingText(service: string): string {
   const subject = service === '' ? 'selected member' : `instance of service '${service}'`;
-  return `no ${subject} passes its checks, so all failing ${service === '' ? 'members' : 'instances'} stay listed`;
+  return `no ${subject} passes its checks, so failing ${service === '' ? 'members' : 'instances'} stay listed`;
 }
 
 /** The entries that a template or a state handler receives for a view. */
