@@ -79,7 +79,9 @@ async function runCommand(
     const values = parseFlags(ready, builder);
     if (values === undefined) {
       const { usageErrorIn } = await import('./program.ts');
-      throw usageError(usageErrorIn(name, context, command, ready));
+      const error = usageErrorIn(name, context, command, ready);
+      const mayBeValue = flagsAnywhere && line.args.length > 0 && error.includes('not defined');
+      throw usageError(mayBeValue ? `${error}; put -- before a value that starts with a dash` : error);
     }
     refuseStray(name, command, line.args, context);
     if (line.dashesAt === undefined) command.forwardsArguments?.(line.args, context.program);

@@ -112,11 +112,14 @@ export class ViewBuilder {
 
   /**
    * Returns the instances of the baseline that may be missing because of a network problem. An instance is not included
-   * if its member is alive and has reported a failing check, maintenance or a deregistration.
+   * if its member is alive and has reported a failing check, maintenance or a deregistration. Nor is a former primary
+   * (`"fallback": false`) once its service has another instance, because both would receive writes.
    */
   #lostInstances(entries: readonly ViewEntry[], options: GovernorOptions): readonly InstanceEntry[] {
+    const served = new Set(entries.map(({ instance }) => instance?.name));
     return this.#baseline
       .missingInstances(entries, options)
+      .filter(({ instance }) => instance.fallback !== false || !served.has(instance.name))
       .filter(({ name, instance }) => !this.#upToDate.has(instance.node) || this.damped.has(name));
   }
 

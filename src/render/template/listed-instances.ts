@@ -1,7 +1,7 @@
 import * as s from '../../api/schema.ts';
 import { outOfService } from '../../api/service.ts';
 import { INSTANCE_STATUSES, type ServiceInstance } from '../../api/services.ts';
-import { ipText, isWildcardIp } from '../../base/address.ts';
+import { ipText } from '../../base/address.ts';
 import type { CodedError } from '../../base/errors.ts';
 import { buildInstances, fallbackFields, isListed, NO_SERVICES } from '../../catalog/instances.ts';
 import type { MemberInfo } from '../../events/event.ts';
@@ -60,8 +60,7 @@ function instanceOf(member: MemberInfo, listed: ListedInstance): ServiceInstance
   const reason = outOfService(member) ?? 'passing';
   const host = reason === 'gone' ? 'failed' : reason;
   const status = INSTANCE_STATUSES.indexOf(own) > INSTANCE_STATUSES.indexOf(host) ? own : host;
-  const address =
-    listed.address && !isWildcardIp(listed.address) ? listed.address : (ipText(member.addr) ?? '');
+  const address = listed.address || (ipText(member.addr) ?? '');
   const healthy = status === 'passing' || status === 'warning';
   return {
     id: listed.id ?? name,

@@ -72,6 +72,23 @@ describe('the fallback to failing instances', () => {
     expect(step(renderer, 0, seen('passing'))).toEqual(['a/db']);
     expect(step(renderer, 1, seen('failing'))).toEqual(expected);
   });
+
+  it.each([
+    [true, ['a/db', 'b/db']],
+    [false, ['b/db']],
+  ])('renders a dead primary with fallback %j next to its successor as %j', (fallback, expected) => {
+    const seen = (members: string, status: string) => {
+      const db = { name: 'db', port: 1, fallback };
+      const source = sourceOf([
+        { ...db, node: 'a' },
+        { ...db, node: 'b', status },
+      ]);
+      return facts(members, { services: { ...source, pending: () => [] } });
+    };
+    const renderer = governor({ filter: viewFilter({ provides: 'db' }) }, { maxRemoved: { share: 0.3 } });
+    expect(step(renderer, 0, seen('me a b', 'failing'))).toEqual(['a/db']);
+    expect(step(renderer, 1, seen('me -a b', 'passing'))).toEqual(expected);
+  });
 });
 
 it.each(['0.0.0.0', '::', '::0', '0:0:0:0:0:0:0:0', '::ffff:0.0.0.0', '::ffff:0:0', '::0.0.0.0'])(
@@ -81,8 +98,5 @@ it.each(['0.0.0.0', '::', '::0', '0:0:0:0:0:0:0:0', '::ffff:0.0.0.0', '::ffff:0:
     const plain = encodeDocument([definition('api')]);
     expect(encodeDocument(services).digest).toBe(plain.digest);
     expect(decodeDocument(bytesOfText(JSON.stringify({ services }))).definitions).toEqual(plain.definitions);
-    const previewed = (given: string) =>
-      sourceOf([{ node: 'a', name: 'api', port: 1, address: given }]).instancesOf(member('a'));
-    expect(previewed(address)).toEqual(previewed(''));
   },
 );
