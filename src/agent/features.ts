@@ -63,11 +63,12 @@ export async function startFeatures(
   const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
-  const { runner, handlers, renderers, dns, health, why, jobSystem } = surroundings.createHostFeatures(host, {
-    add,
-    ownerReports: (duty) => duties.ownerReports(duty),
-    problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
-  });
+  const { runner, handlers, renderers, dns, consul, health, why, jobSystem } =
+    surroundings.createHostFeatures(host, {
+      add,
+      ownerReports: (duty) => duties.ownerReports(duty),
+      problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
+    });
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,
     checks: services,
@@ -99,6 +100,7 @@ export async function startFeatures(
     clusterSettings,
     renderers,
     dns,
+    consul,
     health,
     why,
     joinInfo: joinInfoFeature(host),

@@ -1,6 +1,8 @@
 import type { OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
+import { consulFeature } from '../consul/feature.ts';
 import { dnsFeature } from '../dns/feature.ts';
+import { viewHost } from '../dns/view-host.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { handlersFeature, startHandlers } from '../handlers/feature.ts';
@@ -27,7 +29,9 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
   const renderers = new Renderers(host, runner.history);
   const handlers = add(handlersFeature(host, runner, renderers));
   add(renderers);
-  const dns = add(dnsFeature(host, sources.ownerReports));
+  const view = viewHost(host, sources.ownerReports);
+  const dns = add(dnsFeature(host, view));
+  const consul = add(consulFeature(host, view));
   const files = add(
     new WritableFiles({
       clock: host.clock,
@@ -38,5 +42,5 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
   const health = add(healthFeature(host, () => [...files.problems(), ...sources.problems()]));
   const why = add(whyFeature(host, { ...health, renderers }));
   const jobSystem: JobSystem = new JobScripts(host, runner.history);
-  return { runner, handlers, renderers, dns, health, why, jobSystem };
+  return { runner, handlers, renderers, dns, consul, health, why, jobSystem };
 }

@@ -60,7 +60,11 @@ function changedSecrets(started: AgentConfig, after: AgentConfig): readonly Conf
   const { values } = after;
   const keys: ConfigKey[] = [];
   if (values.rpc_auth_file !== '' && started.rpcAuth !== after.rpcAuth) keys.push('rpc_auth_file');
-  if (values.http_token_file !== '' && started.http?.token !== after.http?.token)
+  const listeners = [
+    [started.http, after.http],
+    [started.consul, after.consul],
+  ] as const;
+  if (listeners.some(([a, b]) => a !== undefined && b !== undefined && a.token !== b.token && b.token !== ''))
     keys.push('http_token_file');
   if (values.encrypt_key_file !== '' && !isDeepStrictEqual(started.encryptKey, after.encryptKey)) {
     keys.push('encrypt_key_file');

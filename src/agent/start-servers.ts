@@ -7,7 +7,7 @@ import { agentBackend } from './rpc-backend.ts';
 import { startHttp } from './start-http.ts';
 import { startRpc } from './start-rpc.ts';
 
-/** Starts multicast DNS, the RPC and HTTP servers, the DNS server and the renderers. */
+/** Starts multicast DNS, the RPC and HTTP servers, the DNS server, the Consul API and the renderers. */
 export async function startServers(
   { config, end, cleanups }: Lifecycle,
   features: Features,
@@ -22,6 +22,7 @@ export async function startServers(
       ...cluster.counters(),
       ...host.topics.counters.values,
       ...features.dns.counters(),
+      ...features.consul.counters(),
       ...features.clusterSettings.counters(),
       ...servers.flatMap((one) => [...one.counters]),
     ]);
@@ -49,6 +50,7 @@ export async function startServers(
   cleanups.push(() => http.close());
   features.health.network.start();
   await features.dns.start();
+  await features.consul.start();
   await features.renderers.start(config.renderers);
   return { backend, mdns, server };
 }

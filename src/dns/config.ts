@@ -34,7 +34,7 @@ export const DNS_KEYS = {
     ...TEXT,
     ...OWN,
     default: 'dc1',
-    doc: 'Datacenter name that clients may put before the domain, as in Consul. In `web.service.dc1.consul`, the datacenter is `dc1`.',
+    doc: 'Datacenter name that clients may put before the domain, as in Consul. In `web.service.dc1.consul`, the datacenter is `dc1`. The Consul API uses the same name.',
   },
   dns_ttl: {
     ...PERIOD,

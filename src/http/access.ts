@@ -1,6 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP, type Socket } from 'node:net';
+import { isOurs } from '../system/clients/connection-limit.ts';
 import { constantTimeEqual } from '../system/clients/constant-time.ts';
+import { peerUser } from '../system/clients/socket-owner.ts';
 import type { Refusal } from './reply.ts';
 
 export interface AccessRules {
@@ -10,6 +12,26 @@ export interface AccessRules {
   readonly token: string;
   /** True for a client that may read without a token. */
   readonly mayRead: (socket: Socket) => Promise<boolean>;
+  /** Finds a token that the client has sent in another way than as a bearer token. */
+  readonly otherToken?: (request: IncomingMessage) => string | undefined;
+}
+
+export function accessRules(
+  { hosts, token }: Pick<AccessRules, 'hosts' | 'token'>,
+  { rpcOthers, rpcAuth }: { readonly rpcOthers: string; readonly rpcAuth: string },
+): AccessRules {
+  // Untrusted local users need a token to read over HTTP, unless they may already read from the RPC port without a key.
+  const isOpen = rpcOthers !== 'none' && rpcAuth === '';
+  return { hosts, token, mayRead: async (socket) => isOpen || isOurs(await clientUser(socket)) };
+}
+
+const USERS = new WeakMap<Socket, Promise<number | undefined>>();
+
+/** The user at the other end of a connection. The lookup is slow, so it runs once for each connection. */
+export function clientUser(socket: Socket): Promise<number | undefined> {
+  const user = USERS.get(socket) ?? peerUser(socket);
+  USERS.set(socket, user);
+  return user;
 }
 
 /**
@@ -37,10 +59,13 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
 }
 
 /** True if the client may read member data. Other clients may read only the paths in `OPEN_PATHS`. */
-export async function isReader(request: IncomingMessage, { token, mayRead }: AccessRules): Promise<boolean> {
+export async function isReader(
+  request: IncomingMessage,
+  { token, mayRead, otherToken }: AccessRules,
+): Promise<boolean> {
   if (token === '') return await mayRead(request.socket);
   const [, shown = ''] = /^bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
-  return constantTimeEqual(shown, token);
+  return constantTimeEqual(otherToken?.(request) ?? shown, token);
 }
 
 function unauthorized({ token }: AccessRules): Refusal {

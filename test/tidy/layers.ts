@@ -29,6 +29,7 @@ const FEATURES = {
   render: BELOW_FEATURES,
   handlers: [...BELOW_FEATURES, 'render'],
   dns: [...BELOW_FEATURES, 'dns/core'],
+  consul: [...BELOW_FEATURES, 'dns', 'dns/core', 'http'],
   discovery: [...BELOW_FEATURES, 'dns/core'],
   health: [...BELOW_FEATURES, 'discovery'],
   why: [...BELOW_FEATURES, 'discovery', 'health', 'render'],

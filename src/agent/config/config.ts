@@ -54,6 +54,8 @@ export interface AgentConfig {
   readonly rpcSocketGroup: number | undefined;
   /** The HTTP server; undefined for none. */
   readonly http: HttpConfig | undefined;
+  /** The listener of the Consul API; undefined for none. */
+  readonly consul: HttpConfig | undefined;
   /** The DNS server; undefined for none. */
   readonly dns: DnsConfig | undefined;
   /** The syslog facility in lower case, such as `local0`. Undefined if syslog is disabled. */

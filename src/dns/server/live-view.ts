@@ -31,7 +31,7 @@ export interface ViewHost {
 }
 
 /**
- * Maintains the view that is used to answer DNS queries. Updates the view when the members or the service catalog
+ * Maintains the view from which DNS and the Consul API answer. Updates the view when the members or the service catalog
  * change.
  */
 export class LiveView {
@@ -130,7 +130,7 @@ export class LiveView {
     const members = cluster.members();
     this.#updateIsolation(members);
     const self = cluster.localMember().name;
-    const distanceTo = (node: string): number => this.#distance(self, node);
+    const distanceTo = (node: string): number => distanceBetween(this.#host, self, node);
     const view = clusterView({
       self,
       members,
@@ -141,12 +141,12 @@ export class LiveView {
     });
     return { view, failing: lazy(() => failingServices(view)) };
   }
+}
 
-  #distance(from: string, to: string): number {
-    const { cluster, hasCoordinates } = this.#host;
-    const [a, b] = hasCoordinates ? [cluster.coordinate(from), cluster.coordinate(to)] : [];
-    return a === undefined || b === undefined ? Infinity : distance(a, b);
-  }
+/** Estimates the round-trip time between two members. Returns `Infinity` if it is unknown. */
+export function distanceBetween({ cluster, hasCoordinates }: ViewHost, from: string, to: string): number {
+  const [a, b] = hasCoordinates ? [cluster.coordinate(from), cluster.coordinate(to)] : [];
+  return a === undefined || b === undefined ? Infinity : distance(a, b);
 }
 
 function warning(text: string, next: string): HealthProblem {

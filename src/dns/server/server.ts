@@ -49,10 +49,6 @@ export class DnsServer {
     host.services.onChange(() => queueMicrotask(() => this.#running && this.#view.refresh()));
   }
 
-  get isReady(): boolean {
-    return this.#view.isReady;
-  }
-
   /** Applies the configuration, or stops the server if `config` is undefined. A failed bind is logged and retried. */
   configure(config: DnsConfig | undefined): Promise<void> {
     return this.#enqueue(async () => {

@@ -7,7 +7,7 @@ import type { DrainReply } from './messages.ts';
 
 export interface LocalBalancers {
   readonly balancers: readonly Balancer[];
-  /** The TTL of this member's DNS server. Undefined if this member does not serve DNS. */
+  /** The TTL of this member's DNS server. Undefined if this member serves neither DNS nor the Consul API. */
   readonly dnsTtlMs: number | undefined;
 }
 

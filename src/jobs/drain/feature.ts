@@ -13,6 +13,7 @@ const REQUEST_TIMEOUT_MS = 5_000;
 
 interface DrainConfig {
   readonly dns: { readonly ttlSeconds: number } | undefined;
+  readonly consul: object | undefined;
   readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
 }
 
@@ -28,8 +29,10 @@ export function drainFeature(
 ) {
   const { cluster, clock, topics, config, tags } = host;
   const local = (): LocalBalancers => {
-    const { dns } = config();
-    return { balancers: balancers(), dnsTtlMs: dns && dns.ttlSeconds * 1_000 };
+    const { dns, consul } = config();
+    // The Consul API counts as a DNS server whose answers are not cached.
+    const dnsTtlMs = dns === undefined ? consul && 0 : dns.ttlSeconds * 1_000;
+    return { balancers: balancers(), dnsTtlMs };
   };
   const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
   requests.serve('drain-survey', () => surveyReply(local()));

@@ -53,7 +53,7 @@ export class Survey {
       failed.length > 0 &&
         `Drains do not wait for failed members, so a load balancer on such a member may still send requests to a drained host. Failed members: ${listed([...failed].sort())}.`,
       balancers.length + legacy.length === 0 &&
-        "No member has a renderer, state handler or DNS server that reacts to maintenance mode, so each drain waits only for the job's 'drain_wait'.",
+        "No member has a renderer, state handler, DNS server or Consul API that reacts to maintenance mode, so each drain waits only for the job's 'drain_wait'.",
     ].filter((note) => note !== false);
     return { peers: { balancers, legacy: legacy.length > 0, dnsTtlMs }, notes };
   }

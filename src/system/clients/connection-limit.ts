@@ -3,8 +3,11 @@ import type { Millis } from '../../base/machine.ts';
 
 /** Enforces a server's connection limit so that no client can lock the others out. */
 
-/** The server may exceed its connection limit by this factor while the limiter decides which connections to evict. */
-const ADMITTED_TIMES = 2;
+/**
+ * While the limiter decides which connections to evict, the server may have twice its limit, but at most this many
+ * connections above the limit.
+ */
+const MAX_SURPLUS = 256;
 
 /**
  * The limit on output that clients have not read yet, summed over all clients. The limit is needed because hundreds of
@@ -50,7 +53,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
 
   /** True if so many clients are connecting that the server must refuse new clients without looking up their user IDs. */
   get isOverloaded(): boolean {
-    return this.#clients.size >= ADMITTED_TIMES * this.#limit;
+    return this.#clients.size >= this.#limit + Math.min(this.#limit, MAX_SURPLUS);
   }
 
   [Symbol.iterator](): IterableIterator<C> {

@@ -28,6 +28,10 @@ const NOBODY = 65_534;
  */
 const MAX_READINGS = 5;
 
+/** After this many scans, a table is indexed. Otherwise thousands of clients that connect at once would stall the agent. */
+const MAX_SCANS = 8;
+const ROW = /: (\S+ \S+) /g;
+
 /**
  * The uid that owns the other end of a connection. Undefined if the peer is on another host or has closed its socket,
  * or if this system has no socket table.
@@ -58,22 +62,22 @@ const readTcp = sharedReader('/proc/net/tcp');
 const readTcp6 = sharedReader('/proc/net/tcp6');
 
 async function readOwner([peer, own]: Ends): Promise<number | undefined> {
-  const v4 = peer.v4 === undefined ? undefined : ownerIn(await readTcp(), `${peer.v4} ${own.v4}`);
-  return v4 ?? ownerIn(await readTcp6(), `${peer.v6} ${own.v6}`);
+  const v4 = peer.v4 === undefined ? undefined : (await readTcp()).ownerOf(`${peer.v4} ${own.v4}`);
+  return v4 ?? (await readTcp6()).ownerOf(`${peer.v6} ${own.v6}`);
 }
 
 /**
  * Returns a function that reads the file. Reads run one at a time, and all waiting callers share the next read. Many
  * untrusted clients therefore cause no more work than a single client.
  */
-function sharedReader(path: string): () => Promise<string> {
-  let next: Promise<string> | undefined;
+function sharedReader(path: string): () => Promise<SocketTable> {
+  let next: Promise<SocketTable> | undefined;
   let last: Promise<void> = Promise.resolve();
-  const read = (): Promise<string> => {
+  const read = (): Promise<SocketTable> => {
     next = undefined;
     const text = promises.readFile(path, 'latin1').catch(() => '');
     last = text.then(() => undefined);
-    return text;
+    return text.then(socketTable);
   };
   return () => {
     next ??= last.then(read);
@@ -81,8 +85,24 @@ function sharedReader(path: string): () => Promise<string> {
   };
 }
 
-function ownerIn(rows: string, ends: string): number | undefined {
-  const at = rows.indexOf(` ${ends} `);
+interface SocketTable {
+  ownerOf(ends: string): number | undefined;
+}
+
+function socketTable(rows: string): SocketTable {
+  let scans = 0;
+  let positions: ReadonlyMap<string, number> | undefined;
+  const find = (ends: string): number => {
+    scans += 1;
+    if (scans <= MAX_SCANS) return rows.indexOf(` ${ends} `);
+    // Reverse the rows, so that the first of two rows with the same addresses wins, as in a scan.
+    positions ??= new Map([...rows.matchAll(ROW)].reverse().map((row) => [row[1] ?? '', row.index + 1]));
+    return positions.get(ends) ?? -1;
+  };
+  return { ownerOf: (ends) => ownerAt(rows, find(ends), ends) };
+}
+
+function ownerAt(rows: string, at: number, ends: string): number | undefined {
   if (at < 0) return undefined;
   const end = rows.indexOf('\n', at);
   const fields = rows

@@ -22,6 +22,7 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
         renderers: { ...idle, balancers: () => [], stop: nothing },
         handlers: idle,
         dns: idle,
+        consul: idle,
         health: idle,
         why: idle,
         jobSystem: { beginShutdown() {}, close() {} },

@@ -12,7 +12,7 @@ import { CodedError } from '../../../src/base/errors.ts';
 import { Journal } from '../../../src/history/journal.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
 import type { HttpBackend, NodeMetrics } from '../../../src/http/backend.ts';
-import { Histograms, HttpServer, type HttpServerOptions } from '../../../src/http/server.ts';
+import { Histograms, type HttpServerOptions, listenHttp } from '../../../src/http/server.ts';
 import { stubOperations } from '../api/stub-operations.ts';
 
 const STARTED = '2026-12-26T06:01:02.000Z';
@@ -123,7 +123,7 @@ export async function rig(more: Partial<AccessRules & HttpServerOptions> = {}) {
   const errors: string[] = [];
   const backend = new FakeBackend();
   const measured = new Histograms();
-  const server = await HttpServer.listen({
+  const server = await listenHttp({
     backend,
     measured,
     page: () => new Map(),

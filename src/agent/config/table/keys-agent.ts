@@ -86,14 +86,14 @@ export const HTTP_KEYS = {
     flag: 'http-host',
     own: true,
     hint: 'name',
-    doc: "Host names that clients may use to reach the HTTP server, in addition to 'localhost' and IP addresses. The flag may be repeated.",
+    doc: "Host names that clients may use to reach the HTTP server and the Consul API, in addition to 'localhost' and IP addresses. The flag may be repeated.",
   },
   http_token_file: {
     ...TEXT,
     flag: 'http-token-file',
     own: true,
     hint: 'path',
-    doc: 'File that contains the access token for the HTTP server. Required unless the server listens on a loopback address.',
+    doc: 'File that contains the access token for the HTTP server and the Consul API. Required unless they listen on a loopback address.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 

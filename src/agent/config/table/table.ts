@@ -1,5 +1,6 @@
 import type { KeySpec, KeyTable, ValuesOf } from '../../../base/config-spec.ts';
 import { CHECK_KEYS } from '../../../checks/config.ts';
+import { CONSUL_KEYS } from '../../../consul/config.ts';
 import { DNS_KEYS } from '../../../dns/config.ts';
 import { DUTY_KEYS } from '../../../duties/config.ts';
 import { HANDLER_KEYS } from '../../../handlers/config.ts';
@@ -21,7 +22,7 @@ const GROUPS = {
   Events: { ...EVENT_KEYS, ...HANDLER_KEYS, ...RENDERER_KEYS, ...JOB_KEYS },
   Service: { ...SERVICE_KEYS, ...CHECK_KEYS, ...MAINTENANCE_KEYS, ...DUTY_KEYS },
   RPC: RPC_KEYS,
-  HTTP: HTTP_KEYS,
+  HTTP: { ...HTTP_KEYS, ...CONSUL_KEYS },
   DNS: DNS_KEYS,
   'Log and metrics': { ...LOG_KEYS, ...HISTORY_KEYS, ...METRICS_KEYS },
   'Restart and exit': LIFE_KEYS,

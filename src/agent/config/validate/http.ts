@@ -10,29 +10,36 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(?:\.\d+){3}$/.test(host);
 }
 
+const USUAL_PORTS = { http_addr: 7_470, consul_addr: 8_500 } as const;
+type AddressKey = keyof typeof USUAL_PORTS;
+
 /**
- * The HTTP server configuration; undefined if the server is disabled.
+ * The configuration of the HTTP server or of the Consul API; undefined if that listener is disabled.
  *
  * @throws CodedError `ERR_HTTP` or `ERR_SECRET_FILE`
  */
-export async function httpConfig(values: ConfigValues, notes: string[]): Promise<HttpConfig | undefined> {
-  const { http_addr: address, http_hosts: hosts, http_token_file: file } = values;
+export async function httpConfig(
+  values: ConfigValues,
+  notes: string[],
+  key: AddressKey = 'http_addr',
+): Promise<HttpConfig | undefined> {
+  const { [key]: address, http_hosts: hosts, http_token_file: file } = values;
   if (address === '' || address === NO_PORT) return undefined;
-  const { host, port } = hostAndPort(address);
+  const { host, port } = hostAndPort(key, address);
   const token = file === '' ? '' : await readSecretFile('http_token_file', file, notes);
   if (token !== '' || isLoopback(host)) return { host, port, hosts, token };
   throw new CodedError(
     'ERR_HTTP',
-    `Invalid http_addr '${address}': other hosts can reach this address, so an access token is required. Set http_token_file to a file that contains the token and that only the agent can read, or listen on 127.0.0.1:${port}`,
+    `Invalid ${key} '${address}': other hosts can reach this address, so an access token is required. Set http_token_file to a file that contains the token and that only the agent can read, or listen on 127.0.0.1:${port}`,
   );
 }
 
-function hostAndPort(address: string): { readonly host: string; readonly port: number } {
+function hostAndPort(key: AddressKey, address: string): { readonly host: string; readonly port: number } {
   try {
     const { host, port } = splitHostPort(address);
     return { host: host === '' ? '::' : host, port: readPort(port) };
   } catch (error) {
-    const text = `Invalid http_addr: ${messageOf(error)}; write it like 127.0.0.1:7470`;
+    const text = `Invalid ${key}: ${messageOf(error)}; write it like 127.0.0.1:${USUAL_PORTS[key]}`;
     throw new CodedError('ERR_HTTP', text, { cause: error });
   }
 }

@@ -107,6 +107,11 @@ export async function checkConfig(
     rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
     rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
     http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values, notes)),
+    consul: await checks.wait(
+      ['consul_addr', 'http_token_file'],
+      undefined,
+      httpConfig(values, notes, 'consul_addr'),
+    ),
     dns: dnsConfig(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
     syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
     statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),

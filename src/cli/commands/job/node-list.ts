@@ -1,5 +1,5 @@
+import { groupBy } from '../../../base/group.ts';
 import { printable } from '../../style.ts';
-import { groupBy } from './outputs.ts';
 
 /** A list of up to this many names is written in full, so that users can search a log for any of the names. */
 const MAX_FULL_NAMES = 32;

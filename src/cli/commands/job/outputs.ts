@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { TargetRecord } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { groupBy } from '../../../base/group.ts';
 import type { AgentLink } from './agent-link.ts';
 
 /** Fetches the output of many targets with bounded memory. */
@@ -20,16 +21,6 @@ export type JobOutput = { readonly bytes: Uint8Array } | { readonly error: strin
 export const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 export const hasOutput = ({ outputBytes = 0 }: TargetRecord): boolean => outputBytes > 0;
-
-/** Groups items by a key. The groups are in the order of their first items. */
-export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (groups.get(key)?.push(item) === undefined) groups.set(key, [item]);
-  }
-  return groups;
-}
 
 /** Targets with the same key have identical output. A job that is still running has no digest yet. */
 export const outputKey = ({ outputDigest, node }: TargetRecord): string => outputDigest ?? `node ${node}`;

@@ -1,11 +1,11 @@
 import { isFailure, isResult, type RunStatus, type TargetRecord } from '../../../api/jobs.ts';
 import { listed, span } from '../../../base/format.ts';
+import { groupBy } from '../../../base/group.ts';
 import { clock } from '../../../system/local-time.ts';
 import { repeat } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { cells, clip, fill, type Palette, palette, printable } from '../../style.ts';
 import { nodeList } from './node-list.ts';
-import { groupBy } from './outputs.ts';
 import { countsText, detailOf, stateLabel, statePaint } from './text.ts';
 
 const REDRAW_MS = 1_000;

@@ -1,12 +1,13 @@
 import { isUtf8 } from 'node:buffer';
 import { isFailure, type RunStatus, type TargetRecord } from '../../../api/jobs.ts';
 import { asBuffer } from '../../../base/bytes.ts';
+import { groupBy } from '../../../base/group.ts';
 import { jsonText, plural } from '../../../base/text.ts';
 import { type CommandContext, EXIT } from '../../command.ts';
 import { palette, printable } from '../../style.ts';
 import type { AgentLink } from './agent-link.ts';
 import { nodeList } from './node-list.ts';
-import { groupBy, hasOutput, type JobOutput, outputKey, withOutputs } from './outputs.ts';
+import { hasOutput, type JobOutput, outputKey, withOutputs } from './outputs.ts';
 
 /**
  * Prints the output of a run, as text or as JSON. The output is printed piece by piece while the output is

@@ -10,11 +10,11 @@ import {
   type TargetState,
 } from '../../../api/jobs.ts';
 import { span } from '../../../base/format.ts';
+import { groupBy } from '../../../base/group.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { GAP, tableLines, titledTable } from '../../layout.ts';
 import { clip, type Paint, type Palette, printable } from '../../style.ts';
 import { nodeList } from './node-list.ts';
-import { groupBy } from './outputs.ts';
 
 /** Formats runs and their targets for people. */
 
