@@ -96,6 +96,11 @@ const BENCHMARKS = {
     file: 'test/bench/dns/main.ts',
     needsBuild: true,
   },
+  consul: {
+    summary: 'Throughput of the Consul API and latency of its blocking queries, compared with Consul',
+    file: 'test/bench/consul/main.ts',
+    needsBuild: true,
+  },
   jobs: {
     summary: 'Time to run a trivial job on 24 hosts, compared with consul exec and Ansible',
     file: 'test/bench/jobs/main.ts',

@@ -63,12 +63,11 @@ export async function startFeatures(
   const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
-  const { runner, handlers, renderers, dns, consul, health, why, jobSystem } =
-    surroundings.createHostFeatures(host, {
-      add,
-      ownerReports: (duty) => duties.ownerReports(duty),
-      problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
-    });
+  const { runner, handlers, renderers, jobSystem, ...readers } = surroundings.createHostFeatures(host, {
+    add,
+    ownerReports: (duty) => duties.ownerReports(duty),
+    problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
+  });
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,
     checks: services,
@@ -99,10 +98,7 @@ export async function startFeatures(
     catalog,
     clusterSettings,
     renderers,
-    dns,
-    consul,
-    health,
-    why,
+    ...readers,
     joinInfo: joinInfoFeature(host),
   };
   const all: readonly Feature<AgentConfig>[] = Object.values(features);

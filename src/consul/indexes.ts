@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { keepNewest } from '../base/newest.ts';
 
-/** The number of resources whose index is remembered. A forgotten resource gets a new index, which only wakes its watchers early. */
+/** The limit on remembered indexes. A forgotten resource gets a new index, which only wakes its watchers early. */
 const MAX_RESOURCES = 16_384;
 
 interface Known {

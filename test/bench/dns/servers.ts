@@ -47,7 +47,7 @@ const commonConfig = ({ ip, seed }: AgentPlace) => ({
   ...(ip !== seed && { retry_join: [seed], retry_interval: '1s' }),
 });
 
-export function startReeveAgent(place: AgentPlace): Server {
+export function startReeveAgent(place: AgentPlace, more: object = {}): Server {
   const { ip } = place;
   const config = configFlag(place, {
     ...commonConfig(place),
@@ -57,6 +57,7 @@ export function startReeveAgent(place: AgentPlace): Server {
     dns_domain: 'consul',
     checks: { up: { ...httpCheck(ip), failures: 1, passes: 1 } },
     services: { web: { port: 80, checks: ['up'] } },
+    ...more,
   });
   return start(ip, process.execPath, [AGENT, 'run', config]);
 }

@@ -103,16 +103,7 @@ export async function checkConfig(
     profile: checks.run(['profile'], 'lan', () => parseProfile(values.profile)),
     label: checks.run(['label'], '', () => parseLabel(values.label)),
     cidrsAllowed: await checks.map('cidrs_allowed', values.cidrs_allowed, parseCidr),
-    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values, notes)),
-    rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
-    rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
-    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values, notes)),
-    consul: await checks.wait(
-      ['consul_addr', 'http_token_file'],
-      undefined,
-      httpConfig(values, notes, 'consul_addr'),
-    ),
-    dns: dnsConfig(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
+    ...(await checkedServers(checks, values, host, notes)),
     syslogFacility: checks.run(['syslog_facility'], undefined, () => parseFacility(values)),
     statsd: checks.run(['statsd_addr'], undefined, () => parseMetricsAddress('statsd', values.statsd_addr)),
     statsite: checks.run(['statsite_addr'], undefined, () =>
@@ -127,6 +118,26 @@ export async function checkConfig(
   );
   const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
   return checks.refusal(allNotes) ?? { config, notes: allNotes };
+}
+
+async function checkedServers(
+  checks: Checks,
+  values: ConfigValues,
+  host: ConfigHost,
+  notes: string[],
+): Promise<Pick<AgentConfig, 'rpcAuth' | 'rpcOthers' | 'rpcSocketGroup' | 'http' | 'consul' | 'dns'>> {
+  return {
+    rpcAuth: await checks.wait(['rpc_auth', 'rpc_auth_file'], '', rpcKey(values, notes)),
+    rpcOthers: checks.run(['rpc_others'], 'none', () => parseOthers(values)),
+    rpcSocketGroup: checks.run(['rpc_socket_group'], undefined, () => socketGroup(values, host)),
+    http: await checks.wait(['http_addr', 'http_token_file'], undefined, httpConfig(values, notes)),
+    consul: await checks.wait(
+      ['consul_addr', 'http_token_file'],
+      undefined,
+      httpConfig(values, notes, 'consul_addr'),
+    ),
+    dns: dnsConfig(values, (key, otherwise, parse) => checks.run([key], otherwise, parse)),
+  };
 }
 
 function checkDiscovery(checks: Checks, values: ConfigValues, host: ConfigHost, notes: string[]): void {
