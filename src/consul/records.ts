@@ -69,7 +69,7 @@ export function localServiceRecord({ node, instance }: Entry) {
 }
 
 export function serviceRecord(entry: Entry): object {
-  return { ...localServiceRecord(entry), Proxy: NO_PROXY, Connect: {}, ...RAFT_INDEXES };
+  return { ...localServiceRecord(entry), Meta: null, Proxy: NO_PROXY, Connect: {}, ...RAFT_INDEXES };
 }
 
 /** The flat form of `/v1/catalog/service`. */

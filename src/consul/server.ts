@@ -104,6 +104,7 @@ function sendReply(response: ServerResponse, { body, type, status, index }: Repl
     response.setHeader('X-Consul-Index', index);
     response.setHeader('X-Consul-KnownLeader', 'true');
     response.setHeader('X-Consul-LastContact', '0');
+    response.setHeader('X-Consul-Effective-Consistency', 'stale');
   }
   send(response, body, type, status);
 }
