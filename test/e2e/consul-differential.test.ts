@@ -207,7 +207,14 @@ async function expectToBlock(ip: string, path: string): Promise<void> {
 describe.skipIf(CONSUL === undefined)('next to Consul 1.7.3', () => {
   it('differs only in the listed ways, before and during maintenance', async () => {
     await once(target.listen(8_080, TARGET), 'listening');
-    for (const [at, node] of NODES.entries()) startConsul(node, at + 1);
+    for (const [at, node] of NODES.entries()) {
+      startConsul(node, at + 1);
+      // A client that finds no leader waits for up to 30 seconds before it registers its services again.
+      await waitFor(
+        'a leader',
+        async () => (await (await request(consulIp(1), 'status/leader')).json()) !== '',
+      );
+    }
     const [first, second] = (await Promise.all(NODES.map((node, at) => startAgent(node, at + 1)))) as [
       Daemon,
       Daemon,
