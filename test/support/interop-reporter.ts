@@ -28,7 +28,7 @@ export class InteropReporter implements Reporter {
       .map(([name]) => name);
     if (missing.length === 0) {
       process.stdout.write(
-        '     Skipped  they need root, mounts or network namespaces, which this machine refuses\n',
+        '     Skipped  they need REEVE_CONSUL_TOOLS, or root, mounts or network namespaces, which this machine refuses\n',
       );
       return;
     }
