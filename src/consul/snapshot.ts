@@ -76,7 +76,7 @@ export class Snapshot {
 
   /** True if a failed member is still reported as healthy. */
   get hasRetained(): boolean {
-    return this.members.some(({ name, status }) => status === 'failed' && this.#inDns().has(name));
+    return this.nodes().some((node) => node.member.status === 'failed' && this.isUp(node));
   }
 }
 

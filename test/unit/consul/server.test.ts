@@ -168,11 +168,12 @@ describe('a client keeps its backends', () => {
   });
 
   it("except for the agent's only peer, if the agent's own instance is healthy", async () => {
-    const { nodes, state, change } = await serve(['web', 'web']);
+    const { nodes, state, change, problems } = await serve(['web', 'web']);
     state.now = 4_000;
     change('n2', FAILED);
     expect(await nodes('health/service/web?passing')).toEqual(['n1']);
     expect(await nodes('health/state/critical')).toEqual(['n2', 'n2']);
+    expect(problems()).toEqual([]);
   });
 });
 
