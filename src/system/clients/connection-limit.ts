@@ -15,6 +15,12 @@ const MAX_SURPLUS = 256;
  */
 const MAX_UNREAD_BYTES = 128 * 1024 * 1024;
 
+/**
+ * The average number of clients that one check for unread output may visit. A server with more clients skips checks,
+ * because a burst of requests would otherwise take quadratic time and delay the answers to probes.
+ */
+const MAX_VISITS_PER_CHECK = 256;
+
 /** Why a client was dropped: the client was the newest, was idle, or had the most unread output. */
 export type DropReason = 'newest' | 'idle' | 'unread';
 
@@ -35,6 +41,7 @@ export class ConnectionLimiter<C extends LimitedClient> {
   readonly #maxUnreadBytes: number;
   readonly #drop: (client: C, why: DropReason) => void;
   #isEvicting = false;
+  #allowedVisits = 0;
 
   /** @param drop disconnects an evicted client */
   constructor(
@@ -74,6 +81,9 @@ export class ConnectionLimiter<C extends LimitedClient> {
    * method before sending more output.
    */
   dropSlowClients(): void {
+    this.#allowedVisits += MAX_VISITS_PER_CHECK;
+    if (this.#allowedVisits < this.#clients.size) return;
+    this.#allowedVisits = 0;
     let unread = 0;
     for (const { socket } of this.#clients) unread += socket.writableLength;
     while (unread > this.#maxUnreadBytes) {

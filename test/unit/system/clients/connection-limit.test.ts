@@ -1,5 +1,10 @@
+import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { type CountedClient, surplus } from '../../../../src/system/clients/connection-limit.ts';
+import {
+  ConnectionLimiter,
+  type CountedClient,
+  surplus,
+} from '../../../../src/system/clients/connection-limit.ts';
 
 /** `a1`: a client of user `a`, idle since 1; `a`: a busy one; in capitals it is root's or the agent's. */
 function client(text: string): CountedClient & { readonly text: string } {
@@ -28,4 +33,21 @@ describe('over the connection limit, eviction picks', () => {
     expect(surplus(clients, 3)).toEqual([clients[2]]);
     expect(surplus(clients, 3)[0]).toBe(clients[2]);
   });
+});
+
+it('finds a slow client among thousands without visiting all of them for each request', () => {
+  let [visits, drops] = [0, 0];
+  const limiter = new ConnectionLimiter(4_096, () => void drops++, 1_000);
+  for (let i = 0; i < 4_096; i++) {
+    const socket = {
+      get writableLength() {
+        visits += 1;
+        return i === 0 ? 2_000 : 0;
+      },
+    } as Socket;
+    limiter.add({ socket, user: async () => 0, idleSince: undefined });
+  }
+  for (let request = 0; request < 160; request++) limiter.dropSlowClients();
+  expect(drops).toBe(1);
+  expect(visits).toBeLessThan(160 * 400);
 });
