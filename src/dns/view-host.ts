@@ -15,7 +15,12 @@ export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['
   // After `reeve restart`, the new process has the member list of the previous process.
   const hadJoined: boolean =
     host.stores.carry('dns', () => (hadJoined || hasExchanged() ? 'ready' : undefined)) === 'ready';
+  const carried = host.stores.carry('retained', () =>
+    latest.retained.size > 0 ? [...latest.retained] : undefined,
+  );
+  const latest: ViewHost['latest'] = { retained: new Set(Array.isArray(carried) ? carried.map(String) : []) };
   return {
+    latest,
     cluster,
     services,
     ownerReports,

@@ -30,8 +30,13 @@ export function isLive({ status }: MemberInfo): boolean {
  */
 export class Isolation {
   #live: ReadonlySet<string> = new Set();
-  #retained: ReadonlySet<string> = new Set();
+  #retained: ReadonlySet<string>;
   #silentAt: Millis = -Infinity;
+
+  /** @param retained members that stay listed if this agent is still isolated at the first update */
+  constructor(retained: ReadonlySet<string>) {
+    this.#retained = retained;
+  }
 
   /** The failed members that DNS still lists. */
   get retained(): ReadonlySet<string> {

@@ -27,6 +27,8 @@ export interface ViewHost {
   readonly hasJoined: () => boolean;
   /** True if the host of a failed member refused connections to the agent's port. */
   readonly hasExited: (node: string) => boolean;
+  /** What the latest view has retained. A view that starts during an isolation, after a reload or a restart, continues it. */
+  readonly latest: { retained: ReadonlySet<string> };
   readonly ownerReports: (duty: string) => readonly OwnerReport[];
 }
 
@@ -37,7 +39,7 @@ export interface ViewHost {
 export class LiveView {
   readonly #host: ViewHost;
   readonly #onChange: () => void;
-  readonly #isolation = new Isolation();
+  readonly #isolation: Isolation;
   #version: number;
   #joinedAt: Millis | undefined;
   #isReady = false;
@@ -46,6 +48,7 @@ export class LiveView {
   constructor(host: ViewHost, onChange: () => void) {
     this.#host = host;
     this.#onChange = onChange;
+    this.#isolation = new Isolation(host.latest.retained);
     this.#version = host.services.version;
     this.#state = this.#build();
   }
@@ -113,10 +116,12 @@ export class LiveView {
   }
 
   #updateIsolation(members = this.#host.cluster.members()): boolean {
-    const { cluster, clock, maxSilenceMs, hasExited } = this.#host;
+    const { cluster, clock, maxSilenceMs, hasExited, latest } = this.#host;
     const now = clock();
-    const isSilent = now - (cluster.peerHealth().heardAt ?? now) > maxSilenceMs;
-    return this.#isolation.update(now, { members, isSilent, maxSilenceMs, hasExited });
+    const isSilent = now - (cluster.peerHealth().heardAt ?? -Infinity) > maxSilenceMs;
+    const hasChanged = this.#isolation.update(now, { members, isSilent, maxSilenceMs, hasExited });
+    latest.retained = this.#isolation.retained;
+    return hasChanged;
   }
 
   #rebuild(): void {

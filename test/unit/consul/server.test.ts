@@ -47,6 +47,7 @@ async function serve(
     height: 0,
   });
   const view = {
+    latest: { retained: new Set() },
     cluster: {
       members: () => members,
       localMember: () => members[0],

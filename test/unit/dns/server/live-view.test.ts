@@ -34,22 +34,27 @@ function world(...roles: string[]) {
     }),
     coordinate: () => undefined,
   };
-  const view = new LiveView(
-    {
-      cluster,
-      services,
-      clock: () => state.now,
-      hasCoordinates: true,
-      maxSilenceMs: 3_000,
-      hasJoined: () => state.hasJoined,
-      hasExited: () => state.hasExited,
-      ownerReports: () => [],
-    },
-    () => undefined,
-  );
+  const latest = { retained: none };
+  const start = () =>
+    new LiveView(
+      {
+        cluster,
+        services,
+        clock: () => state.now,
+        hasCoordinates: true,
+        maxSilenceMs: 3_000,
+        hasJoined: () => state.hasJoined,
+        hasExited: () => state.hasExited,
+        ownerReports: () => [],
+        latest,
+      },
+      () => undefined,
+    );
+  const view = start();
   return {
     state,
     view,
+    start,
     change(name: string, more: Partial<MemberInfo>): void {
       members = members.map((one) => (one.name === name ? { ...one, ...more } : one));
       services.version += 1;
@@ -155,4 +160,21 @@ describe('the view', () => {
       [expect.stringContaining('failing instances of db')],
     ]);
   });
+});
+
+it('continues an isolation in a view that starts after a reload or a restart, but only while it lasts', () => {
+  const { change, advance, start, state } = world('web', 'web', 'web');
+  const listed = () =>
+    start()
+      .current.nodes()
+      .map(({ name }) => name);
+  advance(4_000, false);
+  change('n2', FAILED);
+  change('n3', FAILED);
+  expect(listed()).toEqual(['n1', 'n2', 'n3']);
+  // A new process has received nothing yet.
+  Object.assign(state, { heardAt: undefined });
+  expect(listed()).toEqual(['n1', 'n2', 'n3']);
+  state.heardAt = state.now;
+  expect(listed()).toEqual(['n1']);
 });
