@@ -185,7 +185,13 @@ forward-zone:
       const resolvectl = host.write('mock/resolvectl', `#!/bin/sh\necho 'Global: example.org\n${domains}'\n`);
       await host.run('chmod', '+x', resolvectl);
       const path = `PATH=${dirname(resolvectl)}:/usr/bin:/bin`;
-      return host.run('env', path, '/etc/reeve1/systemd-resolved.sh', '/none', 'reeve');
+      return host.run(
+        'env',
+        path,
+        '/etc/reeve1/systemd-resolved.sh',
+        '/etc/systemd/resolved.conf.d/reeve.conf',
+        'reeve',
+      );
     };
     expect(await checkWith('Link 2 (eth0): lan ~example.org')).toMatchObject({ code: 0 });
     expect(await checkWith('Link 2 (eth0): org')).toMatchObject({ code: 1 });

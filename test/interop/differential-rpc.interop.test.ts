@@ -414,7 +414,6 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         const events = ['1', '2', '3'].map((text) =>
           request('event', 2, { Name: 'co', Payload: Buffer.from(text), Coalesce: true }),
         );
-        // A single write, because after a short pause reeve would deliver the first event alone.
         client.send(Buffer.concat(events));
         await client.received(hasEvents(1));
         const heard = untimed(await client.fenced());

@@ -17,7 +17,12 @@ export async function startTwins(
 ): Promise<Twins> {
   const [real, ours] = await Promise.all([
     startSerf({ name: 'node-a', ip: `${networks[0]}1`, args }),
-    startReeve({ name: 'node-a', ip: `${networks[1]}1`, args }),
+    // With the default hold, a short stall would deliver the first event of a burst alone.
+    startReeve({
+      name: 'node-a',
+      ip: `${networks[1]}1`,
+      args: [...args, `-config-file=${import.meta.dirname}/serf-coalescing.json`],
+    }),
   ]);
   return { real, ours };
 }
