@@ -14,8 +14,11 @@ import { parseQuery, splitUrl } from './query.ts';
 import { RefusalError, unsupported } from './refusal.ts';
 import { Watchers } from './watchers.ts';
 
-/** Clients keep one connection open for each service that they watch. */
-const MAX_CLIENTS = 4_096;
+/**
+ * Clients keep one connection open for each service that they watch. If all of them disconnect at once, Node.js blocks
+ * for about 0.2 ms per connection, so a higher limit could make the agent miss a probe.
+ */
+const MAX_CLIENTS = 2_500;
 
 export interface ConsulServer {
   problems(): readonly HealthProblem[];
@@ -96,7 +99,12 @@ const WRONG_TOKEN: Refusal = {
 };
 
 function consulToken({ url = '', headers }: IncomingMessage): string | undefined {
-  return splitUrl(url).parameters.get('token') || headers['x-consul-token']?.toString() || undefined;
+  // A token has no spaces, so a space stands for a `+` that the client did not encode.
+  return (
+    splitUrl(url).parameters.get('token')?.replaceAll(' ', '+') ||
+    headers['x-consul-token']?.toString() ||
+    undefined
+  );
 }
 
 function sendReply(response: ServerResponse, { body, type, status, index }: Reply): void {

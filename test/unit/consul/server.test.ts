@@ -213,6 +213,7 @@ it("accepts the token as Consul's clients send it, and applies the HTTP server's
   const statusOf = async (query: string, headers = {}) =>
     (await get(`catalog/nodes${query}`, { headers })).status;
   expect(await statusOf('?token=se%2Bcret')).toBe(200);
+  expect(await statusOf('?token=se+cret')).toBe(200);
   expect(await statusOf('', { 'x-consul-token': 'se+cret' })).toBe(200);
   expect(await statusOf('', { authorization: 'Bearer se+cret' })).toBe(200);
   expect(await statusOf('?token=wrong')).toBe(403);
