@@ -42,7 +42,7 @@ export const MEMBER_RECORD = s.object({
   /** The member that reported the status to this node. */
   reported_by: s.optional(s.text),
   tags: s.map(s.text),
-  /** The member's software and version, such as `reeve 0.2.0`. Empty if the member does not run reeve. */
+  /** The member's software and version, such as `reeve 0.3.0`. Empty if the member does not run reeve. */
   agent: s.text,
   self: s.flag,
   /** Estimated round trip from this node, in milliseconds. */

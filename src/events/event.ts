@@ -32,7 +32,7 @@ export interface MemberInfo {
   readonly delegateMax: number;
   readonly delegateCur: number;
   /**
-   * The member's software, such as `reeve 0.2.0`, or `reeve` if the version is unknown. Set only in member listings,
+   * The member's software, such as `reeve 0.3.0`, or `reeve` if the version is unknown. Set only in member listings,
    * and only for reeve agents.
    */
   readonly agent?: string;

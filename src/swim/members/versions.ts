@@ -63,7 +63,7 @@ export function protocolInUse(vsn: Uint8Array): number {
 }
 
 /**
- * Describes a reeve agent, such as `reeve 0.2.0`. The release is omitted if all claims about the member came through
+ * Describes a reeve agent, such as `reeve 0.3.0`. The release is omitted if all claims about the member came through
  * Serf agents.
  */
 export function agentText(vsn: Uint8Array): string | undefined {

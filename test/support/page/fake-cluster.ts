@@ -140,7 +140,7 @@ function memberAt(index: number, count: number, random: () => number, now: numbe
     status: 'alive',
     since: new Date(now).toISOString(),
     tags: { dc: site.dc, role, ...(count < 40 ? {} : SERVICE_TAGS[index]) },
-    agent: index % 9 === 4 ? 'reeve 0.1.0' : 'reeve 0.2.0',
+    agent: index % 9 === 4 ? 'reeve 0.2.0' : 'reeve 0.3.0',
     self: index === 0,
     rtt_ms: Math.hypot(...position) + 0.2 + random() * 0.3,
     position,
