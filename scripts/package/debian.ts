@@ -89,12 +89,11 @@ export async function writeDebianPackage(
   );
   const zipped = (text: string | Buffer): Buffer => gzipSync(text, { level: 9 });
   add(`${documents}/LICENSES.txt.gz`, zipped(licences));
-  add(`${documents}/CHANGELOG.md.gz`, zipped(readFileSync(join(ROOT, 'CHANGELOG.md'))));
   const time = new Date(date * 1_000).toUTCString().replace('GMT', '+0000');
   add(
     `${documents}/changelog.gz`,
     zipped(
-      `reeve (${version}) stable; urgency=medium\n\n  * See CHANGELOG.md.gz for the changes.\n\n -- ${MAINTAINER}  ${time}\n`,
+      `reeve (${version}) stable; urgency=medium\n\n  * See CHANGELOG.md for the changes.\n\n -- ${MAINTAINER}  ${time}\n`,
     ),
   );
   add('usr/share/lintian/overrides/reeve', readFileSync(join(debian, 'lintian-overrides')));

@@ -5,7 +5,7 @@ import { ROOT } from '../lib/project.mjs';
 /** The folders that the manual consists of or links to, each with the files that a package includes. */
 const FOLDERS = {
   docs: /./,
-  'handlers-examples': /\/README\.md$/,
+  'handlers-examples': /\/(?:README\.md|inventory\.py)$/,
   packaging: /^packaging\/(?:README\.md$|ansible\/|grafana\/|prometheus\/)/,
 };
 
@@ -17,5 +17,5 @@ export function manualFiles(): string[] {
       .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)))
       .filter((path) => wanted.test(path)),
   );
-  return ['README.md', ...files].sort();
+  return ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...files].sort();
 }

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/lib/project.mjs';
 import { manualFiles } from '../../scripts/package/manual.ts';
@@ -16,6 +16,19 @@ describe('the packages', () => {
     const included = new Set(manualFiles());
     expect(named).toContain('docs/encryption.md');
     expect(named.filter((path) => !included.has(path))).toEqual([]);
+  });
+
+  it('include every file that their manual links to', () => {
+    const included = manualFiles();
+    const dead = included
+      .filter((path) => path.endsWith('.md'))
+      .flatMap((path) =>
+        [...readFileSync(join(ROOT, path), 'utf8').matchAll(/\]\(([^)\s#:]+)[)#]/g)]
+          .map(([, link = '']) => join(dirname(path), link))
+          .filter((target) => !included.includes(target) && !included.includes(join(target, 'README.md')))
+          .map((target) => `${path}: ${target}`),
+      );
+    expect(dead).toEqual([]);
   });
 
   it.each([
