@@ -8,12 +8,8 @@ let index;
 
 menu.addEventListener('toggle', () => document.body.classList.toggle('menu', menu.open));
 
-/**
- * Weights search results. Most readers are operators, so the manual ranks above recipe READMEs and far above the
- * protocol documents.
- */
+/** Weights search results, so that the pages in docs/ rank above the READMEs and the changelog. */
 function boostDocument(_id, _term, { url }) {
-  if (url.startsWith('docs/protocol/')) return 0.1;
   return url.startsWith('docs/') ? 1 : 0.5;
 }
 
@@ -26,7 +22,7 @@ function load() {
     script.onload = () => {
       const engine = new MiniSearch({
         fields: ['title', 'page', 'text'],
-        storeFields: ['title', 'page', 'url'],
+        storeFields: ['title', 'page', 'url', 'isManual'],
         searchOptions: {
           prefix: true,
           fuzzy: 0.15,
@@ -43,11 +39,16 @@ function load() {
   return index;
 }
 
+/** Most readers are operators, so results from the user's manual come before those from the pages for contributors. */
+async function find(words) {
+  const engine = await load();
+  return engine.search(words).sort((a, b) => b.isManual - a.isManual);
+}
+
 async function search() {
   const words = input.value.trim();
-  const engine = await load();
+  const found = (await find(words)).slice(0, MAX_RESULTS);
   if (words !== input.value.trim()) return;
-  const found = words === '' ? [] : engine.search(words).slice(0, MAX_RESULTS);
   list.replaceChildren(
     ...found.map(({ title, page, url }) => {
       const item = document.createElement('li');

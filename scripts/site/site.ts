@@ -16,6 +16,8 @@ import {
  */
 
 const CONTENTS = 'docs/README.md';
+/** The group of the table of contents whose pages are not part of the user's manual. */
+const CONTRIBUTORS = 'For contributors';
 const FOLDERS = ['docs', 'packaging', 'handlers-examples'];
 const PACKAGES = 'node_modules';
 const FONTS = {
@@ -76,8 +78,10 @@ export function siteFiles(pages: readonly Source[] = sources()): ReadonlyMap<str
     files.set(address, { text: pageText(page.path, rendered, menu) });
     for (const file of rendered.files) files.set(file, { copy: join(ROOT, file) });
     const [{ title = page.path } = {}] = rendered.sections;
+    const isManual = !menu.get(CONTRIBUTORS)?.some(({ path }) => path === page.path);
     for (const { title: heading, anchor, text } of rendered.sections) {
-      found.push({ id: found.length, page: title, title: heading, url: `${address}#${anchor}`, text });
+      const url = `${address}#${anchor}`;
+      found.push({ id: found.length, page: title, title: heading, url, text, isManual });
     }
   }
   const packaged = (name: string): string => join(ROOT, PACKAGES, name);

@@ -10,7 +10,7 @@ import { type Requests, TEXT, type Topics } from '../platform/topics.ts';
 import { DutyMonitor, localFailoverMs, localStatusOf } from './core/report/monitor.ts';
 import { type LocalDuty, surveyDuties } from './core/report/survey.ts';
 
-/** The direct channel topic on which an agent asks another member for a duty's status. See docs/protocol/duty-rank.md. */
+/** The direct channel topic on which an agent asks another member for a duty's status. See docs/protocol/duties.md. */
 const REQUESTS = { 'duty-status': { request: TEXT, reply: DUTY_ANSWER } };
 const MAX_ANSWER_MS = 2_000;
 const MAX_PROBE_MS = 250;

@@ -47,8 +47,8 @@ describe('the site of the documentation', () => {
   });
 });
 
-/** Runs the site's own search script against a minimal DOM, and returns its search engine. */
-function searchEngine(): Promise<MiniSearch> {
+/** Runs the site's own search script against a minimal DOM, and returns its search function. */
+function searchFunction(): (words: string) => Promise<{ url: string }[]> {
   const element = { addEventListener() {} };
   const window = {};
   runInNewContext(textOf('site/search.js'), { window });
@@ -60,11 +60,11 @@ function searchEngine(): Promise<MiniSearch> {
     head: { append: (script: { onload(): void }) => script.onload() },
   };
   const script = readFileSync(new URL('../../scripts/site/site.js', import.meta.url), 'utf8');
-  return runInNewContext(`${script}\nload()`, { window, document, MiniSearch });
+  return runInNewContext(`${script}\nfind`, { window, document, MiniSearch });
 }
 
 describe('the search of the site', () => {
-  const engine = searchEngine();
+  const find = searchFunction();
 
   it.each([
     ['failure detection', 'how-it-works'],
@@ -80,7 +80,16 @@ describe('the search of the site', () => {
     ['Prometheus', 'monitoring'],
     ['rollback', 'upgrade'],
   ])('answers "%s" with the page %s first', async (words, page) => {
-    const [first] = (await engine).search(words);
+    const [first] = await find(words);
     expect(first.url.split('#')[0]).toBe(addressOf(`docs/${page}.md`));
   });
+
+  it.each(['PaxosLease', 'Lifeguard', 'simulation'])(
+    'lists the manual before the pages for contributors when asked for "%s"',
+    async (words) => {
+      const forContributors = /^(CONTRIBUTING|docs\/(protocol|evaluation|dependencies))/;
+      const kinds = (await find(words)).map(({ url }) => (forContributors.test(url) ? 'c' : 'm'));
+      expect(kinds.join('')).toMatch(/^m+c+$/);
+    },
+  );
 });

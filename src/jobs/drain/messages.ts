@@ -1,6 +1,6 @@
 import * as s from '../../api/schema.ts';
 
-/** The requests of a drain on the direct channel (docs/protocol/drain.md). Every member answers them at once. */
+/** The requests of a drain on the direct channel (docs/protocol/jobs.md 9). Every member answers them at once. */
 export const DRAIN_MESSAGES = {
   /** A coordinator asks whether the member must confirm drains. */
   'drain-survey': {

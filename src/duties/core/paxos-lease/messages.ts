@@ -1,4 +1,4 @@
-/** The messages of PaxosLease (Trencséni, Gazsó and Reinhardt 2012). docs/protocol/leases.md specifies them. */
+/** The messages of PaxosLease (Trencséni, Gazsó and Reinhardt 2012). docs/protocol/duties.md specifies them. */
 import { WireError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { bool, decode, encode, i64, type Kind, struct, text, u32 } from '../../../wire/msgpack.ts';

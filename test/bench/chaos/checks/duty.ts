@@ -1,7 +1,7 @@
 import { type Entry, type EntryOf, entriesOf, type Log, type Violation, VOTERS } from '../log.ts';
 import type { Span, Spans } from './spans.ts';
 
-/** The guarantees of docs/protocol/leases.md. A host acts as the owner from `acquired` until `lost`. */
+/** The guarantees of docs/protocol/duties.md. A host acts as the owner from `acquired` until `lost`. */
 
 const KILLS = ['kill', 'lost-state'] as const;
 
