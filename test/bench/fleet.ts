@@ -6,7 +6,7 @@ import { RpcClient } from '../../src/rpc/client/client.ts';
 
 /** Agents as processes, for benchmarks: ours and real Serf's, each on its own loopback address and default ports. */
 
-const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
+export const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 
 /** Certificates that it names are read by every start of Node.js, which would add 2 MiB and hide differences of time. */
 const { NODE_EXTRA_CA_CERTS: _, ...ENV } = process.env;

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Agent, median, sleep, startAgent, stopAll, usage } from './fleet.ts';
+import { measureOperations } from './fleet-operations.ts';
 import { installed, print } from './isolated.ts';
 
 /**
@@ -10,6 +11,7 @@ import { installed, print } from './isolated.ts';
  * It reads the agents' logs, because polling their RPC ports would add to the load.
  *
  * Run: npm run bench -- mass-join [--size 150] [--gap 300] [--only reeve|serf] [--services] [--limit SECONDS]
+ * With --services, the benchmark then also measures the everyday operations of the reeve fleet.
  */
 
 const { values } = parseArgs({
@@ -34,12 +36,12 @@ const address = (n: number): string => `127.91.${n >> 7}.${(n & 127) + 1}`;
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-mass-join-'));
 
-/** Gives each agent a service that all agents have, and one of ten other services. */
+/** Gives each agent a service that all agents have, and one of ten other services, a job and a state directory. */
 function servicesOf(n: number): string[] {
   const path = join(folder, `${n}.json`);
   const services = { metrics: { port: 9100 }, [`app${n % 10}`]: { port: 8080 } };
-  writeFileSync(path, JSON.stringify({ services }));
-  return [`-config-file=${path}`];
+  writeFileSync(path, JSON.stringify({ services, jobs: { nothing: { run: 'true' } } }));
+  return [`-config-file=${path}`, `-state-dir=${join(folder, `state${n}`)}`];
 }
 
 async function measure(kind: Agent['kind']): Promise<Result> {
@@ -88,8 +90,10 @@ async function measure(kind: Agent['kind']): Promise<Result> {
     `${kind}: ${SIZE} agents ${state}; ${failures} false failures, ${suspicions} failed probes, ` +
       `${cpuSeconds.toFixed(0)} s of CPU time, ${memory} MiB per agent`,
   );
+  const result = { cpuSeconds, failures };
+  if (kind === 'reeve' && values.services && !isOver()) await measureOperations(agents);
   await stopAll();
-  return { cpuSeconds, failures };
+  return result;
 }
 
 try {
