@@ -40,7 +40,7 @@ const lacks = (...names: string[]): boolean =>
 
 /** The example in the manual that has this language, so that the tests run the configuration that users copy. */
 function example(language: string): string {
-  const page = readFileSync(new URL('../../docs/dns-clients.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/dns.md', import.meta.url), 'utf8');
   return page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? expect.fail(`no ${language} example`);
 }
 

@@ -16,13 +16,12 @@ import { Load } from '../support/lab/load.ts';
 
 const REQUESTS_PER_SECOND = 100;
 const MAX_TEST_MS = 240_000;
-const DEPLOY_GUIDE = 'docs/rolling-deploy.md';
-const REBOOT_GUIDE = 'docs/rolling-reboot.md';
+const GUIDE = 'docs/rolling-deploy.md';
 const [README_SETUP, README_DEPLOY = ''] = blocksUnder('README.md', '## Rolling deploys', 'sh');
-const [SCRIPT] = blocksUnder(DEPLOY_GUIDE, '## 1. Declare the job', 'sh');
-const [DEPLOY_JOB] = blocksUnder(DEPLOY_GUIDE, '## 1. Declare the job', 'json');
-const [DEPLOY] = blocksUnder(DEPLOY_GUIDE, '## 2. Deploy', 'sh');
-const [REBOOT] = blocksUnder(REBOOT_GUIDE, '## 2. Reboot', 'sh');
+const [SCRIPT] = blocksUnder(GUIDE, '## 1. Declare the job', 'sh');
+const [DEPLOY_JOB] = blocksUnder(GUIDE, '## 1. Declare the job', 'json');
+const [DEPLOY] = blocksUnder(GUIDE, '## 2. Deploy', 'sh');
+const [REBOOT] = blocksUnder(GUIDE, '## Rolling reboot', 'sh');
 
 /**
  * Responds with the host's name and the release that it started in. The release `broken` fails its health check.
@@ -55,9 +54,8 @@ const REPACK = `dpkg-deb --raw-extract "$1" "$2/tree"
 sed -i '/^Version:/s/$/+next/' "$2/tree/DEBIAN/control"
 dpkg-deb -Znone --build "$2/tree" "$2/reeve.deb"`;
 
-it('shows the same deploy script in the README and in both guides', () => {
+it('shows the same deploy script in the README and in the guide', () => {
   expect(README_SETUP).toContain(`\n${SCRIPT}END\n`);
-  expect(blocksUnder('docs/jobs.md', '## Rolling deploy', 'sh')).toContain(SCRIPT);
 });
 
 describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeout: MAX_TEST_MS }, () => {
@@ -144,7 +142,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
   });
 
   it('reboots one host after another', async () => {
-    await declare(webs, 'reboot', blocksUnder(REBOOT_GUIDE, '## 1. Declare the job', 'json')[0]);
+    await declare(webs, 'reboot', blocksUnder(GUIDE, '## Rolling reboot', 'json')[0]);
     await on(webs, 'touch /run/old-boot');
     expect(await lb.succeedAsync(REBOOT)).toContain(': 2 succeeded');
     await on(webs, 'test ! -e /run/old-boot');
@@ -170,7 +168,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
   });
 
   it('returns a host to service without a reboot if the script exits 99', async () => {
-    const [job] = blocksUnder(REBOOT_GUIDE, '## Rebooting only the hosts that need it', 'json');
+    const [job] = blocksUnder(GUIDE, '### Rebooting only the hosts that need it', 'json');
     await declare([web1], 'reboot', job.replace('"drain": true', '$&, "drain_wait": "0s"'));
     web1.succeed('touch /run/old-boot');
     expect(await lb.succeedAsync('reeve job run -node=web1 reboot')).toContain(': 1 succeeded');
@@ -188,7 +186,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     expect(lb.succeed('grep -o "server web." /etc/haproxy/haproxy.cfg')).toBe('server web2\n');
 
     await declare([web1], 'deploy', DEPLOY_JOB.replace('"5s"', '"0s"'));
-    const [rollBack] = blocksUnder(DEPLOY_GUIDE, '## 3. Roll back a broken release', 'sh');
+    const [rollBack] = blocksUnder(GUIDE, '## 3. Roll back a broken release', 'sh');
     expect(await lb.succeedAsync(rollBack)).toContain(': 1 succeeded');
     expect(releases()).toEqual(['v41', onWeb2]);
     expect(await servesWithoutLoss()).not.toContain('web1 broken');
