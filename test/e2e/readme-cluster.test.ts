@@ -5,7 +5,7 @@ import type { Host } from '../support/lab/host.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-/** Runs the README from `apt install` to DNS on three hosts, and then checks that they recover from faults without a command. */
+/** Runs the README from `apt install` to failover on three hosts, and checks that they recover from faults without a command. */
 
 const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8');
 const TOKEN_PLACEHOLDER = 'reeve1-…';
@@ -46,6 +46,13 @@ function blocksOf(heading: string): string[] {
   const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = '']) => block);
   expect(blocks, heading).not.toEqual([]);
   return blocks;
+}
+
+/** The commands of a README section that has exactly `count` of them, one per line. */
+function commandsOf(heading: string, count: number): string[] {
+  const commands = blocksOf(heading).join('').trim().split('\n');
+  expect(commands, heading).toHaveLength(count);
+  return commands;
 }
 
 const captures = (text: string, pattern: RegExp): string[] =>
@@ -110,11 +117,8 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     expect(lb.succeed('command -v reeve node || true')).toBe('/usr/bin/reeve\n');
   });
 
-  it('forms an encrypted cluster with one command per host, and adds the recipes', async () => {
-    const [form = '', members = '', hostsRecipe = '', haproxyRecipe = '', ...unused] =
-      blocksOf('Form a cluster');
-    const [init = '', joinCluster = '', ...unusedLines] = form.trim().split('\n');
-    expect([...unused, ...unusedLines]).toEqual([]);
+  it('forms an encrypted cluster with one command per host', () => {
+    const [init = '', joinCluster = '', members = ''] = commandsOf('Form a cluster', 3);
     const timed = (host: Host, line: string): string => {
       const began = performance.now();
       const text = host.admin.succeed(line);
@@ -127,6 +131,17 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     for (const host of webs) timed(host, joinCluster.replace(TOKEN_PLACEHOLDER, token));
     expect(captures(lb.admin.succeed(members), /^(\S+) .* alive/gm)).toEqual(['lb', 'web1', 'web2']);
     expect(lb.succeed('reeve info')).toMatch(/encrypted = true/);
+  });
+
+  it('runs a handler on every host for one event', async () => {
+    const [declare = '', reload = '', send = ''] = commandsOf('Handlers and events', 3);
+    await onAll(`${declare}\n${reload}`);
+    lab.hosts.web1.admin.succeed(send);
+    for (const host of all) await shows(host, 'journalctl -t cluster -o cat', /^(world)$/gm, ['world']);
+  });
+
+  it('fills /etc/hosts and the HAProxy backend', async () => {
+    const [hostsRecipe = '', haproxyRecipe = ''] = commandsOf('/etc/hosts and HAProxy', 2);
     await onAll(hostsRecipe);
     lb.admin.succeed(haproxyRecipe);
     await everythingIsCorrect();
@@ -180,5 +195,23 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     expect(web2.succeed('reeve members').trim().split('\n')).toHaveLength(1);
     web2.succeed(`reeve join ${lb.succeed('reeve token -q')}`);
     await everythingIsCorrect();
+  });
+
+  // This test is the last one, because it leaves a host without power.
+  it('moves a virtual IP when its owner loses power', async () => {
+    const block = blocksOf('Failover').join('');
+    await Promise.all(webs.map((host) => host.admin.succeedAsync(block)));
+    const [, address] = /address=([\d.]+)/.exec(block) ?? [];
+    const answeringHost = (): string => lb.run(`curl -s -m 1 ${address}`).text.trim();
+    let owner: Host | undefined;
+    const hasOwner = (): boolean => {
+      const name = answeringHost();
+      owner = webs.find((host) => host.name === name);
+      return owner !== undefined;
+    };
+    await lb.until('a web host answers at the virtual IP', hasOwner, MAX_RECOVERY_MS);
+    await owner?.cutPower();
+    const survivor = webs.find((host) => host !== owner);
+    await lb.until('the other host answers', () => answeringHost() === survivor?.name, MAX_RECOVERY_MS);
   });
 });

@@ -101,11 +101,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     expect(state()).toBe('active');
   });
 
-  it('runs the first script of the README and of docs/handlers.md, and explains why one cannot write elsewhere', async () => {
-    succeed(blocksBelow('README.md', '## Run a script when a host joins')[0] ?? '');
-    await until(() => succeed('reeve handlers').includes('joined'));
-    succeed('reeve handlers test joined -event member-join=peer -run');
-    await until(() => host.run('journalctl -t joined').text.includes('peer'));
+  it('runs the first script of docs/handlers.md, and explains why one cannot write elsewhere', async () => {
     const [install = '', tryOut = ''] = blocksBelow('docs/handlers.md', '# ');
     const reloads = (): number => succeed('journalctl -u reeve').split('reloaded: ').length;
     const before = reloads();
