@@ -21,13 +21,13 @@ export type Manager = 'reeve' | 'Sentinel';
 export class RedisHost {
   readonly name: string;
   readonly server: RedisServer;
+  readonly manager: Manager;
   readonly #network: HostNetwork;
   readonly #directory: string;
-  readonly #manager: Manager;
   #agent: ChildProcess | undefined;
 
   constructor(name: string, network: HostNetwork, directory: string, manager: Manager) {
-    this.#manager = manager;
+    this.manager = manager;
     this.name = name;
     this.#network = network;
     this.#directory = directory;
@@ -37,7 +37,7 @@ export class RedisHost {
   async install(lease: string): Promise<void> {
     const at = this.#directory;
     mkdirSync(at);
-    if (this.#manager === 'Sentinel') return this.#installSentinel();
+    if (this.manager === 'Sentinel') return this.#installSentinel();
     const flags = [
       `-config-dir=${at}/conf`,
       `-target=${at}/reeve.conf`,
@@ -74,7 +74,7 @@ export class RedisHost {
     const joins = NAMES.map((name) => `-retry-join=${this.#network.address(name)}`);
     const paths = [`-config-dir=${at}/conf`, `-state-dir=${at}/state`];
     const command =
-      this.#manager === 'Sentinel'
+      this.manager === 'Sentinel'
         ? ['redis-server', `${at}/sentinel.conf`, '--sentinel']
         : [...reeveCommand(), 'run', ...flags, ...joins, ...paths];
     const [program = '', ...args] = [...this.#network.enter(this.name), ...command];
@@ -89,7 +89,7 @@ export class RedisHost {
 
   /** Starts a planned move away from this host. Sentinel chooses the successor itself. */
   async handOver(successor: RedisHost): Promise<void> {
-    if (this.#manager === 'reeve') await this.reeve('duty', 'move', 'redis', successor.name);
+    if (this.manager === 'reeve') await this.reeve('duty', 'move', 'redis', successor.name);
     else {
       const request = () => askSentinel(this.#network.enter(this.name), 'FAILOVER');
       await waitFor('Sentinel to start a failover', async () => (await request()).startsWith('OK'));
@@ -98,7 +98,7 @@ export class RedisHost {
 
   /** True if the manager regards this host as a primary with two healthy replicas. */
   async isSettledPrimary(): Promise<boolean> {
-    if (this.#manager === 'Sentinel') {
+    if (this.manager === 'Sentinel') {
       const ready = NAMES.map((name) => isSentinelReady(this.#network.enter(name), this.server.address));
       return (await Promise.all(ready)).every(Boolean);
     }

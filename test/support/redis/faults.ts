@@ -14,7 +14,8 @@ export const FAULTS = {
   },
   'the agent is killed': async (cluster, host) => {
     await host.killAgent();
-    await cluster.written(host);
+    // A primary keeps its role when its Sentinel dies.
+    await cluster.written(host.manager === 'reeve' ? host : undefined);
     host.startAgent();
   },
   'power loss': async (cluster, host) => {
