@@ -8,7 +8,7 @@ import type { KillResult, QuietResult } from './run.ts';
 /**
  * How big worlds may be, and how fast they run: quiet clusters, 5 % of 5,000 nodes killed at once, a cluster that forms,
  * ten thousand nodes in one process. Each experiment is a process of its own, bundled as the product is. Prints
- * figures. Run: npm run bench -- scale, or with some of the names `quiet kill form huge`
+ * figures. Run: npm run bench -- scale, or with some of the names `quiet kill form form-huge huge`
  */
 
 const HEAP_MIB = 14_000;
@@ -75,9 +75,15 @@ function quiet(sizes: readonly (readonly [nodes: number, seconds: number])[]): v
   }
 }
 
-function kill(experiment: 'kill' | 'form', nodes: number, spreadSeconds: number): void {
+const JOINS_PER_SECOND = 125;
+
+function kill(experiment: 'kill' | 'form', sizes: readonly number[]): void {
   heading(['nodes', 'formed', 'killed', 'first report', '99 %', 'all reports', 'false', 'CPU s', 'peak RSS']);
-  const result = run<KillResult>(experiment, nodes, spreadSeconds);
+  for (const nodes of sizes) killRow(experiment, nodes);
+}
+
+function killRow(experiment: 'kill' | 'form', nodes: number): void {
+  const result = run<KillResult>(experiment, nodes, experiment === 'form' ? nodes / JOINS_PER_SECOND : 0);
   row([
     nodes.toLocaleString('en'),
     experiment === 'kill' ? 'began converged' : `after ${seconds(result.formedAfterMs)}`,
@@ -93,8 +99,9 @@ function kill(experiment: 'kill' | 'form', nodes: number, spreadSeconds: number)
 
 const EXPERIMENTS: Readonly<Record<string, () => void>> = {
   quiet: () => quiet(QUIET),
-  kill: () => kill('kill', 5000, 0),
-  form: () => kill('form', 5000, 40),
+  kill: () => kill('kill', [5000]),
+  form: () => kill('form', [300, 1000, 2000]),
+  'form-huge': () => kill('form', [5000]),
   huge: () => quiet([[10_000, 5]]),
 };
 
