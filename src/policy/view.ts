@@ -210,6 +210,9 @@ export function provided({ provides }: ViewFilter, { name }: ServiceInstance): b
   return provides === '*' || provides === name;
 }
 
+/** The start of the reason for which a view leaves out a member in maintenance. */
+export const IN_MAINTENANCE = 'in maintenance';
+
 type Unfit = ReturnType<typeof outOfService>;
 
 function unfitness(entry: ViewEntry): Unfit {
@@ -225,7 +228,7 @@ function mayFallBackTo({ instance, tags }: ViewEntry): boolean {
 
 function outOfServiceText(why: Unfit, { tags }: MemberInfo): string | undefined {
   const reason = tags.get(MAINT_TAG) ?? '';
-  if (why === 'maintenance') return reason === '' ? 'in maintenance' : `in maintenance: ${reason}`;
+  if (why === 'maintenance') return reason === '' ? IN_MAINTENANCE : `${IN_MAINTENANCE}: ${reason}`;
   return why === 'failing' ? 'its checks fail' : undefined;
 }
 

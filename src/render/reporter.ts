@@ -1,5 +1,6 @@
 import { countText } from '../policy/entries.ts';
 import type { Action } from '../policy/governor-types.ts';
+import { IN_MAINTENANCE } from '../policy/view.ts';
 import type { RenderContext } from './context.ts';
 import type { RendererSpec } from './spec.ts';
 import type { Rendered, RenderResult } from './transaction.ts';
@@ -16,12 +17,14 @@ const OUTCOME_LABELS = {
 export class RendererReporter {
   readonly #spec: () => Pick<RendererSpec, 'name' | 'target'>;
   readonly #log: RenderContext['log'];
+  readonly #self: () => string;
   #loggedLeftOut = '';
   #loggedFailure = '';
 
-  constructor(spec: () => Pick<RendererSpec, 'name' | 'target'>, log: RenderContext['log']) {
+  constructor(spec: () => Pick<RendererSpec, 'name' | 'target'>, context: RenderContext) {
     this.#spec = spec;
-    this.#log = log;
+    this.#log = context.log;
+    this.#self = () => context.self().name;
   }
 
   /**
@@ -54,13 +57,20 @@ export class RendererReporter {
       result.outcome === 'unchanged' ? 'DEBUG' : 'INFO',
       `renderer '${name}': ${what} (${action.reason}, ${count})`,
     );
-    this.#leftOut([...action.view.leftOut, ...result.leftOut]);
+    // Maintenance is planned, and the host's own name is usually in /etc/hosts already.
+    const isRoutine =
+      action.view.leftOut.every(({ why }) => why.startsWith(IN_MAINTENANCE)) &&
+      result.leftOut.every((one) => one.name === this.#self());
+    this.#leftOut(isRoutine ? 'INFO' : 'WARN', [...action.view.leftOut, ...result.leftOut]);
   }
 
-  #leftOut(leftOut: readonly { readonly name: string; readonly why: string }[]): void {
+  #leftOut(
+    level: 'INFO' | 'WARN',
+    leftOut: readonly { readonly name: string; readonly why: string }[],
+  ): void {
     const text = leftOut.map(({ name, why }) => `${JSON.stringify(name)}: ${why}`).join('; ');
     if (text !== this.#loggedLeftOut && text !== '') {
-      this.#log('WARN', `renderer '${this.#spec().name}' leaves out ${text.slice(0, 2_000)}`);
+      this.#log(level, `renderer '${this.#spec().name}' leaves out ${text.slice(0, 2_000)}`);
     }
     this.#loggedLeftOut = text;
   }

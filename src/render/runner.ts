@@ -134,7 +134,7 @@ export class RendererRunner implements Governed {
   constructor(prepared: PreparedRenderer, context: RenderContext, isOpen = isBeingWritten) {
     this.#prepared = prepared;
     this.#context = context;
-    this.#reporter = new RendererReporter(() => this.spec, context.log);
+    this.#reporter = new RendererReporter(() => this.spec, context);
     this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen, context.ownWrites);
     const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;

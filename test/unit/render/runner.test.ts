@@ -283,6 +283,16 @@ describe('a renderer in an agent', () => {
     expect(runner.report().leftOut).toEqual([{ name: 'b', why: 'no' }]);
   });
 
+  it('does not warn about a member in maintenance', async () => {
+    const { policy } = spec('');
+    const filter = { ...policy.filter, inService: true };
+    const { runner, cluster, logs } = await rig({ policy: { ...policy, filter } });
+    cluster.members = [host('a', 2), host('b', 3, { maint: 'new disk' })];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    expect(logs).toContain('INFO renderer \'hosts\' leaves out "b": in maintenance: new disk');
+  });
+
   it('also reports a member that the file could not include, as long as that member exists', async () => {
     const { runner, cluster } = await rig({ unique: 'name' });
     cluster.members = [host('DB1', 3), host('db1', 2)];

@@ -43,6 +43,11 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
   const drained = targets.filter((target) => target.drained && isResult(target.state));
   if (drained.length > 0) {
     const hosts = printable(listed(drained.map(({ node }) => node)));
+    const { job: name, args } = status.plan.request;
+    if (args.length > 0) {
+      const nodes = drained.map(({ node }) => `-node=${node}`);
+      steps.push(['Roll back', job('run', ...nodes, name, 'PREVIOUS_ARGUMENTS')]);
+    }
     steps.push(['End the maintenance', `${program} maint off   # run this on ${hosts}`]);
   }
   const width = Math.max(0, ...steps.map(([purpose]) => purpose.length + 1));

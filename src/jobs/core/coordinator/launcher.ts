@@ -91,7 +91,7 @@ export class Launcher {
       deadlines.cancel('witnesses');
     else if (deadlines.at('witnesses') === undefined) {
       deadlines.set('witnesses', now + SLOW_WITNESS_MS, (slowAt) => {
-        const fix = `when they are back, run 'reeve job resume ${run.plan.request.id}', or add -force to continue without them`;
+        const fix = `run 'reeve health' on those members. When they work again, run 'reeve job resume ${run.plan.request.id}', or add -force to continue without them`;
         context.setWaitReason(problem());
         // The limit counts from this call, so that a stall of the agent does not use it up.
         deadlines.set('witnesses', slowAt + MAX_WITNESS_WAIT_MS - SLOW_WITNESS_MS, (at) =>

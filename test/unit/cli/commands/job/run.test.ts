@@ -171,6 +171,7 @@ describe('following a run', () => {
       `Show the output:          reeve job logs ${ID} web1 -rpc-addr=lb:1`,
       `Retry the failed targets: reeve job resume -retry-failed ${ID} -rpc-addr=lb:1`,
       `Skip the failed targets:  reeve job resume -max-failures=1 ${ID} -rpc-addr=lb:1`,
+      'Roll back:                reeve job run -node=web1 deploy PREVIOUS_ARGUMENTS -rpc-addr=lb:1',
       'End the maintenance:      reeve maint off   # run this on web1',
       '',
     ]);
