@@ -70,7 +70,6 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     webs = [lab.hosts.web1, lab.hosts.web2];
     all = [lb, ...webs];
     copyDebianPackage(all, '/home/admin/release');
-    lb.succeed('systemctl enable --now haproxy');
     for (const host of webs) host.succeed(WEB_SERVER);
   }, MAX_LAB_START_MS);
   afterAll(() => lab?.close());
@@ -141,9 +140,9 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
   });
 
   it('fills /etc/hosts and the HAProxy backend', async () => {
-    const [hostsRecipe = '', haproxyRecipe = ''] = commandsOf('/etc/hosts and HAProxy', 2);
+    const [hostsRecipe = '', ...onBalancer] = commandsOf('/etc/hosts and HAProxy', 3);
     await onAll(hostsRecipe);
-    lb.admin.succeed(haproxyRecipe);
+    for (const line of onBalancer) lb.admin.succeed(line);
     await everythingIsCorrect();
   });
 
