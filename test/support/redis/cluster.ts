@@ -91,8 +91,14 @@ export class RedisHost {
   async handOver(successor: RedisHost): Promise<void> {
     if (this.manager === 'reeve') await this.reeve('duty', 'move', 'redis', successor.name);
     else {
-      const request = () => askSentinel(this.#network.enter(this.name), 'FAILOVER');
-      await waitFor('Sentinel to start a failover', async () => (await request()).startsWith('OK'));
+      const ask = (subcommand: string) => askSentinel(this.#network.enter(this.name), subcommand);
+      // Another Sentinel can undo the promotion, which aborts the failover. A request during a failover has no effect.
+      const hasMoved = async (): Promise<boolean> => {
+        if (!(await ask('GET-MASTER-ADDR-BY-NAME')).startsWith(`${this.server.address}\n`)) return true;
+        await ask('FAILOVER');
+        return false;
+      };
+      await waitFor('Sentinel to promote a replica', hasMoved, MAX_RECOVERY_MS);
     }
   }
 
