@@ -293,6 +293,21 @@ describe('a renderer in an agent', () => {
     expect(logs).toContain('INFO renderer \'hosts\' leaves out "b": in maintenance: new disk');
   });
 
+  it.each([
+    ['INFO', 'me'],
+    ['WARN', 'b'],
+  ])('logs at %s that a line outside the block has the name %s', async (level, name) => {
+    const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: 'name' };
+    const { runner, cluster, logs, target } = await rig({ block });
+    put(target, `127.0.1.1 ${name}\n`);
+    cluster.members = [host('me', 1), host('b', 3)];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    expect(logs).toContain(
+      `${level} renderer 'hosts' leaves out "${name}": a line outside the block already has "${name}"`,
+    );
+  });
+
   it('also reports a member that the file could not include, as long as that member exists', async () => {
     const { runner, cluster } = await rig({ unique: 'name' });
     cluster.members = [host('DB1', 3), host('db1', 2)];
