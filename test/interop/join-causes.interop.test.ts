@@ -46,6 +46,14 @@ function startSilent(ip: string): Promise<void> {
   return new Promise((resolve) => server.listen(7946, ip, resolve));
 }
 
+/** The peer closes the connection. The joiner sees a reset instead of EOF if the peer left some of the request unread. */
+function rejectedBy(ip: string): RegExp {
+  const peer = `${ip.replaceAll('.', '\\.')}:7946`;
+  const closed = `EOF: ${peer} closed the connection without an answer`;
+  const reset = `read tcp ${peer}: read: connection reset by peer`;
+  return new RegExp(`(${closed}|${reset}); the cluster label may differ between the two agents`);
+}
+
 describeWithSerf('a join that fails', () => {
   const ip = (host: number): string => `127.108.1.${host}`;
   const start = (kind: typeof startSerf, host: number, ...args: string[]): Promise<Daemon> =>
@@ -100,25 +108,13 @@ describeWithSerf('a join that fails', () => {
       /remote state is not encrypted \(this node has an encrypt key and the peer has none\)$/im,
       'Start the peer with the same key, or start this agent without a key',
     ],
-    [
-      'a label at the peer alone',
-      'plain',
-      ip(3),
-      /EOF: 127\.108\.1\.3:7946 closed .*; the cluster label may differ between the two agents/,
-      'Give both agents the same -label',
-    ],
-    [
-      'another label',
-      'label',
-      ip(3),
-      /EOF: 127\.108\.1\.3:7946 closed .*; the cluster label may differ between the two agents/,
-      'Give both agents the same -label',
-    ],
+    ['a label at the peer alone', 'plain', ip(3), rejectedBy(ip(3)), 'Give both agents the same -label'],
+    ['another label', 'label', ip(3), rejectedBy(ip(3)), 'Give both agents the same -label'],
     [
       'a label that the real agent does not have',
       'label',
       ip(1),
-      /EOF: 127\.108\.1\.1:7946 closed .*; the cluster label may differ between the two agents/,
+      rejectedBy(ip(1)),
       'Give both agents the same -label',
     ],
     [
