@@ -10,19 +10,21 @@ export function explainService(facts: WhyContext, member: KnownMember): PartialE
   const { node, self } = facts;
   const there = node === self ? '' : `on ${hostOf(member.address)}, `;
   const checks = `To see the check and its output: ${there}run reeve checks`;
+  const failing = `The checks of ${node} have been failing${sinceOf(facts, HEALTH_TAG)}.`;
   const why = outOfService(member);
   if (why === 'maintenance') {
     const since = sinceOf(facts, MAINT_TAG);
+    const isFailing = member.tags.get(HEALTH_TAG) === 'failing';
     return {
       verdict: `${node} is alive, but out of service: it is in maintenance mode.`,
-      sentences: [`In maintenance${since}: ${member.tags.get(MAINT_TAG)}.`],
-      next: [`To return ${node} to service: ${there}run reeve maint off`],
+      sentences: [`In maintenance${since}: ${member.tags.get(MAINT_TAG)}.`, ...(isFailing ? [failing] : [])],
+      next: [...(isFailing ? [checks] : []), `To return ${node} to service: ${there}run reeve maint off`],
     };
   }
   if (why === 'failing')
     return {
       verdict: `${node} is alive, but out of service: its checks are failing.`,
-      sentences: [`The checks of ${node} have been failing${sinceOf(facts, HEALTH_TAG)}.`],
+      sentences: [failing],
       next: [checks],
     };
   if (member.tags.get(HEALTH_TAG) !== 'warning') return undefined;

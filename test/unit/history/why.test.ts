@@ -259,6 +259,21 @@ describe('why a member is alive', () => {
     );
   });
 
+  it('names the failing checks of a member in maintenance, which would keep it out of service', () => {
+    const { at } = having(({ world, at }) => {
+      const tags = new Map(Object.entries({ maint: 'deploy', health: 'failing' }));
+      at('db1').run((now, id) => at('db1').serf.setTags(now, id, tags));
+      world.run(10_000);
+    });
+    expect(at('web1').why('db1')).toMatchObject({
+      sentences: [
+        expect.stringMatching(/^In maintenance/),
+        expect.stringMatching(/^The checks of db1 have been failing/),
+      ],
+      next: [expect.stringContaining('reeve checks'), expect.stringContaining('reeve maint off')],
+    });
+  });
+
   it('names the second node of its name', () => {
     const { at } = having(({ world, at }) => {
       addHistoryNode(world, 'db1', 50).join(at('web2'));
