@@ -170,7 +170,7 @@ export class RunningAgent {
     await Promise.all([renderers.stop(false), runner.abort()]);
     // Close RPC before the state is saved, so that no change is acknowledged and then lost.
     await within(host.clock, MAX_RESTART_STOP_MS, server.close());
-    await host.cluster.shutdown();
+    await host.cluster.shutdownForRestart();
     const releasePort = this.#parts.surroundings.holdPort(started.bind);
     await dispatched;
     await cleanUp(this.#lifecycle);

@@ -376,6 +376,11 @@ export class Cluster {
     return this.#node.shutdown();
   }
 
+  /** Like `shutdown`, but logs no warning about the missing leave, because another process continues as this member. */
+  shutdownForRestart(): Promise<void> {
+    return this.#node.shutdown(true);
+  }
+
   /**
    * Returns this node's state and the installed keys. After a restart, pass the state as the `resume` option. Call this
    * method after `shutdown`.

@@ -221,14 +221,14 @@ export class SerfNode {
   }
 
   /** Stops without a graceful leave. Resolves when every socket is closed. */
-  shutdown(): Promise<void> {
+  shutdown(isRestart = false): Promise<void> {
     if (!this.#isClosing) {
       this.#isClosing = true;
       if (this.#pump.machine === undefined) {
         // If the node is still starting, aborting the signal makes `start` fail and clean up.
         this.#controller.abort();
       } else {
-        this.#pump.run((now, serf) => serf.shutdown(now));
+        this.#pump.run((now, serf) => serf.shutdown(now, isRestart));
         this.#close();
       }
     }

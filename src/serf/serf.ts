@@ -320,10 +320,14 @@ export class Serf implements Machine {
     keys: this.#context.config.swim.keyring?.list() ?? [],
   });
 
-  /** Stops immediately: emits held events, aborts running operations and ignores later inputs. */
-  shutdown(now: Millis): void {
+  /**
+   * Stops immediately: emits held events, aborts running operations and ignores later inputs.
+   *
+   * @param isRestart true if another process continues as this member, so that no leave is expected
+   */
+  shutdown(now: Millis, isRestart = false): void {
     if (this.#context.state === 'shutdown') return;
-    if (this.#context.state !== 'left') {
+    if (this.#context.state !== 'left' && !isRestart) {
       this.#context.trace?.note({ level: 'WARN', source: 'serf', message: 'Shutdown without a Leave' });
     }
     this.#context.state = 'shutdown';
