@@ -77,7 +77,18 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
     expect(web.succeed('cat /etc/hosts')).toMatch(/10\.0\.0\.1\s+peer/);
     expect(ask('reeve members')).toContain('kept=1');
     expect(web.succeed('reeve recipe remove -now -clean hosts')).toContain('Ran: reeve reload -service');
+    expect(web.succeed('journalctl -u reeve')).not.toContain('Shutdown without a Leave');
     expectUnnoticed();
+  });
+
+  it('reports that the program of a recipe is stopped, or that its file cannot be written', () => {
+    const add = 'reeve recipe add haproxy -tag kept=1 -now';
+    const stopped = web.run(`systemctl stop haproxy; ${add}`);
+    expect([stopped.code, stopped.text]).toEqual([0, expect.stringContaining('haproxy is not running')]);
+    const rejected = web.run(`${add} -set server=bogus`);
+    expect(rejected.text).toMatch(/haproxy does not work yet.*\nhaproxy: FAILED: .*bogus/s);
+    expect(rejected.code).toBe(1);
+    web.succeed('reeve recipe remove -now -clean haproxy');
   });
 
   it.each([

@@ -24,6 +24,7 @@ import { type FlagValues, outputFormat } from '../../flags.ts';
 import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
 import { isServiceConfigDir, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';
+import { awaitRender, warnOfStoppedUnit } from './first-render.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
 
@@ -128,13 +129,17 @@ export const command = defineCommand({
     else if (flags['dry-run']) out.line(planText(plan));
     else out.line([addText(report), ...(isCarriedOut ? [] : nextLines(report, context.program))].join('\n'));
     if (isCarriedOut) {
-      const ran = await applyStep(report.next, context, {
+      const { command: ran, agents } = await applyStep(report.next, context, {
         written,
         dropIn: withDropIn ? dropIn.path : undefined,
       });
       if (format !== 'json') out.line(doneText(report, ran, context.program));
       if (report.missing.length > 0)
         throw failure(`${name} does not work yet: ${report.missing.join('; ')}.`);
+      if (recipe.renderer !== undefined) {
+        for (const agent of agents) await awaitRender(name, agent, context);
+        await warnOfStoppedUnit(LOADER.renderer(plan.fragment, name).commands.reload ?? [], context);
+      }
     }
     return EXIT.ok;
   },

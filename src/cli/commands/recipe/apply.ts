@@ -3,9 +3,11 @@ import { readConfiguration } from '../../../agent/config/load.ts';
 import type { PlannedFile } from '../../../recipes/install.ts';
 import { APPLY_DROP_INS } from '../../../system/drop-ins.ts';
 import { agentArguments, unixListenerOf } from '../../../system/processes.ts';
+import { readServiceRecord } from '../../../system/service-record.ts';
 import { SERVICE_UNIT, systemctl } from '../../../system/systemctl.ts';
 import { splitLine } from '../../argv.ts';
 import { type CommandContext, failure } from '../../command.ts';
+import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
 import { requestReload, showReload } from '../reload/request.ts';
 import { reloadService } from '../reload/service.ts';
 import { runFlags } from '../run.ts';
@@ -18,16 +20,24 @@ export interface Change {
   readonly dropIn?: string | undefined;
 }
 
+type AgentFlags = FlagValues<typeof RPC_FLAGS>;
+
+export interface Applied {
+  /** The command that describes what was done. */
+  readonly command: string;
+  /** The RPC address and key of each agent that has confirmed the change. */
+  readonly agents: readonly AgentFlags[];
+}
+
 /**
  * Performs the next step, as `-now` requests, and waits until the change is in effect. Refuses to start an agent outside
  * systemd, because that agent would stay in the foreground.
- * @returns the command that describes what was done
  */
 export async function applyStep(
   step: NextStep,
   context: CommandContext,
   change: Change = {},
-): Promise<string> {
+): Promise<Applied> {
   const { command } = step;
   // The caller reports the success, possibly as JSON.
   const quiet = { ...context, out: { ...context.out, line: () => undefined } };
@@ -38,24 +48,29 @@ export async function applyStep(
     });
     if (isStart) await systemctl(['enable', SERVICE_UNIT]);
     await restartService(context, { undo, dropIn: change.dropIn });
-    return command;
+    return { command, agents: serviceAgent() };
   }
   if (command === 'systemctl reload reeve') {
     await reloadService(quiet);
-    return `${context.program} reload -service`;
+    return { command: `${context.program} reload -service`, agents: serviceAgent() };
   }
   if (step.pids !== undefined) {
-    const commands: string[] = [];
-    for (const pid of step.pids) commands.push(await reloadProcess(pid, quiet));
-    return commands.join('; ');
+    const all: Applied[] = [];
+    for (const pid of step.pids) all.push(await reloadProcess(pid, quiet));
+    return { command: all.map((one) => one.command).join('; '), agents: all.flatMap((one) => one.agents) };
   }
   throw failure(
     `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,
   );
 }
 
+function serviceAgent(): readonly AgentFlags[] {
+  const record = readServiceRecord();
+  return record === undefined ? [] : [{ 'rpc-addr': record.rpcAddress, 'rpc-auth': record.rpcAuth }];
+}
+
 /** Reloads an agent outside systemd. Falls back to SIGHUP for an older release, and if the RPC key is unknown. */
-async function reloadProcess(pid: number, context: CommandContext): Promise<string> {
+async function reloadProcess(pid: number, context: CommandContext): Promise<Applied> {
   const socket = unixListenerOf(pid);
   if (socket !== undefined) {
     const { given } = splitLine(agentArguments(pid), runFlags(), false);
@@ -66,9 +81,9 @@ async function reloadProcess(pid: number, context: CommandContext): Promise<stri
     });
     if (record !== undefined) {
       showReload(record, context);
-      return `${context.program} reload -rpc-addr=unix:${socket}`;
+      return { command: `${context.program} reload -rpc-addr=unix:${socket}`, agents: [flags] };
     }
   }
   process.kill(pid, 'SIGHUP');
-  return `kill -HUP ${pid}`;
+  return { command: `kill -HUP ${pid}`, agents: [] };
 }

@@ -126,7 +126,7 @@ async function applyRemoval(
   context: CommandContext,
 ): Promise<string | undefined> {
   if (removed.some(isUnitFile) && hasServiceUnit()) await systemctl(['daemon-reload']);
-  return step.isReload ? applyStep(step, context) : undefined;
+  return step.isReload ? (await applyStep(step, context)).command : undefined;
 }
 
 function specOf(directory: string, name: string): RendererSpec | undefined {

@@ -25,7 +25,7 @@ export function renderersText(renderers: readonly RendererRecord[]): string {
     renderer.target,
     lastText(renderer),
   ]);
-  const details = renderers.flatMap(problems).map(printable);
+  const details = renderers.flatMap(rendererProblems).map(printable);
   const table = tableLines([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]).join('\n');
   return details.length === 0 ? table : `${table}\n\n${details.join('\n')}`;
 }
@@ -37,7 +37,7 @@ function lastText({ attempts }: RendererRecord): string {
     : `${last.outcome} ${clock(last.at, new Date())} (${last.reason})`;
 }
 
-function problems({
+export function rendererProblems({
   name,
   holds,
   leftOut,

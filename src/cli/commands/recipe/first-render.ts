@@ -1,0 +1,54 @@
+import type { RendererRecord } from '../../../api/renderers.ts';
+import { systemctl } from '../../../system/systemctl.ts';
+import { sleep, within } from '../../../system/timers.ts';
+import { type CommandContext, failure, withAgent } from '../../command.ts';
+import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
+import { printable } from '../../style.ts';
+import { rendererProblems } from '../render/text.ts';
+
+/** Reports whether a recipe that `-now` has loaded does its work. */
+
+const MAX_RENDER_WAIT_MS = 10_000;
+const POLL_MS = 100;
+
+/**
+ * Waits for the render that follows a reload or a start. A hold is only a warning, because the agent writes the file when
+ * the hold ends. An agent that cannot be asked is not an error: it may be too old, or use an unknown RPC key.
+ *
+ * @throws CodedError if the render and its retries have failed
+ */
+export async function awaitRender(
+  name: string,
+  agent: FlagValues<typeof RPC_FLAGS>,
+  context: CommandContext,
+): Promise<void> {
+  const until = performance.now() + MAX_RENDER_WAIT_MS;
+  const found = await withAgent(context, agent, async (client) => {
+    for (;;) {
+      const record = (await within(MAX_RENDER_WAIT_MS, client.renderers()))?.find((one) => one.name === name);
+      if (record === undefined || !isUnderWay(record) || performance.now() > until) return record;
+      await sleep(POLL_MS);
+    }
+  }).catch(() => undefined);
+  if (found === undefined) return;
+  const details = rendererProblems(found).map(printable);
+  if (found.attempts.at(-1)?.error !== undefined)
+    throw failure([`${name} does not work yet; the agent keeps trying.`, ...details].join('\n'));
+  if (found.state === 'held' || isUnderWay(found))
+    context.out.error([`Warning: ${found.target} is not up to date yet.`, ...details].join('\n'));
+}
+
+function isUnderWay({ state, holds }: RendererRecord): boolean {
+  return ['starting', 'running', 'retrying'].includes(state) || holds.some(({ guard }) => guard === 'settle');
+}
+
+/** Warns if the renderer's `reload` command succeeds only because the unit that reads the file is stopped. */
+export async function warnOfStoppedUnit(reload: readonly string[], { out }: CommandContext): Promise<void> {
+  const [program, verb, unit] = reload;
+  if (program !== 'systemctl' || verb !== 'try-reload-or-restart' || unit === undefined) return;
+  const state = await systemctl(['show', '--property=ActiveState', '--value', '--', unit]).catch(() => '');
+  if (!['inactive', 'failed'].includes(state.trim())) return;
+  out.error(
+    `Warning: ${unit} is not running, so nothing uses the file yet. To start it: systemctl enable --now ${unit}`,
+  );
+}
