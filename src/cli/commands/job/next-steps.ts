@@ -1,6 +1,6 @@
 import { isFailure, isResult, type RunStatus } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
-import { shellWord } from '../../../base/text.ts';
+import { plural, shellWord } from '../../../base/text.ts';
 import { fill, printable } from '../../style.ts';
 import type { AgentFlags } from './agent-link.ts';
 import { hasOutput } from './outputs.ts';
@@ -9,16 +9,30 @@ import { hasOutput } from './outputs.ts';
 
 type Step = readonly [purpose: string, command: string];
 
-/** Returns a `job` command line that connects to the same agent as the current command. */
-export function jobCommand(program: string, flags: AgentFlags, ...words: readonly string[]): string {
+type Flags = AgentFlags & { readonly key?: string };
+
+/** Returns a `job` command line that connects to the same agent as the current command, and signs with the same key. */
+export function jobCommand(
+  program: string,
+  flags: Flags,
+  action: string,
+  ...rest: readonly string[]
+): string {
+  const key = flags.key && (action === 'run' || action === 'resume') ? [`-key=${flags.key}`] : [];
   const address = flags['rpc-addr'] === '' ? [] : [`-rpc-addr=${flags['rpc-addr']}`];
-  return printable([program, 'job', ...words, ...address].map(shellWord).join(' '));
+  // `job run` passes the words after the job's name to the job.
+  const words = action === 'run' ? [...key, ...address, ...rest] : [...rest, ...key, ...address];
+  return printable([program, 'job', action, ...words].map(shellWord).join(' '));
+}
+
+function hasLaterRun({ reason }: RunStatus['targets'][number]): boolean {
+  return reason?.includes('job resume -overwrite') === true;
 }
 
 /** Returns one line per suggestion. A run that has succeeded needs no suggestions. */
-export function nextSteps(status: RunStatus, program: string, flags: AgentFlags): string[] {
+export function nextSteps(status: RunStatus, program: string, flags: Flags): string[] {
   const { id, state, targets } = status;
-  const job = (...words: string[]): string => jobCommand(program, flags, ...words);
+  const job = (...words: [string, ...string[]]): string => jobCommand(program, flags, ...words);
   const steps: Step[] = [];
   const failures = targets.filter((target) => isFailure(target.state));
   const failed = failures.find(hasOutput);
@@ -27,8 +41,7 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
     steps.push(['Follow the run', job('status', '-follow', id)], ['Cancel the run', job('cancel', id)]);
   } else if (state !== 'succeeded') {
     const remaining = targets.filter((target) => target.state !== 'succeeded' && !isFailure(target.state));
-    const newer = remaining.filter(({ reason }) => reason?.includes('job resume -overwrite'));
-    const hasRemaining = remaining.length > newer.length;
+    const hasRemaining = !remaining.every(hasLaterRun);
     // A resumed run stops again immediately if the number of failed targets still exceeds `-max-failures`.
     const isOverBudget = failures.length > (status.plan.rollout.maxFailures ?? Infinity);
     const budget = isOverBudget ? [`-max-failures=${failures.length}`] : [];
@@ -38,7 +51,10 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
         failures.length > 0 ? 'Skip the failed targets' : 'Resume the run',
         job('resume', ...budget, id),
       ]);
-    if (newer.length > 0) steps.push(['Overwrite the later run', job('resume', '-overwrite', ...budget, id)]);
+    if (targets.some(hasLaterRun)) {
+      const rest = failures.some(hasLaterRun) ? ['-retry-failed'] : budget;
+      steps.push(['Overwrite the later run', job('resume', '-overwrite', ...rest, id)]);
+    }
   }
   const drained = targets.filter((target) => target.drained && isResult(target.state));
   if (drained.length > 0) {
@@ -46,7 +62,13 @@ export function nextSteps(status: RunStatus, program: string, flags: AgentFlags)
     const { job: name, args } = status.plan.request;
     if (args.length > 0) {
       const nodes = drained.map(({ node }) => `-node=${node}`);
-      steps.push(['Roll back', job('run', ...nodes, name, 'PREVIOUS_ARGUMENTS')]);
+      // The other hosts are in service, so they must not be drained all at once.
+      const others = targets.filter((target) => target.state === 'succeeded' && !target.drained).length;
+      const note =
+        others === 0
+          ? ''
+          : `   # omits ${plural(others, 'host')} on which the job succeeded; use -batch there`;
+      steps.push(['Roll back', job('run', ...nodes, name, 'PREVIOUS_ARGUMENTS') + note]);
     }
     steps.push(['End the maintenance', `${program} maint off   # run this on ${hosts}`]);
   }

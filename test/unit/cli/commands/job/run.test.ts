@@ -171,11 +171,30 @@ describe('following a run', () => {
       `Show the output:          reeve job logs ${ID} web1 -rpc-addr=lb:1`,
       `Retry the failed targets: reeve job resume -retry-failed ${ID} -rpc-addr=lb:1`,
       `Skip the failed targets:  reeve job resume -max-failures=1 ${ID} -rpc-addr=lb:1`,
-      'Roll back:                reeve job run -node=web1 deploy PREVIOUS_ARGUMENTS -rpc-addr=lb:1',
+      'Roll back:                reeve job run -rpc-addr=lb:1 -node=web1 deploy PREVIOUS_ARGUMENTS',
       'End the maintenance:      reeve maint off   # run this on web1',
       '',
     ]);
     expect(code).toBe(1);
+  });
+
+  it('suggests commands that sign with the same key, and mentions the hosts that a rollback omits', async () => {
+    const agent = new FakeAgent();
+    const failed = agent.ended('web2', '', { state: 'failed', exitCode: 3, drained: true });
+    agent.replies = [statusOf('failed', [agent.ended('web1', ''), failed])];
+    const { stdout } = await job(['run', '-key=ops', 'deploy', 'v42'], agent);
+    expect(stdout).toContain(`reeve job resume -retry-failed ${ID} -key=ops\n`);
+    expect(stdout).toContain(
+      'reeve job run -key=ops -node=web2 deploy PREVIOUS_ARGUMENTS   # omits 1 host on which the job succeeded; use -batch there\n',
+    );
+  });
+
+  it('suggests -overwrite if a failed target has refused the retry because of a later run', async () => {
+    const agent = new FakeAgent();
+    const reason = `the job was not repeated: overwrite the host with 'reeve job resume -overwrite ${ID}'`;
+    agent.replies = [statusOf('failed', [{ node: 'web1', state: 'failed', reason }])];
+    const { stdout } = await job(['run', 'deploy', 'v42'], agent);
+    expect(stdout).toContain(`Overwrite the later run:  reeve job resume -overwrite -retry-failed ${ID}\n`);
   });
 
   it('redraws the active targets in place on a terminal', async () => {
