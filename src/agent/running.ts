@@ -159,7 +159,7 @@ export class RunningAgent {
 
   /** Stops without leaving the cluster or giving up duties, and passes the agent's state to the new process. */
   async handOver(restart: PreparedRestart): Promise<void> {
-    const { host, checks, runner, renderers, mdns, server, started, dispatched } = this.#parts;
+    const { host, checks, runner, renderers, mdns, consul, server, started, dispatched } = this.#parts;
     restart.commit();
     this.reloads.close(RELOAD_DURING_RESTART);
     this.#lifecycle.isRestarting = true;
@@ -168,8 +168,9 @@ export class RunningAgent {
     await Promise.all([mdns?.close(), checks.stop()]);
     await within(host.clock, MAX_RESTART_STOP_MS, Promise.all([renderers.stop(true), runner.stop()]));
     await Promise.all([renderers.stop(false), runner.abort()]);
-    // Close RPC before the state is saved, so that no change is acknowledged and then lost.
-    await within(host.clock, MAX_RESTART_STOP_MS, server.close());
+    // Close RPC before the state is saved, so that no change is acknowledged and then lost. Close the Consul API while
+    // the node still answers probes, because ending thousands of blocking queries takes a while.
+    await within(host.clock, MAX_RESTART_STOP_MS, Promise.all([server.close(), consul.stop()]));
     await host.cluster.shutdownForRestart();
     const releasePort = this.#parts.surroundings.holdPort(started.bind);
     await dispatched;

@@ -55,9 +55,9 @@ export function startServer(
         ? answers.problems()
         : [{ what: 'consul', severity: 'critical', text: `the ${listening.error}`, next }],
     counters: () => listening.counters,
-    close() {
+    async close() {
+      await listening.close();
       ended.abort();
-      return listening.close();
     },
   };
 }

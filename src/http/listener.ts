@@ -4,6 +4,7 @@ import { Counters } from '../base/counters.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { ConnectionLimiter, type LimitedClient } from '../system/clients/connection-limit.ts';
+import { yieldToEventLoop } from '../system/time-slices.ts';
 import { clientUser } from './access.ts';
 import { HEADERS, type Refusal } from './reply.ts';
 
@@ -21,6 +22,9 @@ const KEEP_ALIVE_MS = 75_000;
 
 /** How long a client may leave a response unread. */
 const UNREAD_MS = 30_000;
+
+/** Closing thousands of connections in one turn of the event loop would delay the answers to peers' probes. */
+const MAX_CLOSES_AT_ONCE = 50;
 
 export interface ListenerOptions {
   readonly host: string;
@@ -54,7 +58,7 @@ export class HttpListener {
   readonly #server: Server;
   readonly #api: HttpApi;
   readonly #limiter: ConnectionLimiter<Client>;
-  readonly #clients = new WeakMap<Socket, Client>();
+  readonly #clients = new Map<Socket, Client>();
   readonly #counters = new Counters();
 
   /** Rejects with the system error if the address cannot be bound. */
@@ -100,7 +104,10 @@ export class HttpListener {
 
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
-    this.#server.closeAllConnections();
+    for (const [index, socket] of [...this.#clients.keys()].entries()) {
+      socket.destroy();
+      if ((index + 1) % MAX_CLOSES_AT_ONCE === 0) await yieldToEventLoop();
+    }
     await closed;
   }
 
@@ -133,7 +140,10 @@ export class HttpListener {
     };
     this.#clients.set(socket, client);
     this.#limiter.add(client);
-    socket.once('close', () => this.#limiter.delete(client));
+    socket.once('close', () => {
+      this.#clients.delete(socket);
+      this.#limiter.delete(client);
+    });
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
