@@ -22,7 +22,7 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
         renderers: { ...idle, balancers: () => [], stop: nothing },
         handlers: idle,
         dns: idle,
-        consul: idle,
+        consul: { ...idle, stop: nothing },
         health: idle,
         why: idle,
         jobSystem: { beginShutdown() {}, close() {} },
