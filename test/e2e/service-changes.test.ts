@@ -81,7 +81,7 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
     expectUnnoticed();
   });
 
-  it('reports that the program of a recipe is stopped, or that its file cannot be written', () => {
+  it('reports that the program of a recipe is stopped, or that it rejects the rendered file', () => {
     const add = 'reeve recipe add haproxy -tag kept=1 -now';
     const stopped = web.run(`systemctl stop haproxy; ${add}`);
     expect([stopped.code, stopped.text]).toEqual([0, expect.stringContaining('haproxy is not running')]);

@@ -13,7 +13,7 @@ const POLL_MS = 100;
 
 /**
  * Waits for the render that follows a reload or a start. A hold is only a warning, because the agent writes the file when
- * the hold ends. An agent that cannot be asked is not an error: it may be too old, or use an unknown RPC key.
+ * the hold ends. So is an agent that does not answer, because another operator may be restarting it.
  *
  * @throws CodedError if the render and its retries have failed
  */
@@ -30,7 +30,12 @@ export async function awaitRender(
       await sleep(POLL_MS);
     }
   }).catch(() => undefined);
-  if (found === undefined) return;
+  if (found === undefined) {
+    context.out.error(
+      `Warning: the agent did not report on ${name}, so its file may not be up to date. Check with '${context.program} render -list'.`,
+    );
+    return;
+  }
   const details = rendererProblems(found).map(printable);
   if (found.attempts.at(-1)?.error !== undefined)
     throw failure([`${name} does not work yet; the agent keeps trying.`, ...details].join('\n'));
