@@ -49,11 +49,11 @@ export function agentBackend(parts: Parts): RpcBackend {
   };
 }
 
-export async function leaveCluster({ all, host }: Features): Promise<void> {
+export async function leaveCluster({ all, host }: Features, { isPermanent = false } = {}): Promise<void> {
   // Hand over work before leaving. The next owner can see the handover only while this node is still a member.
   for (const feature of all) await feature.release?.();
   host.log.write('INFO', 'agent', 'requesting graceful leave from Serf');
-  await host.cluster.leave();
+  await (isPermanent ? host.cluster.leavePermanently() : host.cluster.leave());
 }
 
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;
@@ -86,7 +86,10 @@ function clusterRequests({ cluster, log, features }: Parts): ClusterRequests {
         throw error;
       }
     },
-    leave: () => features.peerFile?.forget(() => leaveCluster(features)) ?? leaveCluster(features),
+    leave() {
+      const leave = (): Promise<void> => leaveCluster(features, { isPermanent: true });
+      return features.peerFile?.forget(leave) ?? leave();
+    },
     async forceLeave(node, prune) {
       writeLog('INFO', `Force leaving node${prune ? ' (prune)' : ''}: ${oneLine(node)}`);
       await cluster.forceLeave(node, { prune }).catch((error) => failed('failed to remove node', error));

@@ -13,6 +13,7 @@ import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { parseEventFilter } from '../events/filter.ts';
 import type { PreviousNode, ResumeState } from '../serf/config.ts';
 import type { SerfState } from '../serf/context.ts';
+import type { Departure } from '../serf/members/departures.ts';
 import type { MemberDirectory } from '../serf/members/directory.ts';
 import type { PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
@@ -202,6 +203,19 @@ export class Cluster {
    */
   async leave(): Promise<void> {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation));
+  }
+
+  /** @internal Leaves as `leave` does, and announces that this node will not return. */
+  async leavePermanently(): Promise<void> {
+    await this.#node.operate((now, serf, operation) => serf.leave(now, operation, true));
+  }
+
+  /**
+   * @internal The kind of a member's leave, even if the member is no longer listed. Undefined if the member has not left
+   * or the kind is unknown.
+   */
+  departureOf(name: string): Departure | undefined {
+    return this.#node.serf.departureOf(name);
   }
 
   /** Marks a failed member as left. With `prune`, the member is removed immediately. */

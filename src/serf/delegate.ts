@@ -133,10 +133,10 @@ export class SerfDelegate implements SwimDelegate {
     (which === 'all' ? queues : queues.intents).settleEager();
   }
 
-  localState(_joining: boolean): Uint8Array {
+  localState(now: Millis): Uint8Array {
     const { statuses, userEvents } = this.#parts;
     const { clocks, effects } = this.#context;
-    return encodePushPull(clocks, statuses.members, userEvents, effects.settingsAnnouncement?.());
+    return encodePushPull(now, clocks, statuses, userEvents, effects.settingsAnnouncement?.());
   }
 
   mergeRemoteState(

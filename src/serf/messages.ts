@@ -81,6 +81,8 @@ export interface LeaveIntent {
   readonly prune: boolean;
   /** The member stops, and rejoins at its next start. Serf and older releases of reeve skip this key. */
   readonly willReturn?: boolean | undefined;
+  /** The member leaves permanently, by `reeve leave` or a force-leave. Serf and older releases skip this key too. */
+  readonly isGone?: boolean | undefined;
 }
 
 export const leaveCodec = codec(
@@ -90,6 +92,7 @@ export const leaveCodec = codec(
     node: ['Node', text],
     prune: ['Prune', bool],
     willReturn: ['ReeveWillReturn', optional(bool), 'omit-empty'],
+    isGone: ['ReeveGone', optional(bool), 'omit-empty'],
   }),
 ) as MessageCodec<LeaveIntent>;
 
@@ -103,6 +106,15 @@ export type EventBody = typeof eventBody.zero;
 const eventSlot = structOf({ ltime: ['LTime', u64], events: ['Events', arrayOf(eventBody)] });
 export type EventSlot = typeof eventSlot.zero;
 
+/** The kind of a member's last leave. A member that is not gone has stopped. */
+const sharedDeparture = structOf({
+  node: ['Node', text],
+  ltime: ['LTime', u64],
+  isGone: ['Gone', bool],
+  ageSeconds: ['Age', u32],
+});
+export type SharedDeparture = typeof sharedDeparture.zero;
+
 const pushPull = structOf({
   ltime: ['LTime', u64],
   statusLTimes: ['StatusLTimes', mapOf(u64)],
@@ -113,10 +125,13 @@ const pushPull = structOf({
   queryLTime: ['QueryLTime', u64],
   /** Announces the sender's cluster settings (docs/protocol/settings.md). Serf and older releases of reeve skip this key. */
   settings: ['ReeveSettings', optional(text), 'omit-empty'],
+  /** See docs/protocol/departures.md. Serf and older releases of reeve skip this key. */
+  departures: ['ReeveDepartures', optional(arrayOf(sharedDeparture)), 'omit-empty'],
 });
 type PushPullFields = typeof pushPull.zero;
+type ReeveFields = 'settings' | 'departures';
 /** A node's complete Serf state, exchanged in a push/pull. */
-export type PushPullState = Omit<PushPullFields, 'settings'> & Partial<Pick<PushPullFields, 'settings'>>;
+export type PushPullState = Omit<PushPullFields, ReeveFields> & Partial<Pick<PushPullFields, ReeveFields>>;
 export const pushPullCodec = codec<PushPullState>(SerfType.pushPull, pushPull);
 
 /** Encodes a push/pull, reading the members' times directly from the table. */

@@ -20,6 +20,7 @@ import { agentText } from '../swim/members/versions.ts';
 import { Swim } from '../swim/swim.ts';
 import { MAX_PROTOCOL, MIN_PROTOCOL, SWIM_PROTOCOL, serfConfigErrors } from './config.ts';
 import { SerfContext, type SerfOptions, type SerfState } from './context.ts';
+import type { Departure } from './members/departures.ts';
 import { sortedInfos } from './members/infos.ts';
 import { infoOf, memberInfo } from './members/table.ts';
 import { encodeTags } from './members/tags.ts';
@@ -168,8 +169,12 @@ export class Serf implements Machine {
     this.#fireDue(now);
   }
 
-  /** Leaves the cluster gracefully. The operation's outcome is `done`, even if a broadcast was not sent in time. */
-  leave(now: Millis, operation: OperationId): void {
+  /**
+   * Leaves the cluster gracefully. The operation's outcome is `done`, even if a broadcast was not sent in time.
+   *
+   * @param isPermanent announces that this node will not return
+   */
+  leave(now: Millis, operation: OperationId, isPermanent = false): void {
     switch (this.#context.state) {
       case 'left':
         this.#context.effects.settle(operation, { type: 'done' });
@@ -181,7 +186,7 @@ export class Serf implements Machine {
       case 'alive':
         this.#context.state = 'leaving';
         this.#parts.recorder.leave();
-        this.#parts.leaving.leave(now, operation);
+        this.#parts.leaving.leave(now, operation, isPermanent);
         this.#fireDue(now);
         return;
       default:
@@ -283,6 +288,10 @@ export class Serf implements Machine {
       const agent = agentText(members.get(info.name)?.facts.vsn ?? NO_BYTES);
       return agent === undefined ? info : Object.assign(info, { agent });
     });
+  }
+
+  departureOf(name: string): Departure | undefined {
+    return this.#parts.statuses.departures.of(name);
   }
 
   /** This node's own member record, available after `start`. */

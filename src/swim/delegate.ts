@@ -116,7 +116,7 @@ export interface SwimDelegate {
   contributeEager(packer: Packer, copies: number): void;
   /** Hands new user messages to periodic gossip: all of them, or only those about joins and leaves. */
   settleEager(which: 'all' | 'intents'): void;
-  localState(joining: boolean): Uint8Array;
+  localState(now: Millis): Uint8Array;
   /** True if this node must not answer pings, because they come from former peers that try to reconnect. */
   isDetached?(): boolean;
   /**

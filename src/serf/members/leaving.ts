@@ -38,14 +38,15 @@ export class Leaving {
   }
 
   /** Starts the leave. The caller must have changed this node's state from alive to leaving. */
-  leave(now: Millis, operation: OperationId): void {
+  leave(now: Millis, operation: OperationId, isGone: boolean): void {
     const { self, config } = this.#context;
     const leave = { operation, step: 'intent' as LeaveStep, sent: false };
     this.#leave = leave;
     const message = this.#declare(now, {
       node: self,
       prune: false,
-      ...(config.peerStore?.willReturn && { willReturn: true }),
+      isGone,
+      willReturn: !isGone && config.peerStore?.willReturn,
     });
     if (!hasAlivePeer(this.#statuses.members, self)) {
       this.#leaveSwim(now);
@@ -93,7 +94,7 @@ export class Leaving {
       const text = `force-leave of ${name} has no lasting effect while that member is alive; stop or isolate its agent first`;
       this.#context.log('WARN', 'force-leave of a live member', text, { member: name });
     }
-    const message = this.#declare(now, { node: name, prune });
+    const message = this.#declare(now, { node: name, prune, isGone: true });
     if (!hasPeers) {
       effects.settle(operation, { type: 'done' });
       return;

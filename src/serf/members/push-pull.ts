@@ -7,15 +7,16 @@ import type { ClockName, SerfClocks } from '../clocks/lamport.ts';
 import type { UserEvents } from '../events/user-events.ts';
 import { type EventSlot, encodeState, type PushPullState, pushPullCodec, SerfType } from '../messages.ts';
 import type { MemberStatuses } from './statuses.ts';
-import type { SerfMemberView } from './table.ts';
 
 /** Encodes this node's state for a push/pull, omitting unused event slots (serf.md 7.1). */
 export function encodePushPull(
+  now: Millis,
   clocks: SerfClocks,
-  members: SerfMemberView,
+  { members, departures }: MemberStatuses,
   userEvents: UserEvents,
   settings?: string,
 ): Uint8Array {
+  const shared = departures.shared(now);
   return encodeState({
     ltime: clocks.member.time,
     statusLTimes: { size: members.size, forEach: (visit) => members.eachLTime(visit) },
@@ -24,6 +25,7 @@ export function encodePushPull(
     events: userEvents.slots(),
     queryLTime: clocks.query.time,
     settings,
+    departures: shared.length > 0 ? shared : undefined,
   });
 }
 
@@ -99,6 +101,7 @@ export function mergePushPull(
     if (clocks.member.reaches(ltime)) statuses.joinIntent(now, { ltime, node }, true);
     else unexplained += 1;
   }
+  statuses.departures.merge(now, state.departures);
   if (targets.ignoreOld && isNear) userEvents.ignoreBefore(state.eventLTime);
   const slots = state.events.filter((slot): slot is EventSlot => slot !== null);
   slots.sort((a, b) => compareTimes(a.ltime, b.ltime));

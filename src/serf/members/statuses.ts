@@ -10,6 +10,7 @@ import type { EventPipeline } from '../events/pipeline.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import type { SavedPeers } from '../join/saved-peers.ts';
 import { type JoinIntent, joinCodec, type LeaveIntent, STATUS_NUMBERS } from '../messages.ts';
+import { Departures } from './departures.ts';
 import { addressOf } from './infos.ts';
 import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
 import { PrunedMembers } from './pruned.ts';
@@ -49,6 +50,7 @@ export interface StatusParts {
 
 /** Applies SWIM notifications and Serf intents to the member table (serf.md 6). */
 export class MemberStatuses {
+  readonly departures: Departures;
   readonly #context: SerfContext;
   readonly #parts: StatusParts;
   readonly #table: SerfMembers;
@@ -61,6 +63,7 @@ export class MemberStatuses {
     this.#context = context;
     this.#parts = parts;
     this.#table = parts.table;
+    this.departures = new Departures(context, parts.table);
     this.#pruned = new PrunedMembers(context);
     this.#startLTime = context.clocks.member.time;
   }
@@ -81,6 +84,7 @@ export class MemberStatuses {
     this.#pruned.back(facts.name);
     const known = this.#table.get(facts.name);
     const record = known === undefined ? this.#admit(now, facts) : this.#revive(now, known, facts);
+    if (record.status === 'alive') this.departures.back(record.name);
     this.#log('INFO', 'EventMemberJoin', `EventMemberJoin: ${record.name} ${addressOf(record)}`, record);
     this.#context.counters.metrics?.count('serf.member.join', 1);
     this.#context.onFinding?.({ type: 'join', member: infoOf(record) });
@@ -100,6 +104,7 @@ export class MemberStatuses {
       return;
     }
     const left = record.status === 'leaving';
+    if (!left) this.departures.back(name);
     this.#table.setStatus(record, left ? 'left' : 'failed');
     record.leaveTime = now;
     record.incarnation = incarnation;
@@ -135,12 +140,15 @@ export class MemberStatuses {
     const verdict = evaluateLeave(record, intent.ltime, { refutable, isSecondHand });
     if (verdict === 'stale') counters.add('drop:intent-stale');
     else this.#parts.savedPeers?.leaveIntent(intent, isSecondHand);
+    // Every push/pull raises the status time of a left member, so a new force-leave of that member can seem stale.
+    const applies = verdict === 'stale' ? record?.status === 'left' : verdict !== 'refute';
+    const hasNewKind = applies && (!isSecondHand || intent.prune) && this.departures.record(now, intent);
     if (record === undefined || verdict === 'buffer') {
       this.#parts.unknownMemberLeft(intent.node);
       if (intent.prune) this.#pruned.add(now, intent.node, intent.ltime);
       return !isSecondHand && this.#intents.upsert(now, intent.node, 'leave', intent.ltime);
     }
-    if (verdict === 'stale') return false;
+    if (verdict === 'stale') return hasNewKind;
     if (verdict === 'refute') {
       this.#log('DEBUG', 'Refuting an older leave intent', 'Refuting an older leave intent', record);
       this.#refuteLeave(now);
@@ -207,6 +215,7 @@ export class MemberStatuses {
   reap(now: Millis, failedLimitMs: number, leftLimitMs: number): void {
     this.#reapList(now, this.#table.failed, failedLimitMs);
     this.#reapList(now, this.#table.left, leftLimitMs);
+    this.departures.expire(now, leftLimitMs);
     this.#intents.expire(now, this.#context.config.recentIntentTimeoutMs);
   }
 

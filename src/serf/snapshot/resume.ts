@@ -41,7 +41,7 @@ export function resumeStateOf(now: Millis, context: SerfContext, parts: SerfPart
     self: encode({ facts: swim.self.facts, incarnation: swim.self.incarnation, moved: swim.mover.moved }),
     alive,
     failed,
-    pushPull: encodeBase64(encodePushPull(clocks, table, userEvents)),
+    pushPull: encodeBase64(encodePushPull(now, clocks, parts.statuses, userEvents)),
     // The saved push/pull state omits older events. After the restart, this agent must reject those older events,
     // because the agent cannot detect duplicates of those events.
     eventMinTime: String(laterOf(userEvents.minTime, movedBy(clocks.event.time, -config.eventBuffer))),
@@ -90,7 +90,9 @@ export function resume(now: Millis, context: SerfContext, parts: SerfParts): voi
   // The snapshot file may be empty, because snapshots may have been disabled until this restart.
   const records = members.flatMap(({ facts }) => table.get(facts.name) ?? []);
   recorder.see(now, { type: 'member-join', members: records.map(infoOf) });
-  for (const slot of decodeSerfState(config.resume)?.events ?? []) {
+  const state = decodeSerfState(config.resume);
+  parts.statuses.departures.merge(now, state?.departures);
+  for (const slot of state?.events ?? []) {
     if (slot === null) continue;
     userEvents.markSeen(slot);
     // These events suffice to recognize stale events, because `eventMinTime` rejects everything that is older.

@@ -131,9 +131,9 @@ export class StateExchange {
    * Encodes the local state. Call this method before merging a request, so that the reply to a joining node does not
    * list the joining node.
    */
-  localState(joining: boolean): Uint8Array {
+  localState(now: Millis, joining: boolean): Uint8Array {
     const { members, delegate, counters } = this.#context;
-    const state = encodeState(joining, members, delegate.localState(joining));
+    const state = encodeState(joining, members, delegate.localState(now));
     counters.metrics?.gauge('memberlist.size.local', state.length);
     return state;
   }

@@ -53,7 +53,7 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
   const pushPull = (now: Millis, stream: StreamHandle, body: Uint8Array): void => {
     counters.metrics?.sample('memberlist.size.remote', body.length);
     const remote = decodeState(body, config);
-    answer(stream, exchange.localState(remote.join));
+    answer(stream, exchange.localState(now, remote.join));
     stream.close();
     const problem = exchange.merge(now, remote, remote.join, { address: stream.peer, isAsked: false });
     if (problem !== undefined) {
@@ -117,7 +117,7 @@ export function exchangeRole(
   return {
     opened(now, stream) {
       stream.expectBy(now + context.config.tcpTimeoutMs);
-      writeFirstMessage(context, stream, exchange.localState(joining));
+      writeFirstMessage(context, stream, exchange.localState(now, joining));
     },
     message(now, stream, message) {
       stream.close();

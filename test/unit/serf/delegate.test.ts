@@ -101,7 +101,7 @@ function node(settings: SerfOverrides = {}) {
   const from = { ip: '10.0.0.1', port: 7946 };
   /** The delegate, told by a member, and of states that were asked for. */
   const told = {
-    localState: (joining: boolean) => delegate!.localState(joining),
+    localState: () => delegate!.localState(0),
     notice: (...[now, notice]: Parameters<SwimDelegate['notice']>) => delegate!.notice(now, notice),
     settled: (...ended: Parameters<SwimDelegate['settled']>) => delegate!.settled(...ended),
     receive: (now: Millis, message: Uint8Array, sender = from) => delegate!.receive(now, message, sender),
@@ -266,7 +266,7 @@ describe('push/pull', () => {
     delegate.receive(0, leaveCodec.encode({ ltime: 9, node: 'x', prune: false }));
     delegate.notice(0, { type: 'failed', member: member('x', 1), death: { proof: 'told', by: 'y' } });
     serf.userEvent(0, 'deploy', null, false);
-    expect(pushPullCodec.decode(delegate.localState(false))).toEqual({
+    expect(pushPullCodec.decode(delegate.localState())).toEqual({
       ltime: 10,
       statusLTimes: new Map([
         ['me', 0],

@@ -1,0 +1,104 @@
+import type { LamportTime } from '../../base/lamport-time.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { SerfContext } from '../context.ts';
+import type { LeaveIntent, SharedDeparture } from '../messages.ts';
+import type { SerfMemberView } from './table.ts';
+
+/** The limit on remembered leaves. The oldest are evicted. */
+export const MAX_DEPARTURES = 2048;
+/** Eviction sorts the entries, so it makes room for many at once. */
+const EVICTED_AT_ONCE = 256;
+/** Bounds the size of a push/pull. The kind of leave of a member with a longer name stays unknown. */
+const MAX_NAME_CHARS = 512;
+
+/** The kind of a leave: a `stopped` member rejoins at its next start, and a `gone` member has left permanently. */
+export type Departure = 'stopped' | 'gone';
+
+interface Entry {
+  /** Undefined if the kind is unknown or the member has returned. The entry then only rejects older reports. */
+  kind: Departure | undefined;
+  /** The time of the leave intent. Unlike the status time of a left member, it does not grow with every push/pull. */
+  readonly ltime: LamportTime;
+  readonly at: Millis;
+}
+
+/**
+ * Remembers the kind of each member's last leave until the tombstone timeout (docs/protocol/departures.md). The entries
+ * are separate from the member table, which lacks pruned members and those that left before this node started.
+ */
+export class Departures {
+  readonly #context: SerfContext;
+  readonly #members: SerfMemberView;
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(context: SerfContext, members: SerfMemberView) {
+    this.#context = context;
+    this.#members = members;
+  }
+
+  of(name: string): Departure | undefined {
+    const kind = this.#entries.get(name)?.kind;
+    return kind === undefined || this.#members.get(name)?.status === 'alive' ? undefined : kind;
+  }
+
+  /** Records a leave intent. Returns true if the intent has a kind and is newer than the member's recorded leave. */
+  record(now: Millis, { node, ltime, prune, isGone, willReturn }: LeaveIntent): boolean {
+    const kind = prune || isGone ? 'gone' : willReturn ? 'stopped' : undefined;
+    return this.#put(node, { kind, ltime, at: now }) && kind !== undefined;
+  }
+
+  /** Records that the member has been alive since its last leave. */
+  back(name: string): void {
+    const entry = this.#entries.get(name);
+    if (entry !== undefined) entry.kind = undefined;
+  }
+
+  /** The entries for a push/pull. Each has its age, so that passing it on does not extend its life. */
+  shared(now: Millis): SharedDeparture[] {
+    return [...this.#entries]
+      .filter(([node]) => this.of(node) !== undefined)
+      .map(([node, { kind, ltime, at }]) => ({
+        node,
+        ltime,
+        isGone: kind === 'gone',
+        ageSeconds: Math.max(0, Math.ceil((now - at) / 1000)),
+      }));
+  }
+
+  /** Merges the entries of a peer, or of this node before a restart. Call this method after merging the members. */
+  merge(now: Millis, shared: readonly SharedDeparture[] = []): void {
+    const { clocks, config, self } = this.#context;
+    for (const { node, ltime, isGone, ageSeconds } of shared.slice(0, MAX_DEPARTURES)) {
+      const ageMs = ageSeconds * 1000;
+      if (node === self || ageMs > config.tombstoneTimeoutMs || ltime >= clocks.member.time) continue;
+      const member = this.#members.get(node);
+      const hasNewerIntent = member !== undefined && member.status !== 'left' && member.statusLTime > ltime;
+      if (member?.status === 'alive' || hasNewerIntent) continue;
+      this.#put(node, { kind: isGone ? 'gone' : 'stopped', ltime, at: now - ageMs });
+    }
+  }
+
+  expire(now: Millis, timeoutMs: Millis): void {
+    for (const [name, { at }] of this.#entries) if (now - at > timeoutMs) this.#entries.delete(name);
+  }
+
+  #put(name: string, entry: Entry): boolean {
+    const known = this.#entries.get(name);
+    if (name.length > MAX_NAME_CHARS || (known !== undefined && !supersedes(entry, known))) return false;
+    this.#entries.set(name, entry);
+    if (this.#entries.size > MAX_DEPARTURES) this.#evict();
+    return true;
+  }
+
+  #evict(): void {
+    const oldestFirst = [...this.#entries].sort(([, a], [, b]) => a.at - b.at);
+    for (const [name] of oldestFirst.slice(0, EVICTED_AT_ONCE)) this.#entries.delete(name);
+    this.#context.counters.add('drop:departure-evicted', EVICTED_AT_ONCE);
+  }
+}
+
+/** A force-leave wins over a concurrent stop, so that all nodes agree. */
+function supersedes(entry: Entry, known: Entry): boolean {
+  if (entry.ltime !== known.ltime) return entry.ltime > known.ltime;
+  return entry.kind === 'gone' && known.kind === 'stopped';
+}
